@@ -38,8 +38,6 @@ UNDECIDED = "verdict"
 """The phase of an undecided test. In any phase but "call", pytest and its JUnit report count an error."""
 UNDECIDED_EXIT_CODE = 13
 """The exit code if undecided tests are the only problem. The shoal command uses 3, which pytest has taken."""
-ASSERTS_UNDECIDED = re.compile(r"^assert \(?(.* and )?not decided: ", re.MULTILINE)
-"""Matches pytest's message for a failed assertion of an undecided Verdict."""
 
 
 # -- options --------------------------------------------------------------------------------------
@@ -242,7 +240,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     __tracebackhide__ = True
     yield
     if (swarm := item.stash.get(SWARM, None)) is not None:
-        swarm.verdict().require()
+        swarm.finish().require()
         item.stash[HAS_PASSED] = True
 
 
@@ -254,11 +252,7 @@ def pytest_runtest_makereport(
     report = yield
     error = call.excinfo.value if call.excinfo else None
     verdicts = sys.modules.get("shoal.judge.verdict")
-    is_undecided = verdicts is not None and (
-        isinstance(error, verdicts.Undecided)
-        or (isinstance(error, AssertionError) and ASSERTS_UNDECIDED.search(str(error)))
-    )
-    if is_undecided and call.when == "call" and report.failed:
+    if verdicts is not None and verdicts.is_undecided(error) and call.when == "call" and report.failed:
         report.is_undecided = True  # type: ignore[attr-defined]
     swarm = item.stash.get(SWARM, None)
     if swarm is None:

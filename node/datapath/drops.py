@@ -69,6 +69,20 @@ class Drop(StrEnum):
     # at the name server of a sandbox
     QUESTION_LOST = "question_lost"
 
+    @property
+    def words(self) -> str:
+        """Its name for readers who do not know Shoal."""
+        return _WORDS.get(self) or self.value.replace("_", " ")
+
+
+_WORDS = {
+    Drop.UNDERLAY_FAULT: "fault between hosts",
+    Drop.CONTAINER_FAULT: "fault at a container",
+    Drop.QUESTION_LOST: "fault of DNS",
+    Drop.UNDERLAY_REFUSED: "refused by the host",
+    Drop.UNDERLAY_FULL: "send buffer full",
+}
+
 
 SWITCHBOARD_DROPS: tuple[Drop, ...] = (
     Drop.MALFORMED_VXLAN,

@@ -47,13 +47,14 @@ class Reports:
         """Write the reports of one run. A simulated run is replayed to record its journal and its logs."""
         if self.pages:
             from shoal.report.folder import keep
+            from shoal.report.run_page import about_run
             from shoal.web.document import page, whole
-            from shoal.web.runs import about_run, record_again
+            from shoal.web.runs import record_again
 
             recording = self.recording or record_again(scenario, result)
             if self.folder is not None:
                 keep(self.folder, scenario, result, recording.printed, again)
-            text = page(whole(about_run(recording, scenario, result, again), recording.journal))
+            text = page(whole(about_run(scenario, result, again, recording.origin), recording.journal))
             for file in self.pages:
                 file.write_text(text, "utf-8")
         self._junit([result])

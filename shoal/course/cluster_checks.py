@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from ipaddress import ip_network
 from typing import Any
 from urllib.parse import quote
@@ -14,12 +13,13 @@ from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
-from shoal.scenario.docker.client import error_message
+from shoal.scenario.docker.client import DockerClient, error_message
 from shoal.scenario.files.load import written
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.observers.invariant_runner import needs_events
-from shoal.scenario.play.sequence import do_steps, find_containers
-from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.observers.invariant_runner import INTERVAL_S
+from shoal.scenario.play.sequence import do_steps
+from shoal.scenario.schema.model import Scenario, duration_of
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
 
 VALUE_CHARACTERS_MAX = 200
@@ -41,21 +41,22 @@ async def examine(condition: Condition, testbed: Testbed) -> Outcome:
     """
     verdict = await _decide(condition, testbed)
     crashes = testbed.take_crashes()
-    reasons = (*(one.sentence for one in crashes.findings), *crashes.undecided)
+    bugs = (one.sentence for one in (*verdict.findings, *crashes.findings) if one.kind == "crash")
+    reasons = (*bugs, *crashes.undecided)
     return Outcome(Verdict(undecided=reasons) if reasons else verdict)
 
 
 async def _decide(condition: Condition, testbed: Testbed) -> Verdict:
     if condition.inspect is not None:
         return await _inspect(condition, condition.inspect, testbed)
-    if condition.invariants:
-        return await _invariants(condition.invariants, testbed)
-    steps = [
-        replace(step, id=step.id or f"check-{number}") if isinstance(step, FaultStep) else step
-        for number, step in enumerate(condition.steps)
-    ]
-    verdict = await do_steps(steps, testbed, condition.traffic)
-    if faults := tuple(step.id for step in steps if isinstance(step, FaultStep)):
+    if names := condition.invariants:  # some violations count only if they persist
+        lasts = Seconds(max(invariant.within_s for invariant in create_invariants(names)) + 2 * INTERVAL_S)
+        return await do_steps(Scenario(title="", invariants=names, lasts=lasts), testbed)
+    steps = tuple(
+        replace(step, id=step.id or f"check-{number}") for number, step in enumerate(condition.steps)
+    )
+    verdict = await do_steps(Scenario(title="", timeline=steps, traffic=condition.traffic), testbed)
+    if faults := tuple(step.id for step in steps if duration_of(step)):
         await testbed.heal(faults)
     return verdict
 
@@ -86,8 +87,9 @@ async def _value(what: Inspection, testbed: Testbed) -> Any:
     path = f"/{'networks' if what.network else 'services'}/{quote(name)}"
     if what.container:
         path = f"/containers/{quote(name)}/json"
-        if not what.on and (placed := (await find_containers(testbed))[0].containers.get(name)):
-            node = placed.node
+        if not what.on:
+            await (docker := DockerClient(testbed)).find_all()
+            node = placed.node if (placed := docker.containers.get(name)) else node
     outcome = await testbed.request(node, "GET", path)
     if outcome.code != 200:
         return unmet(f"{node}: {error_message(outcome)}")
@@ -102,21 +104,3 @@ def _field(value: Any, path: str) -> Any:
         return None
     key, _, rest = path.partition(".")
     return value[path] if path in value else _field(value.get(key), rest)
-
-
-async def _invariants(names: Sequence[str], testbed: Testbed) -> Verdict:
-    """Check the invariants on two snapshots, because some violations count only if they persist."""
-    chosen = create_invariants(names)
-    for wait_s in (0.0, max(invariant.within_s for invariant in chosen) + 0.01):
-        await testbed.sleep_until(testbed.now() + wait_s)
-        snapshot = await testbed.snapshot()
-        for invariant in chosen:
-            if findings := tuple(invariant.check(snapshot)):
-                return Verdict(findings)
-    undecided = [
-        f'the invariant "{one.name}" needs frames or transactions, and a lab shows it only the state'
-        for one in chosen
-        if needs_events(one)
-    ]
-    undecided += [f'the invariant "{one.name}" gave up: {why}' for one in chosen for why in one.undecided()]
-    return Verdict(undecided=tuple(undecided))

@@ -62,6 +62,28 @@ class HistoryFull(Exception):
     """A history has reached its limit. Dropping operations could make a correct program look wrong."""
 
 
+class Timestamps:
+    """Reads a clock so that a begin sorts after earlier ends, even if the clock has not advanced.
+
+    Virtual time stands still while a program computes, and equal times would count as concurrent.
+    """
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._instant = self._latest = math.nan
+        """The last clock reading, and the timestamp that was taken for it."""
+        self._has_ended = False
+
+    def take(self, *, is_end: bool) -> float:
+        """Return the timestamp for the begin or the end of an operation."""
+        if (instant := self._clock()) != self._instant:
+            self._instant = self._latest = instant
+        elif self._has_ended and not is_end:
+            self._latest = math.nextafter(self._latest, math.inf)
+        self._has_ended = is_end
+        return self._latest
+
+
 class Call:
     """A handle for an operation in flight. Finish it with ``succeed``, ``fail`` or ``give_up``."""
 
@@ -88,14 +110,11 @@ class History:
     """The operations of all clients. Clients record them as they run, possibly from several threads."""
 
     def __init__(self, clock: Callable[[], float], *, operations_max: int = OPERATIONS_MAX) -> None:
-        self._clock = clock
+        self._now = Timestamps(clock).take
         self._operations_max = operations_max
         self._numbers = itertools.count()
         self._operations: dict[int, Operation] = {}
         self._open: set[int] = set()
-        self._instant = self._latest = math.nan
-        """The last clock reading, and the timestamp that was recorded for it."""
-        self._has_ended = False
         self.gaps: list[str] = []
         """Messages about responses that could not be recorded. A history with a gap cannot pass."""
 
@@ -138,18 +157,6 @@ class History:
             call.give_up()
             raise
         call.succeed(call.result)
-
-    def _now(self, *, is_end: bool) -> float:
-        """Return a timestamp. A begin sorts after earlier ends even if the clock has not advanced.
-
-        Virtual time stands still while a program computes, and equal times would count as concurrent.
-        """
-        if (instant := self._clock()) != self._instant:
-            self._instant = self._latest = instant
-        elif self._has_ended and not is_end:
-            self._latest = math.nextafter(self._latest, math.inf)
-        self._has_ended = is_end
-        return self._latest
 
     def finish(self, number: int, outcome: Outcome, result: Any = None, server: str = "") -> None:
         """Record an operation's outcome. Only the first call counts: after it, the client stops waiting."""

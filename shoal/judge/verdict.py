@@ -7,7 +7,11 @@ read only that.
 from __future__ import annotations
 
 import enum
+import sys
+import traceback
+from collections import deque
 from dataclasses import dataclass
+from types import CodeType
 from typing import Any, Literal
 
 import msgspec
@@ -57,6 +61,18 @@ WORDS: dict[Decision, Word] = {
 
 class Undecided(Exception):
     """The evidence is too incomplete to pass or fail the program. The message gives the reason."""
+
+
+_TESTED: deque[tuple[CodeType, int]] = deque(maxlen=1)
+"""The line that has last found an undecided verdict false."""
+
+
+def is_undecided(error: BaseException | None) -> bool:
+    """Return whether an error is Undecided, or comes from an ``assert`` of an undecided verdict."""
+    if not isinstance(error, AssertionError):
+        return isinstance(error, Undecided)
+    *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+    return (frame.f_code, line) in _TESTED
 
 
 class Line(msgspec.Struct, frozen=True, kw_only=True):
@@ -145,6 +161,9 @@ class Verdict:
         )
 
     def __bool__(self) -> bool:
+        if self.decision is Decision.UNDECIDED:
+            caller = sys._getframe(1)
+            _TESTED.append((caller.f_code, caller.f_lineno))
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:

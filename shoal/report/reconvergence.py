@@ -14,7 +14,6 @@ from dataclasses import dataclass
 
 from shoal.report.markup import Content, Markup, document, section, table, tag
 from shoal.report.seeds import Seeds
-from shoal.scenario.observers.recovery import NOT_PINGED
 from shoal.scenario.results.result import Recovered, Result
 from shoal.scenario.schema.model import Scenario
 
@@ -51,7 +50,7 @@ def measured(results: Sequence[Result]) -> list[Measured]:
     found = []
     for _, many in sorted(by_step.items()):
         for measure, field in MEASURES:
-            times = [getattr(one, field) for one in many if field != "after_s" or one.reason != NOT_PINGED]
+            times = [getattr(one, field) for one in many if field != "after_s" or one.has_pinged]
             seconds = tuple(sorted(time for time in times if time is not None))
             found.append(Measured(many[0].what, measure, seconds, len(times) - len(seconds)))
     return found

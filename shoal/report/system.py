@@ -1,4 +1,4 @@
-"""Builds the part of a report that is about the user's system. page/system.js draws it.
+"""Builds the part of a report that is about the user's system. web/page/system.js draws it.
 
 Times are seconds since the timeline began. No operation of the result is left out.
 """
@@ -9,11 +9,9 @@ from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias
 
 from shoal.scenario.observers.leaders import LEADERS
-from shoal.scenario.play.step_executor import NOT_DONE
-from shoal.scenario.results.result import Result, StepResult
+from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.step import FaultStep
 
 Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong"]
 PHASES = {"first": " (the first read)", "run": "", "final": " (a final read)"}
@@ -28,7 +26,7 @@ def about_system(scenario: model.Scenario, result: Result) -> dict[str, Any] | N
     plots = [plot for workload in result.workloads for plot in _workload_plots(workload, result)]
     return {
         "sentence": _sentence(result),
-        "faults": [*_bands(scenario, result)],
+        "faults": [*_bands(result)],
         "plots": [*plots, *_traffic_plots(scenario, result)],
         "notes": [note for workload in result.workloads for note in _notes(workload, result)],
         "leaders": sorted({*LEADERS, *(value.lower() for value in aimed)}),
@@ -49,40 +47,20 @@ def _notes(workload: WorkloadResult, result: Result) -> Iterator[str]:
         yield f"{workload.name}: it is not known which writes were lost, so none is marked"
 
 
-def _bands(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
+def _bands(result: Result) -> Iterator[dict[str, Any]]:
     """Yield each fault that was done, with the time in which it was in force."""
-    done = {one.number: one for one in result.steps if not one.problem}
-    undoing = [one for one in done.values() if one.kind in ("heal", "start")]
+    aimed = {one.number: one.aimed for one in result.steps}
     for effect in result.faults:
-        if (its := done.get(effect.step)) is None or its.said.startswith(NOT_DONE):
+        if effect.ended_by == "refusal":
             continue
-        step = scenario.timeline[effect.step]
-        lasts_s = getattr(step, "lasts", 0.0)
-        ends = [result.lasted_s, *(one.began for one in undoing if _undoes(scenario, one, its))]
-        if lasts_s or not isinstance(step, model.KillStep):
-            ends.append(effect.at + lasts_s if lasts_s else its.ended)
-        notes = [f"{role} was {name}" for role, name in its.aimed.items()]
-        is_told = any(note.startswith("healed early") for note in effect.notes)
-        if lasts_s and min(ends) < min(effect.at + lasts_s, result.lasted_s) and not is_told:
-            notes.append("a step ended it early")
+        notes = [f"{role} was {name}" for role, name in aimed.get(effect.step, {}).items()]
         if not effect.matched:
             notes.append(
                 "it touched nothing that was counted" if effect.is_lower_bound else "it touched nothing"
             )
         notes += filter(None, (effect.unreached, *effect.notes))
-        yield {"from": effect.at, "until": max(effect.at, min(ends)), "text": effect.what, "notes": notes}
-
-
-def _undoes(scenario: model.Scenario, later: StepResult, fault: StepResult) -> bool:
-    """Return whether a `heal` or `start` has ended a fault."""
-    undoing, step = scenario.timeline[later.number], scenario.timeline[fault.number]
-    if later.number < fault.number:
-        return False
-    if not isinstance(undoing, model.HealStep):
-        return isinstance(step, model.KillStep) and later.subject == fault.subject
-    if isinstance(step, FaultStep):
-        return not undoing.ids or (step.id or f"step-{fault.number}") in undoing.ids
-    return isinstance(step, model.DiskStep) and not undoing.ids
+        until = result.lasted_s if effect.ended is None else effect.ended
+        yield {"from": effect.at, "until": until, "text": effect.what, "notes": notes}
 
 
 def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[str, Any]]:

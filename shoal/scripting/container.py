@@ -5,9 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
-from shoal.scenario.docker.client import Verb, error_message, ok
+from shoal.scenario.docker.client import PATHS
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.observers.recovery import MAY_NOT_PING, NO_PING
+from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, StartStep
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused, Session
@@ -16,6 +18,10 @@ __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
 ENDED = ("exited", "dead")
 """The states of a container whose main program has ended."""
+
+
+class CrashStep(RestartStep, tag="crash", frozen=True, kw_only=True):
+    """A restart of a container without a grace period. Only scripts have it."""
 
 
 class Container:
@@ -40,6 +46,7 @@ class Container:
         its output is truncated: a simulation accepts 16 MiB at once.
         """
         session = self._session
+        session.run.tests_containers = True
         session.note(f"docker exec {self.name} {' '.join(command)}")
         outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
         if outcome.code != 0:
@@ -52,6 +59,7 @@ class Container:
         Right after a ``run``, this first waits briefly for the other hosts to learn of the new container.
         Returns False if this container is not running. Raises Refused if ping is missing or not permitted.
         """
+        self._session.run.tests_containers = True
         if self._session.testbed.now() < self._session.known_at:
             self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
         outcome = self._session.wait_for(self._session.docker.ping(self.name, to, timeout_s))
@@ -91,10 +99,11 @@ class Container:
         return str(self._state()["Status"])
 
     def _state(self) -> dict[str, Any]:
+        self._session.run.tests_containers = True
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
         if state["Status"] != "running":
-            self._session.unchecked.discard(self.name)  # the script judges an exit that it has seen
+            self._session.run.seen_exits.add(self.name)
         return state
 
     # -- its life ---------------------------------------------------------------------------------
@@ -105,24 +114,22 @@ class Container:
 
     def start(self) -> None:
         """Start the container again after it has exited. Its files are kept. Raises Refused."""
-        self._change("start")
+        self._change(StartStep, "start")
 
     def kill(self) -> None:
         """Kill the container's processes, as `docker kill` does. Raises Refused."""
-        self._change("kill")
+        self._change(KillStep, "kill")
 
     def restart(self) -> None:
         """Kill the container and start it again, as after a crash. Its files are kept. Raises Refused."""
-        self._change("crash")
+        self._change(CrashStep, PATHS["crash"])
 
-    def _change(self, verb: Verb) -> None:
-        session = self._session
-        session.note(f"docker {'restart' if verb == 'crash' else verb} {self.name}")
-        if verb != "kill":
-            session.logs.starts(self.name)
-        if not ok(outcome := session.wait_for(session.docker.change(self.name, verb, self.host))):
-            raise Refused(error_message(outcome))
-        session.has_killed |= verb != "start"
+    def _change(self, kind: type[LifecycleStep], path: str) -> None:
+        placed = self._session.docker.containers.get(self.name)
+        if placed is not None and placed.node == self.host:
+            self._session.play(kind(at=Seconds(), container=self.name), is_listed=False)
+        else:  # it was removed, or its name now stands for a container on another host
+            self._session.request(self.host, "POST", f"/containers/{self.name}/{path}")
 
     def pause(self, *, seconds: float) -> None:
         """Freeze the container's processes for ``seconds``, as `docker pause` does. Raises Refused."""

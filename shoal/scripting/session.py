@@ -1,40 +1,34 @@
-"""Runs a script's synchronous calls on an async testbed, one at a time. Each call blocks until it is done."""
+"""Turns the calls of a script into steps of a Run. Each call blocks until it is done."""
 
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import sys
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.judge.verdict import Finding, Undecided, Verdict
+from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.errors import NodeError
-from shoal.node.tasks import TaskScope
-from shoal.scenario.checks.idle_faults import idle_text, unreached
-from shoal.scenario.checks.started import failed_starts
-from shoal.scenario.docker.client import DockerClient, error_message, ok
-from shoal.scenario.faults.counter import Subject
+from shoal.scenario.checks.evidence import Check
+from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.files.load import explain_error, explain_step, span, with_folders
-from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.watches import WatchRecorder
-from shoal.scenario.play.step_executor import StepExecutor, StepFailed
-from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.play.run import Run
+from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.model import AnyStep
-from shoal.scenario.schema.roles import NotAimed, roles_of, wrong_aims
+from shoal.scenario.schema.roles import roles_of, wrong_aims
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.problems import all_programs, is_python, live_only, nodes_of
-from shoal.scenario.workload.traffic import Traffic
+from shoal.scenario.validation.problems import all_programs, is_python, live_only, nodes_of, wrong_expectation
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
+from shoal.scenario.worlds.transcript import Printed
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
 
@@ -49,46 +43,31 @@ PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
+UNSEEN_S = 1.0
+"""After this time between two calls, a problem that is seen again may be a new one."""
 ACTIONS_MAX = 1000
 """How many of a script's latest actions are kept for a failure report."""
 
 
 class Refused(Exception):
-    """A host refused a request. The text is the Docker engine's own."""
+    """A host refused a request, or a step could not be done. The text says why."""
 
 
 class Session:
-    """Runs steps, requests and coroutines on a testbed. ``actions`` logs the latest ones as text."""
+    """Hands the steps of a script to a Run. ``actions`` logs what has happened last, as text."""
 
-    def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
-        """``python`` is the interpreter of simulated containers."""
+    def __init__(self, scenario: model.Scenario, testbed: Testbed, seed: int, runner: asyncio.Runner) -> None:
         self.testbed = testbed
-        self._python = python
-        self.docker = DockerClient(testbed)
+        self.run = Run(scenario, testbed, seed, lambda _, text: self.note(text, is_step=True))
+        self.docker = self.run.docker
         self.actions: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
-        self._runner = runner
-        self._steps = 0
-        self._refused: set[int] = set()
-        """The numbers of the steps for which the script got Refused."""
-        self.has_killed = False
-        """Whether Container.kill or restart has succeeded. These are not listed as faults."""
         self.known_at = 0.0
         """The time by which the other hosts know the newest container."""
-        self.logs = Logs(lambda: self.wait_for(testbed.output(others=True)))
-        self.unchecked: set[str] = set()
-        """Containers with the user's own programs, except those that the script has seen exit."""
-        self._crashed: BaseException | None = None
-        self._crashes = Verdict()
-        self._refusals: list[Finding] = []
-        """Scheduled restarts and resumes that failed in the background. The next call raises Refused."""
-        self._is_closed = False
-        self.tasks = TaskScope(self._remember)
-        self._living = dict.fromkeys(testbed.nodes())
-        """The running hosts. StepExecutor keeps this up to date."""
-        self._executor = StepExecutor(testbed, self.docker, self._living, self.tasks, self._not_returned)
-        self.watches = WatchRecorder(testbed, self.docker, self.note)
-        self.traffic = Traffic(testbed, self.docker, self.tasks, lambda *_: None)
-        """It has the workloads that the script has not finished yet."""
+        self.logs = Logs(self._output)
+        self.runner = runner
+        self._steps, self._calls = itertools.count(1), itertools.count(-1, -1)
+        self._left_at = 0.0
+        """When the last call returned. Until the next one, a live run sees nothing."""
 
     def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
         """Run a coroutine and return its result. Raises RuntimeError in async code, and after ``close``.
@@ -101,19 +80,25 @@ class Session:
 
         try:
             check_no_loop()
-            if self._is_closed:
+            if self.run.tasks.is_closed:
                 raise RuntimeError("this swarm has ended: use it inside its with block")
         except RuntimeError:
             if asyncio.iscoroutine(work):
                 work.close()  # or Python warns that nobody awaited it
             raise
-        value = self._runner.run(finish())
+        if self.testbed.now() - self._left_at > UNSEEN_S:
+            for invariant in self.run.invariants.invariants:
+                invariant.start_anew()
+        try:
+            value = self.runner.run(finish())
+        finally:
+            self._left_at = self.testbed.now()
         if ignores_crashes:
             return value
-        if self._crashed is not None:
-            raise self._crashed
-        if self._refusals:
-            raise Refused(self._refusals.pop(0).sentence)
+        if self.run.crash is not None:
+            raise self.run.crash
+        for number in filter(None, self.run.log.found):  # a kill or a pause could not be undone
+            raise Refused(self.run.log.found.pop(number).findings[0].sentence)
         return value
 
     def sleep(self, seconds: float) -> None:
@@ -134,80 +119,75 @@ class Session:
         at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
+    def _output(self) -> Printed:
+        self.run.tests_containers = True
+        return self.wait_for(self.testbed.output(others=True))
+
     def journal(self) -> list[LogLine]:
         """Return the containers' output, the script's actions and notes on lost output, sorted by time."""
         printed = self.wait_for(self.testbed.output(others=True), ignores_crashes=True)
         gaps = (LogLine(self.testbed.now(), "", str(gap)) for gap in printed.gaps)
         return sorted([*log_lines(printed.lines), *self.actions, *gaps], key=lambda line: line.at)
 
-    async def faults(self) -> tuple[FaultEffect, ...]:
-        """Return what each fault has affected so far."""
-        subject = Subject(containers=bool(self.docker.containers), services=False)
-        return await self._executor.faults.effects(subject)
-
-    def check(self) -> tuple[Verdict, tuple[str, ...], bool]:
-        """Check what the script does not assert: crashes, invariants, failed programs and idle faults.
-
-        Returns the verdict without idle faults, a message for each of those, and whether any fault has acted.
-        """
-        look = partial(self.wait_for, ignores_crashes=True)
-        broken: list[Finding] = []
-        snapshot = look(self.testbed.snapshot())
-        if snapshot.members:  # hosts that have formed swarms of their own use other stores
-            InvariantRunner(create_invariants(), broken.append, self.testbed.now).snapshot(snapshot)
-        programs = look(self.testbed.output()).programs if self.unchecked else ()
-        self._crashes += self.testbed.take_crashes()
-        faults = look(self.faults())
-        undecided = (*failed_starts(programs, self.unchecked), *unreached(faults))
-        undecided += tuple(
-            f"the workload {one.spec.name} is not judged: call its finish()" for one in self.traffic.workloads
-        )
-        idle = (one for one in faults if one.idle and not one.unreached and one.step not in self._refused)
-        return (
-            self._crashes + Verdict((*self._refusals, *broken), undecided),
-            tuple(map(idle_text, idle)),
-            self.has_killed or any(one.matched for one in faults),
-        )
+    def verdict(self, leave_out: Check | None = None) -> Verdict:
+        """Return the verdict of the run so far."""
+        self.wait_for(self.run.recover(), ignores_crashes=True)
+        return self.wait_for(self.run.result(leave_out=leave_out), ignores_crashes=True).verdict
 
     # -- steps and requests -----------------------------------------------------------------------
 
     def do(self, action: str, options: dict[str, Any]) -> str:
-        """Run a scenario step. ``options`` are its fields.
+        """Run a scenario step. ``options`` are its fields. Raises ValueError, and as ``play`` does."""
+        step = _step(action, options)
+        for reason in wrong_aims(step, self.run.watches.specs):
+            raise ValueError(reason)
+        for _, reason in wrong_expectation(step) if isinstance(step, model.ExpectStep) else ():
+            raise ValueError(f"{action}: {reason}")
+        return self.play(step, is_listed=not isinstance(step, model.WaitStep))
 
-        Raises Refused and ValueError; Undecided unless each role has one holder; TimeoutError for `wait`.
+    def play(self, step: AnyStep, *, is_listed: bool = True) -> str:
+        """Run a step, and return its output. Only listed steps count for default ids and ``Swarm.faults``.
+
+        Raises Refused; Undecided unless each role has one holder; TimeoutError for `wait`; AssertionError for
+        `expect`. The script may catch these, so they are no part of the run's verdict.
         """
+        run = self.run
+
+        async def attempt(number: int, step: AnyStep) -> StepResult:
+            await run.do(number, step)
+            return self._taken(number)
+
+        if roles_of(step):
+            if (
+                aimed := self.wait_for(run.aim(number := next(self._calls), step), ignores_crashes=True)
+            ) is None:
+                raise Undecided(f"{describe(step)} was {self._taken(number).said}")
+            step = aimed
         try:
-            step = _step(action, options)
-            for reason in wrong_aims(step, self.watches.specs):
-                raise ValueError(reason)
-            if isinstance(step, model.WaitStep):
-                if problem := self.wait_for(self.watches.wait(step)):
-                    raise TimeoutError(f"{describe(step)}: {problem}")
-                return ""
-            step = self._checked(self.wait_for(self.watches.aim(step))[0] if roles_of(step) else step)
-        except NotAimed as error:
-            raise Undecided(f"{action} was not done: {error}") from None
-        except NodeError as error:
-            raise Refused(str(error)) from None
-        self._steps += 1
-        try:
-            self.note(describe(step), is_step=True)
+            step = self._checked(step)
             if name := _started_by(step):
                 self.logs.starts(name)
-            said = self.wait_for(self._executor.do(self._steps, step))
-        except (StepFailed, Unsupported, NodeError) as problem:
-            self._refused.add(self._steps)
-            raise Refused(str(problem)) from None
-        if isinstance(step, model.RunStep) and step.container.files:
-            self.unchecked.add(step.name)
-        return said
+                run.seen_exits -= {name} if isinstance(step, model.RunStep) else set()
+            done = self.wait_for(attempt(next(self._steps if is_listed else self._calls), step))
+        except (Unsupported, NodeError) as error:
+            raise Refused(str(error)) from None
+        if done.problem and isinstance(step, model.WaitStep | model.ExpectStep):
+            raise (TimeoutError if isinstance(step, model.WaitStep) else AssertionError)(
+                f"{done.what}: {done.problem}"
+            )
+        if done.problem:
+            raise Refused(done.problem)
+        return done.said
+
+    def _taken(self, number: int) -> StepResult:
+        """Return the result of a step. If it has not passed, that is for the script to judge."""
+        log = self.run.log
+        if log.found.pop(number, None) is not None:
+            log.excused.add(number)
+        return log.steps[number][1]
 
     def _checked(self, step: AnyStep) -> AnyStep:
         """Validate a step against the current state, and return it with absolute folder paths."""
-        if isinstance(step, model.ExpectStep):
-            raise ValueError(
-                "expect works only in scenario files: in a script, use for example ping and wait_until"
-            )
         check_hosts([name for _, name in nodes_of(step)], self.testbed.nodes())
         alone = model.Scenario(title="", timeline=(step,))
         for _, reason in live_only(alone, "use shoal.live()") if self.testbed.world == "simulated" else ():
@@ -216,11 +196,11 @@ class Session:
             if not Path(program.files).is_dir():
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
             if self.testbed.world == "simulated" and is_python(program):
-                require_jails(self._python)
+                require_jails(self.run.scenario.settings.get("python") or sys.executable)
         if (
             isinstance(step, model.KillStep | model.PauseStep | model.RestartStep)
             and step.node
-            and step.node not in self._living
+            and step.node not in self.docker.living
         ):
             raise Refused(f"{step.node} does not run: start it first")
         return with_folders(alone, Path.cwd()).timeline[0]
@@ -228,6 +208,7 @@ class Session:
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
+        self.docker.knows_all &= method.upper() in ("GET", "HEAD")
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
         if not ok(outcome):
             raise Refused(error_message(outcome))
@@ -237,30 +218,9 @@ class Session:
         """Wait until all running hosts know a network. Give up after SPREAD_S: some may be cut off."""
         with suppress(TimeoutError):
             async with asyncio.timeout(SPREAD_S):
-                for host in tuple(self._living):
+                for host in tuple(self.docker.living):
                     while not await self.docker.knows_network(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
-
-    def heal(self) -> None:
-        """End all faults and pauses now."""
-
-        self.note("heal everything")
-        self.wait_for(self._executor.end_all())
-
-    # -- its end ----------------------------------------------------------------------------------
-
-    def _remember(self, name: str, error: BaseException) -> None:
-        self._crashed = error
-        finding = Finding("crash", f"{name} ended with {error!r}", self.testbed.now(), subject=name)
-        self._crashes += Verdict((finding,))
-
-    def _not_returned(self, step: model.LifecycleStep, text: str) -> None:
-        self._refusals.append(Finding("step", text, self.testbed.now(), subject=describe(step)))
-
-    async def close(self) -> None:
-        """Cancel the background tasks, and reject further calls."""
-        self._is_closed = True
-        await self.tasks.close()
 
 
 def check_no_loop() -> None:

@@ -9,6 +9,8 @@ from typing import Any, TypeVar
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.schema.model import HealStep
+from shoal.scenario.schema.values import Seconds
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import PROPAGATION_S, Session
@@ -114,13 +116,17 @@ class Swarm(SystemCalls):
         return story(self._session.journal())
 
     def verdict(self) -> Verdict:
-        """Return what Shoal itself has found, such as crashes, and programs that never started.
+        """Return the verdict so far, by the checks of a scenario. With no fault in force, await recovery.
 
         It is undecided if a fault affected nothing. If the script used ``random``, one that did is enough.
         """
-        verdict, idle, has_acted = self._session.check()
-        is_drawn = self.random.getstate() != self._unused_random
-        return verdict if is_drawn and has_acted else verdict + Verdict(undecided=idle)
+        self._session.run.is_random = self.random.getstate() != self._unused_random
+        return self._session.verdict()
+
+    def finish(self) -> Verdict:
+        """End all faults and the traffic, as the end of a scenario does, and return the verdict."""
+        self._session.wait_for(self._session.run.finish(), ignores_crashes=True)
+        return self.verdict()
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
@@ -139,7 +145,8 @@ class Swarm(SystemCalls):
     def do(self, action: str, *, seconds: float | None = None, **options: Any) -> str:
         """Run any step of the scenario language: a fault, or a user's action.
 
-        Raises Refused, and ValueError if an option or the name of a host is wrong.
+        Raises Refused, and ValueError if an option or the name of a host is wrong. An `expect` that is not
+        met raises AssertionError.
 
         ``action`` and ``options`` are those of docs/scenarios.md; ``seconds`` is how long a fault lasts.
 
@@ -152,12 +159,15 @@ class Swarm(SystemCalls):
 
     @property
     def faults(self) -> tuple[FaultEffect, ...]:
-        """What each fault has affected so far: ``assert swarm.faults[0].hits``. ``str`` describes one."""
-        return self.wait_for(self._session.faults())
+        """What each fault has affected so far: ``assert swarm.faults[0].hits``. ``str`` describes one.
+
+        ``Container.kill`` and ``Container.restart`` are not listed.
+        """
+        return tuple(one for one in self.wait_for(self._session.run.effects()) if one.step > 0)
 
     def heal(self) -> None:
-        """End all faults and pauses now."""
-        self._session.heal()
+        """End all faults now, also pauses and kills with a duration. Raises Refused."""
+        self._session.play(HealStep(at=Seconds()), is_listed=False)
 
     def kill(self, host: str) -> None:
         """Kill a host at once, as a power cut does."""

@@ -1,4 +1,4 @@
-"""The calls of a Swarm that test a whole system: Compose projects, watches, roles and workloads."""
+"""The calls of a Swarm that test a whole system: Compose projects, watches, roles, traffic and rules."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from shoal.judge.verdict import Undecided
 from shoal.scenario.compose.project import Project
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.roles import NotAimed, wrong_role, wrong_watch
+from shoal.scenario.schema.rules import wrong_rule
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
 from shoal.scenario.workload.clients import Workload as Clients
@@ -43,10 +46,10 @@ class Workload:
         """
         session = self._session
         if self._result is None:
-            session.heal()
-            session.wait_for(self._clients.finish(session.watches.unsettled))
+            session.play(HealStep(at=Seconds()), is_listed=False)
+            session.wait_for(self._clients.finish(session.run.watches.unsettled))
             self._result = self._clients.result()
-            session.traffic.workloads.remove(self._clients)
+            session.run.traffic.workloads.remove(self._clients)
             session.note(f"{self._result.name}: {self._result.sentence}")
         if not self._result.verdict.findings:
             self._result.verdict.require()
@@ -59,7 +62,6 @@ class SystemCalls:
     def __init__(self, session: Session, seed: int) -> None:
         self._session = session
         self.seed = seed
-        self._workloads = 0
 
     def compose(self, file: str | os.PathLike[str], **options: Any) -> Mapping[str, Container]:
         """Start a Compose project on a live swarm, and wait until its services are healthy.
@@ -89,6 +91,7 @@ class SystemCalls:
         scenario = project.completed(scenario)
         if problem := session.wait_for(set_up(scenario, testbed, session.docker, running.up)):
             raise Refused(problem)
+        session.wait_for(session.run.include(scenario))
         session.known_at = testbed.now() + PROPAGATION_S
         placed = session.docker.containers
         return {
@@ -104,15 +107,27 @@ class SystemCalls:
         """
         session = self._session
         fields = {"containers": self._names(containers), "command": command, **options}
-        spec = scenario_part("watch", {"watch": {name: fields}}).watch[name]
-        _check("watch", (reason for _, reason in wrong_watch(spec)))
-        if name in session.watches.specs:
+        part = scenario_part("watch", {"watch": {name: fields}})
+        _check("watch", (reason for _, reason in wrong_watch(part.watch[name])))
+        if name in session.run.watches.specs:
             raise ValueError(f'there is a watch "{name}" already')
+        session.wait_for(session.run.include(part))
 
-        async def start() -> None:
-            session.watches.start(name, spec, session.tasks)
+    def traffic(self, container: str | Container, to: str, **options: Any) -> None:
+        """Send requests from a container in the background, as `traffic` does. Raises ValueError.
 
-        session.wait_for(start())
+        ``options``: kind, every, timeout, and may_lose, which fails the swarm's verdict if more are lost.
+        """
+        self._start("traffic", {**options, "from": self._names([container])[0], "to": to})
+
+    def judge(self, **rule: Any) -> None:
+        """Add a rule of `judge` to the swarm's verdict: ``judge(printed="PANIC", at_most=0)``.
+
+        Raises ValueError.
+        """
+        part = scenario_part("judge", {"judge": [rule]})
+        _check("judge", filter(None, map(wrong_rule, part.judge)))
+        self._session.wait_for(self._session.run.include(part))
 
     def find(self, role: str, timeout_s: float = 0.0) -> Container:
         """Return the container that has a role, such as "role=master", now or within ``timeout_s``.
@@ -120,9 +135,9 @@ class SystemCalls:
         Raises Undecided if none has it, or several do, and ValueError if there is no such watch.
         """
         session = self._session
-        _check("find", filter(None, [wrong_role(role, session.watches.specs)]))
+        _check("find", filter(None, [wrong_role(role, session.run.watches.specs)]))
         try:
-            name = session.wait_for(session.watches.holder(role, timeout_s))
+            name = session.wait_for(session.run.watches.holder(role, timeout_s))
         except NotAimed as error:
             raise Undecided(str(error)) from None
         return Container(session, name, session.docker.containers[name].node)
@@ -135,19 +150,19 @@ class SystemCalls:
         Raises ValueError. The swarm's verdict is undecided until ``finish`` is called on the result.
         """
         session = self._session
-        fields = {**options, "from": self._names(containers), "model": model}
-        (spec,) = scenario_part("workload", {"traffic": [fields]}).traffic
-        _check("workload", (reason for _, reason in (*wrong_traffic(spec), *limits.problems(spec))))
-        if spec.client_count + sum(one.spec.client_count for one in session.traffic.workloads) > CLIENTS_MAX:
+        self._start("workload", {**options, "from": self._names(containers), "model": model})
+        clients = session.run.traffic.workloads[-1]
+        clients.is_scripted = True
+        return Workload(session, clients)
+
+    def _start(self, call: str, fields: dict[str, Any]) -> None:
+        run, part = self._session.run, scenario_part(call, {"traffic": [fields]})
+        (spec,) = part.traffic
+        _check(call, (reason for _, reason in (*wrong_traffic(spec), *limits.problems(spec))))
+        if spec.client_count + sum(one.spec.client_count for one in run.traffic.workloads) > CLIENTS_MAX:
             raise ValueError(f"all workloads together have at most {CLIENTS_MAX} clients")
-
-        async def start() -> None:
-            session.traffic.start(self._workloads, spec, self.seed)
-
-        session.note(f"start the workload {spec.name}")
-        session.wait_for(start())
-        self._workloads += 1
-        return Workload(session, session.traffic.workloads[-1])
+        self._session.note(f"start the {call} {spec.name}")
+        self._session.wait_for(run.include(part))
 
     def _names(self, containers: Iterable[str | Container]) -> list[str]:
         """Return the names of containers. Raises ValueError if one is unknown."""

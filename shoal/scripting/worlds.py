@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sys
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
@@ -16,20 +17,26 @@ from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
-from shoal.scripting.session import Session, check_no_loop
+from shoal.scenario.schema.model import Scenario
+from shoal.scripting.session import Session, check_no_loop, scenario_part
 from shoal.scripting.swarm import Swarm
 from shoal.simulator.loop import VirtualLoop
 from shoal.simulator.play import play as play_simulated
 from shoal.simulator.play import replayed
 from shoal.simulator.testbed import open_world
-from shoal.simulator.world import World
 
 
 @contextmanager
 def simulated(
-    nodes: int = 3, seed: int = 0, settings: Mapping[str, str] | None = None, *, formed: bool = True
+    nodes: int = 3,
+    seed: int = 0,
+    settings: Mapping[str, str] | None = None,
+    *,
+    formed: bool = True,
+    recovery: float | None = None,
 ) -> Iterator[Swarm]:
     """A simulated swarm on virtual time. The same seed always gives the same run.
 
@@ -37,7 +44,8 @@ def simulated(
     ``settings`` are settings of every node (`python -m shoal.node --help`), such as ``{"lease_s": "2"}``.
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
     `docker swarm init` and `join`. At the end of the block, raises AssertionError or Undecided unless
-    ``Swarm.verdict`` passes; a fault that touched nothing gives only a UserWarning.
+    ``Swarm.finish`` passes; a fault that touched nothing gives only a UserWarning. ``recovery`` is the key of
+    scenario files, in seconds.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -55,28 +63,17 @@ def simulated(
     check_no_loop()
     if nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
+    scenario = _scenario(settings or {}, recovery)
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
-
-        async def begin() -> tuple[World, Session]:
-            world, testbed = await open_world(seed, nodes, swarm=formed, settings=settings)
-            testbed.begin()
-            python = str((settings or {}).get("python") or sys.executable)
-            return world, Session(testbed, runner, python)
-
-        async def end() -> None:
-            await session.close()
-            await world.end()
-
-        world, session = runner.run(begin())
+        world, testbed = runner.run(open_world(seed, nodes, swarm=formed, settings=settings))
         try:
-            yield Swarm(session, seed)
-            _require_verdict(session)
+            yield from _script(Session(scenario, testbed, seed, runner))
         finally:
-            runner.run(end())
+            runner.run(world.end())
 
 
 @contextmanager
-def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
+def live(name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | None = None) -> Iterator[Swarm]:
     """A live cluster: real processes, real etcd, real time. Raises ClusterError.
 
     With a ``name``, this is a cluster that is already up: at the end, everything that the script created is
@@ -85,41 +82,49 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
     ``simulated`` does.
     """
     check_no_loop()
-    started = name or f"script-{os.getpid()}"
+    scenario, started = _scenario({}, recovery), name or f"script-{os.getpid()}"
     if not name:
         lifecycle.start(ClusterOptions(name=started, nodes=nodes, temporary=True, broker=""), lambda _: None)
+
+    async def enter() -> LiveTestbed:
+        return await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
+
     try:
         with asyncio.Runner() as runner:
-
-            async def begin() -> tuple[LiveTestbed, Session]:
-                testbed = await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
-                testbed.begin()
-                return testbed, Session(testbed, runner)
-
-            async def end() -> None:
-                await session.close()
-                await testbed.__aexit__(None, None, None)
-
-            testbed, session = runner.run(begin())
+            testbed = runner.run(enter())
             try:
-                yield Swarm(session, seed)
-                _require_verdict(session, testbed.crash_logs.unchecked.undecided)
+                yield from _script(Session(scenario, testbed, seed, runner), testbed.crash_logs.unchecked)
             finally:
-                runner.run(end())
+                runner.run(testbed.__aexit__(None, None, None))
     finally:
         if not name:
             lifecycle.stop(started)
 
 
-def _require_verdict(session: Session, tolerated: tuple[str, ...] = ()) -> None:
-    """Raise unless the verdict passes.
+def _scenario(settings: Mapping[str, str], recovery: float | None) -> Scenario:
+    """Return the keys of a scenario that a script has from its start. Raises ValueError."""
+    scenario = scenario_part("recovery", {} if recovery is None else {"recovery": recovery})
+    return replace(scenario, settings={name: str(value) for name, value in settings.items()})
+
+
+def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swarm]:
+    """Yield the swarm of a script. Afterwards, raise unless its verdict passes.
 
     An idle fault and the ``tolerated`` reasons for undecided only warn, so that older scripts still run.
     """
-    verdict, idle, _ = session.check()
-    for text in (*(f"the fault {text}" for text in idle[:1]), *tolerated):
+    try:
+        session.testbed.begin()
+        session.wait_for(session.run.begin())
+        yield (swarm := Swarm(session, session.run.seed))
+        whole = swarm.finish()
+        needed = session.verdict(leave_out=idle_faults) if whole.undecided else whole
+    finally:
+        session.runner.run(session.run.tasks.close())
+    reasons = tolerated.undecided if tolerated is not None else ()
+    idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
+    for text in (*idle[:1], *reasons):
         warnings.warn(text, stacklevel=1)
-    Verdict(verdict.findings, tuple(one for one in verdict.undecided if one not in tolerated)).require()
+    Verdict(needed.findings, tuple(one for one in needed.undecided if one not in reasons)).require()
 
 
 def play(scenario: str | Path, seed: int = 0, *, live: bool = False) -> Result:

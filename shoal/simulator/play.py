@@ -17,7 +17,8 @@ import msgspec
 from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.faults.chaos import drawn
-from shoal.scenario.play.run import Emit, ScenarioRunner, ignore
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.play.timeline import Timeline
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.model import AnyStep, Scenario
 from shoal.scenario.validation.problems import all_programs, is_python, live_only
@@ -156,10 +157,10 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         log.emit("said", what=what)
         options.emit(at, what)
 
-    runner = ScenarioRunner(scenario, testbed, emit=log_and_emit, late=late)
+    timeline = Timeline(scenario, testbed, seed, emit=log_and_emit, late=late)
     try:
         watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
-        result = await runner.play(seed, options.until)
+        result = await timeline.play(options.until)
         if watching is not None:
             watching.cancel()
             with contextlib.suppress(asyncio.CancelledError):

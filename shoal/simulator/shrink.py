@@ -20,7 +20,6 @@ from shoal.judge.verdict import Finding
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.schema import model
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.planned import LASTING
 from shoal.scenario.schema.rules import describe_rule
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
@@ -134,10 +133,10 @@ class Shrinker:
 
     def _shorter(self, scenario: Scenario) -> Scenario:
         for number, step in enumerate(scenario.timeline):
-            if not isinstance(step, LASTING) or not step.lasts:
+            if not (duration := model.duration_of(step)):
                 continue
             for halvings in range(1, 8):
-                lasts = step.lasts / 2**halvings
+                lasts = duration / 2**halvings
                 changed = _changed(scenario, number, lasts=Seconds(round(lasts, 3)))
                 if lasts < SHORTEST_S or not self._still_fails(changed):
                     break

@@ -133,8 +133,8 @@ class SimulatedTestbed(WorldListener):
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         now = self._world.clock.now()
         for host in self._world.hosts.values():
-            if not ids:
-                host.disk.faults.clear()
+            for fault in [one for one in host.disk.faults if not ids or one.id in ids]:
+                del host.disk.faults[fault]
             if host.agent is not None:
                 faults = host.agent.faults
                 faults.heal(ids or [seen.fault.id for seen in faults.list(now)], now)
@@ -146,7 +146,7 @@ class SimulatedTestbed(WorldListener):
 
     async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
         disk = self._world.hosts[node].disk
-        fault = DiskFault(step.container, step.delay, step.error)
+        fault = DiskFault(step.container, step.delay, step.error, id=step.id)
         disk.faults[fault] = None
         self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
         return lambda: fault.hits

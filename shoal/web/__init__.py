@@ -4,6 +4,6 @@
     a simulation   --runs.py------+--> recorder.py, walks.py --> journal.py
                                                                      +--> document.py: one file with page/
 
-A report begins with the user's own system (system.py), and has words for Shoal's names (plain_words.py).
+For the report of a run, shoal/report/run_page.py adds its result.
 The page changes a cluster only by running the commands that it displays (actions.py, terminals.py).
 """

@@ -13,9 +13,9 @@ from typing import Any
 import msgspec
 
 from shoal.cluster.capture.packets import MEANINGS
+from shoal.node.datapath.drops import Drop
 from shoal.report.markup import Markup, document, tag
 from shoal.web.journal import Journal
-from shoal.web.plain_words import plain_reason, plain_record
 from shoal.web.walks import pcapng_head
 
 FOLDER = Path(__file__).with_name("page")
@@ -77,13 +77,10 @@ def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
         **MEANINGS,
         "not_arrived": "it was not seen to arrive: its receiver may be away, or it is very late",
     }
-    records = journal.records
-    if "run" in about:
-        records = [plain_record(record) for record in records]
-        meanings = {plain_reason(name): text for name, text in meanings.items()}
-    complete = {"origin": None, **about, "meanings": meanings, "pcapng": pcapng_head()}
+    words = {**{drop.value: drop.words for drop in Drop}, "not_arrived": "not arrived"}
+    complete = {"origin": None, **about, "meanings": meanings, "words": words, "pcapng": pcapng_head()}
     return msgspec.json.encode(
-        {"about": complete, "begin": journal.begin, "now": journal.now, "records": records},
+        {"about": complete, "begin": journal.begin, "now": journal.now, "records": journal.records},
         enc_hook=float,
     )
 

@@ -133,7 +133,7 @@ def _fault(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
     return {
         "id": seen.fault.id,
         "node": node,
-        "text": describe(seen),
+        "text": describe(seen, in_words=True),
         "cuts": cuts and not (Plane.CONTAINERS not in scope.planes and scope.selects_packets),
         "peers": scope.peers,
         "direction": scope.direction,

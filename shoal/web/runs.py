@@ -1,4 +1,4 @@
-"""Records the journal of a simulated or live scenario run, and builds the summary shown beside it."""
+"""Records the journal of a simulated or live scenario run."""
 
 from __future__ import annotations
 
@@ -8,29 +8,19 @@ import dataclasses
 import math
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
-from typing import Any
 
-from msgspec.structs import replace
-
-from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
 from shoal.node.swarm.address_book import LAN
-from shoal.report import messages
-from shoal.report.summary import summary
-from shoal.report.system import about_system
-from shoal.scenario.faults.fork import forks_of
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.model import ExpectStep, Scenario
-from shoal.scenario.schema.planned import last_end
+from shoal.scenario.schema.planned import length_of
 from shoal.scenario.worlds.testbed import Testbed
 from shoal.scenario.worlds.transcript import Gap, Printed
 from shoal.simulator.play import play_watched
 from shoal.simulator.world import World
 from shoal.web.journal import Journal
-from shoal.web.plain_words import plain_hop
 from shoal.web.recorder import Recorder
 from shoal.web.walks import Walks
 
@@ -39,7 +29,6 @@ ANSWERS_MAX = 20_000
 """The budget of node polls in a simulated run. A longer or larger run is sampled less often."""
 NETWORKS_MAX = 6
 """Packets are recorded on at most this many networks."""
-STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
 
 
 @dataclass(slots=True)
@@ -61,7 +50,7 @@ def _networks(journal: Journal) -> list[str]:
 def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]:
     """Simulate a scenario and record its journal. Recording does not change the run that a seed gives."""
     recording = Recording()
-    lasts_s = max(scenario.lasts, last_end(scenario.timeline), *(step.at for step in scenario.timeline))
+    lasts_s = length_of(scenario)
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
 
     async def watch(world: World, testbed: Testbed) -> None:
@@ -145,59 +134,3 @@ async def recorded_live(
         recording.journal.advance(collector.now)
     if not collecting.cancelled():
         collecting.result()
-
-
-def about_run(recording: Recording, scenario: Scenario, result: Result, again: str) -> dict[str, Any]:
-    """Return what the page shows of a run beside its journal. ``again`` is the command that repeats it."""
-    forks = forks_of(scenario) if result.world == "simulated" else {}
-    findings = tuple(
-        dataclasses.replace(one, packets=tuple(map(plain_hop, one.packets)))
-        for one in result.verdict.findings[:FAILURES_MAX]
-    )
-    verdict = Verdict(findings, result.undecided[:FAILURES_MAX])
-    shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict, workloads=())
-    return {
-        "title": scenario.title,
-        "origin": recording.origin,
-        "is_fork": " --without " in again,
-        "run": {
-            "about": scenario.about.strip(),
-            "again": again,
-            "summary": [*summary(scenario, result)],
-            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()).as_json(),
-            "messages": [*messages.text(result)],
-            "system": about_system(scenario, result),
-            "lanes": _lanes(scenario, result),
-            "forks": [
-                {"step": number + 1, "what": describe(scenario.timeline[number]), "until": until}
-                for number, until in forks.items()
-            ],
-        },
-    }
-
-
-def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
-    """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text)."""
-    names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
-    changes = [
-        (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
-    ]
-    changes += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
-    for service in result.services:
-        name = f"{service.name} on {service.node}"
-        changes.append((0.0, name, True, "runs"))
-        for outage in service.outages:
-            changes += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
-            if outage.ended is not None:
-                changes.append((outage.ended, name, True, "runs"))
-    lanes: dict[str, list[tuple[float, bool, str]]] = {}
-    for at, name, ok, said in sorted(changes, key=lambda one: one[0]):
-        lane = lanes.setdefault(name, [])
-        if not lane or lane[-1][1:] != (ok, said):
-            lane.append((at, ok, said))
-    for lane in lanes.values():
-        if len(lane) > BARS_MAX:
-            lane[BARS_MAX:] = [
-                (lane[BARS_MAX][0], False, f"{len(lane) - BARS_MAX} more changes are not shown")
-            ]
-    return lanes

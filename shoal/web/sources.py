@@ -73,13 +73,14 @@ class RunSource:
         self.journal, self.about = self._thread.submit(self._play, []).result()
 
     def _play(self, forks: list[str]) -> tuple[Journal, dict[str, Any]]:
+        from shoal.report.run_page import about_run
         from shoal.scenario.faults.fork import forked
-        from shoal.web.runs import about_run, record_simulation
+        from shoal.web.runs import record_simulation
 
         scenario = forked(self._scenario, forks)
         recording, result = record_simulation(scenario, self._seed)
         again = " --without ".join([self._again, *forks])
-        return recording.journal, about_run(recording, scenario, result, again)
+        return recording.journal, about_run(scenario, result, again, recording.origin)
 
     async def follow(self) -> None:
         await asyncio.Event().wait()

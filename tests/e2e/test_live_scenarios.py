@@ -20,7 +20,7 @@ import pytest
 from shoal.scenario.files.load import load
 from shoal.scenario.incidents.incident import incident, names
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.planned import last_end
+from shoal.scenario.schema.planned import length_of
 from tests.e2e.side_by_side import Environment, side_by_side
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -43,7 +43,7 @@ class Play:
 
 
 def lasting(scenario: Scenario) -> float:
-    return max(scenario.lasts, last_end(scenario.timeline), *(step.at for step in scenario.timeline))
+    return length_of(scenario)
 
 
 def plays() -> Iterator[Play]:

@@ -34,7 +34,7 @@ class Store:
     def __init__(self, model):
         self.model, self.items, self.holder = model, [], ""
         self.containers, self.down, self.running = {"aa": None, "bb": None}, set(), 0
-        self.power_failures = []
+        self.faults = {}
 
     def has_lost_host(self, _name):
         return False
@@ -86,7 +86,7 @@ def run(store, more="", meanwhile=lambda: None, unsettled=lambda: ""):
         crashes = []
         tasks = TaskScope(lambda _, error: crashes.append(error))
         store.start = store.now()
-        workload = workloads.Workload(spec, store, store, tasks, "seed")
+        workload = workloads.Workload(spec, store, store, store, tasks, "seed")
         tasks.start(workload.run(lambda: spec.client_count), "workload")
         await asyncio.sleep(5.02)
         meanwhile()

@@ -47,7 +47,8 @@ class LiveDisks:
     ) -> None:
         self._directories, self._get = directories, get
         self._containers: dict[str, dict[str, _Container]] = {node: {} for node in directories}
-        self._faults: list[fault_files.FaultFile] = []
+        self._faults: dict[fault_files.FaultFile, str] = {}
+        """The id of each."""
         self._since_ns = dict.fromkeys(directories, time.time_ns())
         """By node: servers that began after this time must be alive."""
         self._away: set[str] = set()
@@ -67,22 +68,23 @@ class LiveDisks:
         self._heal([one for one in self._faults if one.fault.until + one.fault.delay_s < now])
         fault = fault_files.DiskFault(volumes, now + step.lasts, float(step.delay), step.error)
         try:
-            self._faults.append(file := fault_files.FaultFile(self._directories[node], fault))
+            file = fault_files.FaultFile(self._directories[node], fault)
         except OSError as error:
             raise Unsupported(f"the fault cannot be written for {node}: {error}") from None
+        self._faults[file] = step.id
         await asyncio.sleep(fault_files.NOTICE_S)
         return file.hits
 
-    async def heal(self) -> None:
-        """End all faults of this object."""
-        if self._faults:
-            self._heal(self._faults)
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        """End the faults of this object that have these ids, or all."""
+        if faults := [one for one, name in self._faults.items() if not ids or name in ids]:
+            self._heal(faults)
             await asyncio.sleep(fault_files.NOTICE_S)
 
     def _heal(self, faults: list[fault_files.FaultFile]) -> None:
         for fault in faults:
             fault.heal()
-        self._faults = [one for one in self._faults if one not in faults]
+            del self._faults[fault]
 
     # -- nodes that go and come -------------------------------------------------------------------
 

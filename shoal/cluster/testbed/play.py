@@ -16,7 +16,8 @@ from shoal.cluster.testbed.refusals import impossible, refusal
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.project import Project
 from shoal.scenario.faults.chaos import drawn
-from shoal.scenario.play.run import Emit, ScenarioRunner, ignore
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.play.timeline import Timeline
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import ExpectStep, Scenario
@@ -98,4 +99,4 @@ async def _play(
             running = RunningProject(project, testbed, output.log, output.warn)
             testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await ScenarioRunner(scenario, testbed, emit=emit).play(seed, project=start)
+        return await Timeline(scenario, testbed, seed, emit=emit).play(project=start)

@@ -76,7 +76,7 @@ class LiveTestbed:
     ) -> None:
         """With ``observes``, packets that pass the switchboards are recorded to explain failures.
 
-        With ``keeps``, nothing is undone at the end. Without ``follows``, the testbed has no ``output``.
+        With ``keeps``, nothing is undone at the end. Without ``follows``, ``output`` is empty.
         ``is_new``: the cluster was started for this run, so crashes at its start count, too.
         """
         cluster = live(name, "real time")
@@ -233,8 +233,7 @@ class LiveTestbed:
 
         Raises NodeError if a fault remains. The next call retries.
         """
-        if not ids:
-            await self._disks.heal()
+        await self._disks.heal(ids)
         for faults in self._faults.values():
             faults.mark_healed(ids)
         calls = (self._faults[node].send_heals() for node, _ in self.reachable())
@@ -287,7 +286,8 @@ class LiveTestbed:
         return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
 
     async def output(self, *, others: bool = False) -> Printed:
-        assert self._follows, "this testbed does not follow containers"
+        if not self._follows:
+            return Printed()
         made = self._changes.made()
 
         def is_own(container: Named) -> bool:

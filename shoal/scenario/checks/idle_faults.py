@@ -5,55 +5,47 @@ Each fault written in the timeline must affect something. Of those that `chaos` 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-
 from shoal.judge.verdict import Verdict
-from shoal.scenario.results.fault_effects import FaultEffect, counted
-from shoal.scenario.schema.model import AnyStep, Scenario
-from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.schema.variant import Variant
 
 REASONS_MAX = 10
 """How many faults are given as reasons why a run is undecided."""
 
 
-def fault_verdict(scenario: Scenario, effects: Sequence[FaultEffect], *, is_whole: bool) -> Verdict:
-    """Return the reasons why faults leave a run undecided. ``is_whole``: the timeline ran to its end."""
-    variant = scenario if isinstance(scenario, Variant) else None
-    reasons = unreached(effects)
-    reasons += [
-        idle_text(one)
-        for one in effects
-        if one.idle and one.is_over and not one.is_drawn and not one.unreached
-        if variant is None or not variant.is_cut_short(scenario.timeline[one.step])
+def idle_faults(run: Evidence) -> Verdict:
+    """Return a reason for each written fault that has affected nothing, and one if no drawn fault has."""
+    variant = run.scenario if isinstance(run.scenario, Variant) else Variant.of(run.scenario)
+    reasons = [
+        f'"{one.what}" at {one.at:.1f} s touched nothing: {one.idle}'
+        for one in run.faults
+        if one.idle and (one.is_over or not run.is_cut)
+        if not (one.is_drawn or one.unreached or one.id in variant.cut_short)
     ]
-    if is_whole and variant is not None and variant.drawn is not None and not variant.is_fork:
-        reasons += _idle_chaos([effect for effect in effects if effect.is_drawn], variant.drawn)
+    if not run.is_cut and variant.drawn is not None and not variant.is_fork:
+        drawn = [one for one in run.faults if one.is_drawn]
+        if not variant.drawn:
+            reasons.append("chaos drew no fault with this seed: make `every` shorter, or `until` later")
+        elif drawn and not any(one.matched for one in drawn):
+            reasons.append(
+                f'no fault of chaos touched anything; the first is "{drawn[0].what}": {drawn[0].idle}'
+            )
+    return _undecided(reasons)
+
+
+def unreached_faults(run: Evidence) -> Verdict:
+    """Return a reason for each fault that cannot act in this world, and for those whose effect is unknown."""
+    reasons = [f'"{one.what}" cannot act here: {one.unreached}' for one in run.faults if one.unreached]
+    if dropped := sum(one.dropped_before for one in run.faults):
+        reasons.append(
+            f"the counts of the first {counted(dropped, 'fault')} were dropped, because a run keeps only "
+            f"{len(run.faults):,}: split it into shorter runs"
+        )
+    return _undecided([*dict.fromkeys(reasons)])
+
+
+def _undecided(reasons: list[str]) -> Verdict:
     if len(reasons) > REASONS_MAX:
         reasons[REASONS_MAX:] = [f"the same holds for {counted(len(reasons) - REASONS_MAX, 'more fault')}"]
     return Verdict(undecided=tuple(reasons))
-
-
-def unreached(effects: Sequence[FaultEffect]) -> list[str]:
-    """Return a reason for each fault that cannot act in this world, and for those whose effect is unknown."""
-    reasons = [f'"{one.what}" cannot act here: {one.unreached}' for one in effects if one.unreached]
-    if dropped := sum(one.dropped_before for one in effects):
-        reasons.append(
-            f"the counts of the first {counted(dropped, 'fault')} were dropped, because a run keeps only "
-            f"{len(effects):,}: split it into shorter runs"
-        )
-    return [*dict.fromkeys(reasons)]
-
-
-def idle_text(effect: FaultEffect) -> str:
-    """Return the message for a fault that affected nothing, with a hint."""
-    return f'"{effect.what}" at {effect.at:.1f} s touched nothing: {effect.idle}'
-
-
-def _idle_chaos(drawn: Sequence[FaultEffect], steps: Sequence[AnyStep]) -> Iterator[str]:
-    if not drawn and any(map(roles_of, steps)):
-        return  # each of them is undecided already, because it found no holder
-    if not drawn:
-        yield "chaos drew no fault with this seed: make `every` shorter, or `until` later"
-    elif not any(effect.matched for effect in drawn):
-        yield f'no fault of chaos touched anything; the first is "{drawn[0].what}": {drawn[0].idle}'

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import itertools
 
 from shoal.judge import (
     Finding,
@@ -13,8 +13,15 @@ from shoal.judge import (
     linearizable,
     read_history,
 )
+from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
-from shoal.scenario.results.workload_result import WorkloadResult, printed_history
+from shoal.scenario.results.workload_result import (
+    OperationResult,
+    WorkloadResult,
+    silences,
+    with_silences,
+)
 from shoal.scenario.schema.rules import ScenarioRule, describe_rule, judge_counts
 from shoal.scenario.worlds.transcript import Printed
 
@@ -24,34 +31,27 @@ GAPS_MAX = 5
 """How many reasons an undecided rule gives."""
 CLIENTS_MAX, STEPS_FOR_EACH = 8, 20
 """Limits of `_in_own_order`: the containers checked, and the search steps for each operation."""
+PRINTED_MAX = 20_000
+"""How many operations of a printed history a result keeps. The judge has seen all."""
 LATE_S = 0.05
 """The minimum uncertainty of a line's timestamp on a live cluster. A busy node reports a larger one."""
 
 
-def judged(
-    rules: Sequence[ScenarioRule],
-    printed: Printed,
-    end: float,
-    *,
-    simulated: bool,
-    histories: list[WorkloadResult] | None = None,
-) -> Verdict:
-    """Return the first finding of each rule, or why it is undecided. ``end`` is now.
-
-    The history of each rule with a model is appended to ``histories``.
-    """
+def rules(run: Evidence) -> Verdict:
+    """Return the first finding of each rule, or why it is undecided."""
     whole = Verdict()
-    for rule in rules:
-        verdict, history = _judged(rule, printed, end, 0.0 if simulated else LATE_S)
+    for rule in run.scenario.judge:
+        verdict, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
         whole += verdict
-        if history and histories is not None:
-            histories.append(printed_history(describe_rule(rule), rule.model, history, verdict))
+        if history:
+            run.histories.append(_shown(describe_rule(rule), MODELS[rule.model], history, verdict))
     return whole
 
 
-def _judged(
+def judge_rule(
     rule: ScenarioRule, printed: Printed, end: float, late_s: float
 ) -> tuple[Verdict, History | None]:
+    """Return the verdict of one rule, and the history that it has read. ``end`` is now."""
     name, history = describe_rule(rule), None
     gaps = printed.gaps_of(rule.containers)
     verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
@@ -106,7 +106,7 @@ def _in_own_order(rule: ScenarioRule, printed: Printed, late_s: float) -> Verdic
         ]
         history = read_history([*own, *others])
         steps_max = STEPS_FOR_EACH * len(history)
-        if findings := linearizable(history, MODELS[rule.model](), steps_max=steps_max).findings:
+        if findings := linearizable(history, MODELS[rule.model].checker(), steps_max=steps_max).findings:
             return Verdict(findings)
     return Verdict()
 
@@ -117,4 +117,45 @@ def _modelled(rule: ScenarioRule, history: History) -> Verdict:
         return Verdict(undecided=(f"{who} printed no operation",))
     if not any(operation.outcome is Outcome.OK for operation in history):
         return Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",))
-    return linearizable(history, MODELS[rule.model](), must_read=True)
+    return linearizable(history, MODELS[rule.model].checker(), must_read=True)
+
+
+def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Verdict) -> WorkloadResult:
+    """Return the result for a history that clients have printed, and that a rule has judged."""
+    reads = (model.read, "contains")
+    operations = tuple(
+        OperationResult(
+            client=one.client,
+            function=one.function,
+            kind="read" if one.function in reads else "write",
+            argument=one.argument,
+            result=len(one.result)
+            if model.functions.get(one.function) == "values" and isinstance(one.result, list)
+            else one.result,
+            began=round(one.begin, 6),
+            ended=round(one.begin if one.outcome is Outcome.UNKNOWN else one.end, 6),
+            outcome=one.outcome.value,
+        )
+        for one in itertools.islice(history, PRINTED_MAX)
+    )
+    answered = [one.function for one in history if one.outcome is Outcome.OK]
+    if verdict:
+        sentence = f"all {len(answered):,} confirmed operations are linearizable as a {model.name}"
+    else:
+        sentence = (
+            verdict.findings[0].sentence if verdict.findings else f"not decided: {verdict.undecided[0]}"
+        )
+    outages, is_cut = tuple(silences(operations)), len(history) > PRINTED_MAX
+    return WorkloadResult(
+        name=name,
+        model=model.name,
+        sentence=sentence if is_cut else with_silences(sentence, outages),
+        verdict=verdict,
+        began=operations[0].began,
+        ended=max(one.ended for one in operations),
+        confirmed=sum(function not in reads for function in answered),
+        lost=None,
+        operations=operations,
+        outages=outages,
+        notes=(f"only the first {PRINTED_MAX:,} of {len(history):,} operations are shown",) if is_cut else (),
+    )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import Program as Spec
 from shoal.scenario.schema.services import ScenarioService
@@ -17,12 +18,15 @@ SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
 ERRORS_MAX = 20
 
 
-def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
+def never_started(run: Evidence) -> Verdict:
     """Return undecided if a container that is named, or a program under test, has not started."""
-    ran = {program.container for program in printed.programs}
+    if run.is_cut:  # later steps have started nothing
+        return Verdict()
+    scenario, printed = run.scenario, run.output
+    ran = {*run.docker.containers, *(program.container for program in printed.programs)}
     missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
     specs = dict(_specs(scenario))
-    tested = _under_test(scenario, printed)
+    tested = _under_test(scenario, printed) - {*run.seen_exits}
     services = {program.service for program in printed.programs}
     missing += [
         f"no task of the service {name} ever ran"
@@ -31,14 +35,15 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
     ]
     if scenario.judge and not printed.programs:
         missing.append("the rules of judge have nothing to judge: no container ever ran")
-    missing += _unknown_targets(scenario, printed)
+    if run.docker.knows_all and not scenario.compose:  # else there are further names
+        missing += _unknown_targets(scenario, printed)
     has_no_time = not (scenario.timeline or scenario.lasts)
     can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
     if can_break and has_no_time and any(one.is_running for one in printed.programs):
         missing.append("the scenario ends at once, while its programs still run: give it steps, or `lasts`")
     if any(not gap.container for gap in printed.gaps):  # then nobody knows what ran
         missing = [str(gap) for gap in printed.gaps if missing and not gap.container]
-    return Verdict(undecided=(*dict.fromkeys(missing), *failed_starts(printed.programs, tested)))
+    return Verdict(undecided=(*dict.fromkeys(missing), *_failed_starts(printed.programs, tested)))
 
 
 def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
@@ -64,8 +69,6 @@ def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
 
 def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str]:
     """Yield a message for each unknown target of a probe that may fail, where a typo would pass unnoticed."""
-    if scenario.compose:  # its file has further names
-        return
     steps = scenario.timeline
     known = {"localhost", *(name for one in printed.programs for name in (one.container, one.service))}
     for name, spec in _specs(scenario, with_refused=True):
@@ -76,7 +79,7 @@ def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str
             yield f'no container, service or alias has the name "{name}": correct it, or write an address'
 
 
-def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
+def _failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
     """Yield a message for each container or service in ``names`` that failed to start, or was aborted."""
     for one in programs:
         if one.aborted and (one.service or one.container) in names:

@@ -24,8 +24,24 @@ class DockerClient(Commands):
         super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
-        self.power_failures: list[tuple[float, bool]] = []
-        """When a live host with containers was killed, and whether they had data folders."""
+        self.knows_all = True
+        """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
+
+    async def find_all(self) -> None:
+        """Track all existing containers, whoever created them, and take only responding nodes for living.
+
+        If containers share a name, prefer a running one, and then the one on the first node.
+        """
+        self.knows_all = False
+        for node in self._testbed.nodes():
+            listed = await self._testbed.request(node, "GET", "/containers/json?all=1")
+            if listed.code != 200:
+                del self.living[node]
+                continue
+            for container in json.loads(listed.text):
+                name, runs = min(container["Names"], key=len).lstrip("/"), container["State"] == "running"
+                if name not in self.containers or (runs and not self.containers[name].expected):
+                    self.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), expected=runs)
 
     # -- networks ---------------------------------------------------------------------------------
 
@@ -79,17 +95,13 @@ class DockerClient(Commands):
             self.containers[name] = PlacedContainer(spec.on, spec, list(spec.joins))
         return outcome
 
-    async def change(self, name: str, verb: Verb, node: str = "") -> Outcome:
-        """Apply a lifecycle operation to a container, and record whether it should be running.
-
-        With ``node``, the container need not be tracked here: the node reports any error.
-        """
-        placed = self.containers.get(name) or PlacedContainer(node, ScenarioContainer(on=node))
+    async def change(self, name: str, verb: Verb) -> Outcome:
+        """Apply a lifecycle operation to a container, and record whether it should be running."""
+        placed = self.containers[name]
         was_expected = placed.expected
         if verb != "unpause":
             placed.expected = verb not in ("kill", "stop")
-        path = f"/containers/{quote(name)}/{PATHS.get(verb, verb)}"
-        outcome = await self._testbed.request(node or placed.node, "POST", path)
+        outcome = await self.ask(name, "POST", f"/{PATHS.get(verb, verb)}")
         if not is_done(outcome) and verb not in ("stop", "unpause"):
             placed.expected = was_expected
         return outcome

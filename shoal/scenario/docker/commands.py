@@ -53,13 +53,13 @@ class Commands:
 
     def __init__(self, testbed: Testbed) -> None:
         self.containers: dict[str, PlacedContainer] = {}
-        self.down_nodes: set[str] = set()
-        """The nodes that the run has killed, and not started again."""
+        self.living = dict.fromkeys(testbed.nodes())
+        """The nodes that should be up: all but those that the run has killed, and not started again."""
         self._testbed = testbed
 
     def has_lost_host(self, name: str) -> bool:
         """Return whether the run has killed the host of a container."""
-        return self.containers[name].node in self.down_nodes
+        return self.containers[name].node not in self.living
 
     async def execute(self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S) -> Outcome:
         """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost."""
@@ -70,8 +70,8 @@ class Commands:
             async with asyncio.timeout(limit_s):
                 outcome = await self._testbed.execute(placed.node, name, command, max(limit_s, COMMAND_S))
         except TimeoutError:
-            return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s")
-        if outcome.code < 0 and placed.node in self.down_nodes:
+            return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True)
+        if outcome.code < 0 and placed.node not in self.living:
             return replace(outcome, text=f"{placed.node} is down")
         if outcome.code < 0:
             return replace(outcome, text=_BY_ID.sub(lambda found: found[1] + name, outcome.text))
@@ -79,7 +79,7 @@ class Commands:
 
     async def has_run(self, name: str, outcome: Outcome) -> bool:
         """Return whether a command really ran. If not, its failure says nothing about the network."""
-        if outcome.code < 0 and outcome.text.startswith(NO_ANSWER):  # it hangs, or its host does
+        if outcome.is_late:  # it hangs, or its host does
             return (await self.execute(name, ("true",), self._timeout_s)).code >= 0
         return 0 <= outcome.code < NOT_EXECUTABLE
 

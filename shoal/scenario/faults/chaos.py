@@ -40,8 +40,10 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     steps: list[model.AnyStep] = []
     for number, chaos in enumerate(scenario.chaos):
         steps += _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps()
+    steps = [replace(step, id=f"chaos-{number}") for number, step in enumerate(steps)]
     timeline = sorted([*scenario.timeline, *steps], key=lambda step: step.at)
-    return replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=tuple(steps))
+    ids = frozenset(step.id for step in steps)
+    return replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=ids)
 
 
 class _Drawing:

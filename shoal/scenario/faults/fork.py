@@ -8,8 +8,15 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from shoal.node.errors import InvalidParameter
-from shoal.scenario.schema.model import AnyStep, HealStep, KillStep, PauseStep, Scenario, StartStep
-from shoal.scenario.schema.planned import end_of, last_end
+from shoal.scenario.schema.model import (
+    HealStep,
+    KillStep,
+    PauseStep,
+    Scenario,
+    StartStep,
+    duration_of,
+)
+from shoal.scenario.schema.planned import end_of
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import Variant
@@ -38,13 +45,8 @@ def forked(scenario: Scenario, forks: Sequence[str]) -> Scenario:
 
 def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
     # Heal the fault instead of shortening it, so that the run stays identical up to that time.
-    steps: list[AnyStep] = [
-        replace(step, id=step.id or f"step-{place}") if isinstance(step, FaultStep) else step
-        for place, step in enumerate(scenario.timeline)
-    ]
-    lasts = Seconds(
-        max(scenario.lasts, last_end(steps), *(step.at + getattr(step, "lasts", 0.0) for step in steps))
-    )
+    steps = list(scenario.timeline)
+    lasts = Seconds(max(scenario.lasts, *(step.at + duration_of(step) for step in steps)))
     fork = replace(Variant.of(scenario), is_fork=True)
     if isinstance(step := steps[number], FaultStep) and step.at < at:
         fork = replace(fork, cut_short=(*fork.cut_short, step.id))

@@ -3,56 +3,86 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import cast
 
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario.compose.empty_disk import replace_service
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_done, ok
+from shoal.scenario.faults.counter import FaultCounter
+from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.testbed import Testbed
 
 CONFLICT = 409
 
-NotReturned = Callable[[model.LifecycleStep, str], None]
-"""A callback for a step with `for` whose node or container failed to come back: (step, error message)."""
-
 
 class Lifecycle:
-    """Executes the steps `kill`, `start`, `pause` and `restart`.
+    """Executes the steps `kill`, `start`, `pause` and `restart`, and records them as faults.
 
-    It keeps ``living`` up to date: the names of the nodes that must be alive.
+    ``not_returned`` gets the fault and a message if a node or container fails to come back.
     """
 
     def __init__(
         self,
         testbed: Testbed,
         docker: DockerClient,
-        living: dict[str, None],
+        record: FaultRecord,
+        counter: FaultCounter,
         tasks: TaskScope,
-        not_returned: NotReturned,
+        not_returned: Callable[[Fault, str], None],
     ) -> None:
-        self._testbed = testbed
-        self._docker = docker
-        self._living = living
-        self._tasks = tasks
-        self._not_returned = not_returned
-        self._away: dict[str, model.KillStep | model.PauseStep] = {}
-        """Name of a node or container -> the step whose `for` has not expired yet."""
+        self._testbed, self._docker, self._record, self._counter = testbed, docker, record, counter
+        self._tasks, self._not_returned = tasks, not_returned
 
-    async def do(self, step: model.LifecycleStep) -> str:
+    async def do(self, number: int, step: model.LifecycleStep) -> str:
         """Execute a step, and schedule its undoing if it has `for`. Return an error message, or ""."""
-        if not (isinstance(step, model.PauseStep) or (isinstance(step, model.KillStep) and step.lasts)):
-            return await self._change(step)
-        until, earlier = self._testbed.now() + step.lasts, self._away.get(step.subject)
-        self._away[step.subject] = step  # before the change: the run can be interrupted during it
+        earlier = self.faults_of(step.node, step.container)
+        if isinstance(step, model.StartStep):
+            earlier = [fault for fault in earlier if isinstance(fault.step, model.KillStep)]
+            refusal = await self._change(step)
+        else:
+            refusal = await self._disturb(number, step)
+        for fault in () if refusal else earlier:
+            self._record.close(fault, "step")
+        return refusal
+
+    def faults_of(self, node: str, container: str) -> list[Fault]:
+        """Return the kills and pauses of a node or of a container that are in force."""
+        return [
+            fault
+            for fault in self._record.in_force()
+            if isinstance(step := fault.step, model.KillStep | model.PauseStep)
+            and (step.node, step.container) == (node, container)
+        ]
+
+    async def _disturb(self, number: int, step: model.LifecycleStep) -> str:
+        if step.node:
+            await self._testbed.inspect_disks(step.node)
+            await self._counter.read(step.node)
+        there = [name for name, placed in self._docker.containers.items() if placed.node == step.node]
+        fault, lasts = self._record.begin(number, step), model.duration_of(step)
+        fault.touched = lambda: len(there) if step.node else 1
+        if lasts:  # before the change: the run can be interrupted during it
+            fault.undo = partial(self._return, fault, step)
+        if step.node and not isinstance(step, model.PauseStep):
+            self._counter.node_ends(step.node, is_kill=isinstance(step, model.KillStep))
+            for other in (other for name in there for other in self.faults_of("", name)):
+                if isinstance(other.step, model.PauseStep):
+                    self._record.close(other, "host")
         if refusal := await self._change(step):
-            self._away.pop(step.subject, None)
-            if earlier is not None:
-                self._away[step.subject] = earlier
-            return refusal
-        self._tasks.start(self._return_at(step, until), f"return of {step.subject}")
-        return ""
+            fault.warnings.append(refusal)
+            self._record.close(fault, "refusal")
+        elif isinstance(step, model.RestartStep):
+            self._record.close(fault, "time")
+        elif lasts:
+            self._tasks.start(self._return_at(fault, fault.began + lasts), f"return of {step.subject}")
+        if there and not refusal and isinstance(step, model.KillStep) and self._testbed.world == "live":
+            fault.losses = [
+                loss for name, loss in self._testbed.data_losses(step.node).items() if name in there
+            ]
+        return refusal
 
     async def _change(self, step: model.LifecycleStep) -> str:
         try:
@@ -62,18 +92,16 @@ class Lifecycle:
 
     async def _change_node(self, step: model.LifecycleStep) -> str:
         node = step.node
-        if isinstance(step, model.StartStep) == (node in self._living):
-            return f"{node} runs already" if node in self._living else f"{node} is down"
+        if isinstance(step, model.StartStep) == (node in self._docker.living):
+            return f"{node} runs already" if node in self._docker.living else f"{node} is down"
         match step:
             case model.KillStep():
-                self._living.pop(node, None)
+                self._docker.living.pop(node, None)
                 self._docker.node_ended(node)
-                self._docker.down_nodes.add(node)
                 await self._testbed.kill(node)
             case model.StartStep():
                 await self._testbed.start(node)
-                self._living[node] = None
-                self._docker.down_nodes.discard(node)
+                self._docker.living[node] = None
             case model.RestartStep():
                 self._docker.node_ended(node)
                 await self._testbed.restart(node)
@@ -98,32 +126,22 @@ class Lifecycle:
 
     # -- returning --------------------------------------------------------------------------------
 
-    async def _return_at(self, step: model.KillStep | model.PauseStep, at: float) -> None:
+    async def _return_at(self, fault: Fault, at: float) -> None:
         await self._testbed.sleep_until(at)
-        if self._away.get(step.subject) is step:
-            del self._away[step.subject]
-            await self._return(step)
+        await self._record.undo(fault, "time")
 
-    async def _return(self, step: model.KillStep | model.PauseStep) -> None:
-        """Undo a kill or pause, unless another step has started, stopped or removed its subject meanwhile."""
+    async def _return(self, fault: Fault, step: model.LifecycleStep) -> None:
+        """Undo a kill or a pause."""
         refusal = ""
-        if step.container and step.container not in self._docker.containers:
-            return
         if isinstance(step, model.KillStep):
-            if step.node not in self._living:
-                refusal = await self._change(
-                    model.StartStep(at=step.at, node=step.node, container=step.container)
-                )
+            refusal = await self._change(
+                model.StartStep(at=step.at, node=step.node, container=step.container)
+            )
         elif step.node:
             await self._testbed.resume(step.node)
-        elif self._docker.containers[step.container].node in self._living:
+        else:
             outcome = await self._docker.change(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
             refusal = "" if is_over else error_message(outcome)
         if refusal:
-            self._not_returned(step, f"{step.subject} has not come back: {refusal}")
-
-    async def return_all(self) -> None:
-        """Undo all timed kills and pauses now."""
-        while self._away:
-            await self._return(self._away.popitem()[1])
+            self._not_returned(fault, f"{step.subject} has not come back: {refusal}")

@@ -7,6 +7,7 @@ Only plain YAML is allowed: no tags, and no aliases that make a small file huge.
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -36,6 +37,7 @@ from shoal.scenario.files.yaml12 import (
 )
 from shoal.scenario.schema.containers import Program
 from shoal.scenario.schema.model import AnyStep, RunStep, Scenario
+from shoal.scenario.schema.step import with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.problems import Problem, live_only, problems
@@ -144,7 +146,11 @@ def _invisible_cause(text: str, where: Position) -> str:
 
 def scenario_of(value: Any, positions: Positions, name: str) -> Scenario:
     """Convert plain values into a scenario. Raises ScenarioError."""
-    return converted(value, positions, name, Scenario, problems)
+    return _with_ids(converted(value, positions, name, Scenario, lambda read: problems(_with_ids(read))))
+
+
+def _with_ids(scenario: Scenario) -> Scenario:
+    return replace(scenario, timeline=tuple(map(with_id, scenario.timeline, itertools.count())))
 
 
 def converted(
@@ -315,6 +321,9 @@ def written(scenario: Scenario) -> str:
     """Return a scenario as YAML: ``parse(written(s)) == s``."""
     keys = Scenario.__struct_encode_fields__  # a Variant has more
     plain = {key: value for key, value in _plain(scenario).items() if key in keys}
+    for number, step in enumerate(scenario.timeline):
+        if step == with_id(replace(step, id=""), number):
+            del plain["timeline"][number]["id"]
     return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
 
 

@@ -76,6 +76,10 @@ class Invariant:
         """Return a finding about this rule. ``at`` is in seconds since the start."""
         return Finding("invariant", message, at, subject=self.name)
 
+    def start_anew(self) -> None:
+        """Start the grace periods again, because nobody has looked for a while."""
+        self._since.clear()
+
     def lasting(
         self, at: float, problems: Mapping[str, str], slow: Mapping[str, float] | None = None
     ) -> list[Finding]:

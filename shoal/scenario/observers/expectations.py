@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 
 from shoal.judge.verdict import Verdict
 from shoal.node.model.address import format_ip, parse_ip
@@ -22,21 +22,15 @@ _ADDRESS = re.compile(r"^Address(?: \d+)?:\s*(\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a
 
 
 class Expectations:
-    """Checks `expect` steps against the swarm.
+    """Checks `expect` steps against the swarm."""
 
-    ``living`` is the changing set of nodes that should be up. ``drops_before`` has the counts of dropped
-    frames at the start, by reason.
-    """
-
-    def __init__(
-        self, testbed: Testbed, docker: DockerClient, living: Collection[str], drops_before: Mapping[str, int]
-    ) -> None:
-        self._drops_before = drops_before
+    def __init__(self, testbed: Testbed, docker: DockerClient) -> None:
+        self.drops_before: Mapping[str, int] = {}
+        """The counts of dropped frames at the start, by reason."""
         self._convergence = Convergence()
         self._testbed = testbed
         self._docker = docker
-        self._living = living
-        self._swarm = SwarmClient(testbed, living)
+        self._swarm = SwarmClient(testbed, docker.living)
         self._undecided: dict[str, None] = {}
 
     def verdict(self) -> Verdict:
@@ -117,15 +111,17 @@ class Expectations:
 
     def _compare(self, step: ExpectStep, snapshot: SwarmSnapshot) -> str:
         if step.converged and not step.service:
-            problem = self._convergence.tables(snapshot, self._living) or self._convergence.names(snapshot)
+            problem = self._convergence.tables(snapshot, self._docker.living) or self._convergence.names(
+                snapshot
+            )
             if problem:
                 return problem
         counts = dropped(snapshot)
         for name in step.no_drops:
-            if (count := counts.get(name, 0) - self._drops_before.get(name, 0)) > 0:
+            if (count := counts.get(name, 0) - self.drops_before.get(name, 0)) > 0:
                 return f"{count} frames were dropped as {name}"
         for name in step.drops:
-            if counts.get(name, 0) <= self._drops_before.get(name, 0):
+            if counts.get(name, 0) <= self.drops_before.get(name, 0):
                 return f"no frame was dropped as {name}"
         for node in self._testbed.nodes() if step.no_drops else ():
             if node in self._docker.ended_nodes or node not in snapshot.nodes:

@@ -36,15 +36,21 @@ class InvariantRunner:
         now: Callable[[], float],
         look: Callable[[SwarmSnapshot], None] = lambda _: None,
     ) -> None:
-        self.invariants = tuple(invariants)
+        self.check(invariants)
         self.packets = PacketLog(now)
         self.exchanges = ExchangeLog(now)
         self.broken: list[Finding] = []
         self.snapshots = 0
         """How many snapshots were checked."""
+        self.has_events = True
+        """Whether it gets hops and operations, and not only snapshots."""
         self._report = report
         self._look = look
         self._now = now
+
+    def check(self, invariants: Sequence[Invariant]) -> None:
+        """Check these invariants from now on."""
+        self.invariants = tuple(invariants)
         self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
 
     async def run_regularly(self, testbed: Testbed) -> None:
@@ -83,11 +89,8 @@ class InvariantRunner:
     def earlier_exchange(self, exchange: Exchange, at: float) -> None:
         self.exchanges.add(exchange, at)
 
-    def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:
-        """Return the violations, and what could not be checked.
-
-        A live cluster reports no hops or operations. A ``required`` one that needs them is undecided.
-        """
+    def gaps(self, required: Collection[str] = ()) -> Verdict:
+        """Return what could not be checked. An invariant that lacks events counts only if ``required``."""
         undecided = [
             f'the invariant "{invariant.name}" gave up: {reason}'
             for invariant in self.invariants
@@ -96,11 +99,12 @@ class InvariantRunner:
         if self.invariants and not self.snapshots:
             undecided.append("no invariant was checked: the store never gave a consistent snapshot")
         undecided += [
-            f'the invariant "{invariant.name}" can be checked only in a simulation'
+            f'the invariant "{invariant.name}" needs frames or transactions: it can be checked only in a '
+            "simulation, and not in a lab"
             for invariant in self.invariants
-            if is_live and invariant.name in required and needs_events(invariant)
+            if not self.has_events and invariant.name in required and needs_events(invariant)
         ]
-        return Verdict(tuple(self.broken), tuple(undecided))
+        return Verdict(undecided=tuple(undecided))
 
     def _take(self, violations: Iterable[Finding]) -> None:
         for violation in violations:

@@ -72,18 +72,15 @@ class RecoveryTimes:
     names: float | None
     reason: str = ""
     """The last problem, or what was not checked."""
+    has_pinged: bool = True
 
 
 class Recovery:
-    """Waits until a swarm has recovered.
+    """Waits until a swarm has recovered."""
 
-    ``living`` has the names of the nodes that must be alive; it can change.
-    """
-
-    def __init__(self, testbed: Testbed, user: DockerClient, living: Collection[str]) -> None:
+    def __init__(self, testbed: Testbed, user: DockerClient) -> None:
         self._testbed = testbed
         self._user = user
-        self._living = living
         self._convergence = Convergence()
 
     async def wait(self, deadline: float, may_ping: Callable[[], bool] = lambda: True) -> RecoveryTimes:
@@ -93,13 +90,13 @@ class Recovery:
         while True:
             begun = self._testbed.now()
             snapshot = await self._testbed.snapshot()
-            wrong_tables = self._convergence.tables(snapshot, self._living)
+            wrong_tables = self._convergence.tables(snapshot, self._user.living)
             wrong_names = self._convergence.names(snapshot)
             tables = None if wrong_tables else begun if tables is None else tables
             names = None if wrong_tables or wrong_names else begun if names is None else names
             reason = wrong_tables or wrong_names or self._not_running(snapshot)
             if not reason and not may_ping():
-                return RecoveryTimes(begun, tables, names, NOT_PINGED)
+                return RecoveryTimes(begun, tables, names, NOT_PINGED, has_pinged=False)
             if not (reason := reason or await self._unreachable(snapshot)):
                 return RecoveryTimes(begun, tables, names)
             if self._testbed.now() + pause_s > deadline:
@@ -110,14 +107,16 @@ class Recovery:
     def _not_running(self, snapshot: SwarmSnapshot) -> str:
         for name, placed in self._user.containers.items():
             node = snapshot.nodes.get(placed.node)
-            if placed.expected and not placed.spec.command and node is not None:
+            if self._user.knows_all and placed.expected and not placed.spec.command and node is not None:
                 standing = any(e.name == name for e in node.endpoints)
                 if not standing and set(placed.networks) - {"host", "none"}:
                     return f"{name} should run on {placed.node}, but it does not"
         return ""
 
     async def _unreachable(self, snapshot: SwarmSnapshot) -> str:
-        mine = self._user.containers
+        # A container that may configure its own network says nothing about the swarm's.
+        placed = self._user.containers if self._user.knows_all else {}
+        mine = {name for name, one in placed.items() if not one.spec.cap_add}
         wanted = [pair for pair in pairs(snapshot) if pair[0] in mine and pair[1] in mine]
         answers = await asyncio.gather(
             *(self._user.ping(source, address, PING_S) for source, _, address in wanted)

@@ -7,17 +7,14 @@ a hit.
 from __future__ import annotations
 
 import asyncio
-import math
 
 from shoal.node.chaos.kinds import Plane
 from shoal.node.tasks import TaskScope
-from shoal.scenario.faults.counter import ROUNDING_S
-from shoal.scenario.observers.recovery import PAUSE_S, PING_S, Recovery
-from shoal.scenario.results.result import Recovered
+from shoal.scenario.faults.record import FaultRecord
+from shoal.scenario.observers.recovery import PING_S, Recovery
+from shoal.scenario.results.result import Recovered, StepResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
-from shoal.scenario.schema.planned import LASTING, end_of
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -32,54 +29,43 @@ class RecoveryMeter:
     """Runs one measurement in the background for each disturbance."""
 
     def __init__(
-        self, scenario: model.Scenario, testbed: Testbed, recovery: Recovery, tasks: TaskScope
+        self,
+        scenario: model.Scenario,
+        testbed: Testbed,
+        record: FaultRecord,
+        recovery: Recovery,
+        tasks: TaskScope,
     ) -> None:
-        self._scenario, self._testbed, self._recovery, self._tasks = scenario, testbed, recovery, tasks
-        self._faults = sum(isinstance(step, LASTING) for step in scenario.timeline)
-        measured = scenario.timeline if self._faults <= MEASURED_MAX else ()
-        self._active_until = {number: math.inf for number, step in enumerate(measured) if _counts_pings(step)}
-        """Step index -> actual end of each fault that would count a ping. Steps can run late."""
+        self._scenario, self._testbed, self._record = scenario, testbed, record
+        self._recovery, self._tasks = recovery, tasks
+        self._measures = sum(model.duration_of(step) > 0 for step in scenario.timeline) <= MEASURED_MAX
+        self._ahead = {
+            number: step.at for number, step in enumerate(scenario.timeline) if _counts_pings(step)
+        }
+        """The planned times of the faults that would count a ping, and are not done yet."""
         self.recoveries: list[Recovered] = []
         self.measuring: list[asyncio.Task[None]] = []
 
-    def step_done(self, number: int, step: model.AnyStep, began: float) -> None:
-        """Start a recovery measurement for an executed step, if it disturbs the swarm."""
-        now = self._testbed.now()
-        if isinstance(step, FaultStep) and number in self._active_until:
-            self._active_until[number] = now + step.lasts + ROUNDING_S
-        if isinstance(step, model.HealStep):
-            for other, until in self._active_until.items():
-                name = getattr(self._scenario.timeline[other], "id", "") or f"step-{other}"
-                if other < number and (not step.ids or name in step.ids):
-                    self._active_until[other] = min(until, now)
-        if (ends := self._disturbed_until(number, step, began)) is not None:
-            self.measuring.append(self._tasks.start(self._measure(number, step, ends), f"recovery {number}"))
-
-    def step_skipped(self, number: int) -> None:
-        """Record that a step is not done, so it counts no pings."""
-        self._active_until.pop(number, None)
-
-    def _disturbed_until(self, number: int, step: model.AnyStep, began: float) -> float | None:
-        """Return when the disturbance by a step ends; None if it has no such end."""
-        if self._faults > MEASURED_MAX or (isinstance(step, model.LifecycleStep) and step.container):
-            return None
-        if isinstance(step, (FaultStep, model.PauseStep)):
-            return end_of(self._scenario.timeline, number) + began - step.at
-        if isinstance(step, (model.StartStep, model.RestartStep)):
-            return self._testbed.now()
-        return None
+    def step_over(self, done: StepResult) -> None:
+        """Start a measurement for a step, if it has disturbed the swarm."""
+        self._ahead.pop(done.number, None)
+        step = self._scenario.timeline[done.number]
+        of_node = isinstance(step, model.PauseStep | model.StartStep | model.RestartStep) and step.node
+        if (
+            self._measures
+            and (of_node or isinstance(step, FaultStep))
+            and not (done.problem or done.is_skipped)
+        ):
+            self.measuring.append(self._tasks.start(self._measure(done), f"recovery {done.number}"))
 
     def _may_ping(self) -> bool:
-        now, timeline = self._testbed.now(), self._scenario.timeline
-        return not any(
-            timeline[number].at - PING_MARGIN_S < now < until for number, until in self._active_until.items()
-        )
+        is_near = any(at - PING_MARGIN_S < self._testbed.now() for at in self._ahead.values())
+        return not is_near and not any(_counts_pings(fault.step) for fault in self._record.in_force())
 
-    async def _measure(self, number: int, step: model.AnyStep, ends: float) -> None:
+    async def _measure(self, done: StepResult) -> None:
         """Measure how long the swarm needs to recover after the end of a disturbance."""
-        await self._testbed.sleep_until(ends)
-        while (now := self._testbed.now()) < (until := self._active_until.get(number, 0.0)):
-            await self._testbed.sleep_until(min(until + ROUNDING_S, now + PAUSE_S))  # or it is healed sooner
+        if fault := self._record.faults.get(done.number):
+            await self._record.wait(fault)
         ended = self._testbed.now()
         recovery_times = await self._recovery.wait(ended + self._scenario.recovery, self._may_ping)
 
@@ -88,13 +74,14 @@ class RecoveryMeter:
 
         self.recoveries.append(
             Recovered(
-                step=number,
-                what=describe(step),
+                step=done.number,
+                what=done.what,
                 ended=ended,
                 after_s=after(recovery_times.everything),
                 tables_s=after(recovery_times.tables),
                 names_s=after(recovery_times.names),
                 reason=recovery_times.reason,
+                has_pinged=recovery_times.has_pinged,
             )
         )
 

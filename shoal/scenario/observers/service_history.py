@@ -8,7 +8,6 @@ from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot
 from shoal.scenario.results.result import Answer
 
 ANSWERS_MAX = 10_000
-TASKS = "tasks of "
 GONE = "removed", True
 FAILED_UPDATES = ("paused", "rollback_started", "rollback_paused")
 
@@ -19,12 +18,14 @@ class ServiceHistory:
     def __init__(self, say: Callable[[str], None]) -> None:
         self.answers: list[Answer] = []
         self._last: dict[str, str] = {}
+        self._names: dict[str, None] = {}
         self._say = say
 
     def look(self, snapshot: SwarmSnapshot) -> None:
         """Record what has changed since the last snapshot."""
         states = {what: (said, ok) for one in snapshot.services for what, said, ok in _state(one, snapshot)}
-        gone = [what for what in self._last if what.startswith(TASKS)]
+        self._names |= dict.fromkeys(one.name for one in snapshot.services)
+        gone = [f"tasks of {name}" for name in self._names]
         for what, (said, ok) in (dict.fromkeys(gone, GONE) | states).items():
             if self._last.get(what) != said and len(self.answers) < ANSWERS_MAX:
                 self._last[what] = said
@@ -41,6 +42,6 @@ def _state(service: ServiceSnapshot, snapshot: SwarmSnapshot) -> Iterator[tuple[
         wanted = sum(task.desired == "running" for task in tasks)
     counts = (f"{node} ({places.count(node)})" if places.count(node) > 1 else node for node in set(places))
     where = f" on {', '.join(sorted(counts))}" if places else ""
-    yield f"{TASKS}{service.name}", f"{len(places)} of {wanted}{where}", len(places) >= wanted
+    yield f"tasks of {service.name}", f"{len(places)} of {wanted}{where}", len(places) >= wanted
     if service.update:
         yield f"update of {service.name}", service.update, service.update not in FAILED_UPDATES

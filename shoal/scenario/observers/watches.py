@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
@@ -24,6 +25,7 @@ ANSWER_S = 5.0
 NOT_STARTED = (126, 127)
 """The exit codes of a command that cannot be executed, or is not found."""
 ANSWERS_MAX = 10_000
+"""How many changes of one watch are kept. It then stops, and the run is undecided."""
 ANSWER_LENGTH_MAX = 100
 """How many characters of an answer are kept."""
 RETRY_S = 0.25
@@ -42,6 +44,9 @@ class WatchRecorder:
         self._say = say
         self._unanswered: dict[str, str] = {}
         """For each watch and container without a result so far: the reason."""
+        self._changes: Counter[str] = Counter()
+        self._stopped: dict[str, float] = {}
+        """When each watch reached its limit."""
 
     def start(self, name: str, spec: ScenarioWatch, tasks: TaskScope) -> None:
         """Run a watched command periodically in each of its containers."""
@@ -50,8 +55,13 @@ class WatchRecorder:
             tasks.start(self._run(name, container), f"watch {name} in {container}")
 
     def verdict(self) -> Verdict:
-        """Return undecided for each watched command that never completed in one of its containers."""
-        return Verdict(undecided=tuple(f"{what}: {why}" for what, why in self._unanswered.items()))
+        """Return undecided for each watch that never got an answer in a container, or has stopped."""
+        stopped = (
+            f"watch {name} stopped at {at:.1f} s, after {ANSWERS_MAX:,} changes of its answers: "
+            "make its every longer, or give it a pattern"
+            for name, at in self._stopped.items()
+        )
+        return Verdict(undecided=(*(f"{what}: {why}" for what, why in self._unanswered.items()), *stopped))
 
     def unsettled(self) -> str:
         """Return a message while several containers say that they lead; else ""."""
@@ -60,7 +70,7 @@ class WatchRecorder:
     async def _run(self, name: str, container: str) -> None:
         place, key = None, _never(name, container)
         self._unanswered[key] = "the run ended first"
-        while len(self.answers) < ANSWERS_MAX:
+        while self._changes[name] < ANSWERS_MAX:
             answer = await self._ask(name, container)
             before = None if place is None else self.answers[place]
             if place is not None and before and (before.said, before.ok) == (answer.said, answer.ok):
@@ -68,9 +78,10 @@ class WatchRecorder:
             else:
                 place = len(self.answers)
                 self.answers.append(answer)
+                self._changes[name] += 1
                 self._say(f"{name} in {container}: {answer.said}")
             await self._testbed.sleep_until(answer.at + self.specs[name].every)
-        self._say(f"{name} in {container}: not watched any more, after {ANSWERS_MAX:,} changes of answers")
+        self._stopped.setdefault(name, self._testbed.now())
 
     async def _ask(self, name: str, container: str) -> Answer:
         spec, at, key = self.specs[name], self._testbed.now(), _never(name, container)

@@ -1,232 +1,276 @@
-"""Plays a scenario on a testbed, and records the result.
+"""Defines Run, which owns the steps, the checks and the result of one experiment.
 
-    set up --> begin --> step, step, step ... --> heal all --> recovered within `recovery`?
-                 |          each at its time                              |
-                 '-- traffic, invariants: all the time ---------------------'
+    a timeline, a script, a test or a lab --the next step--> Run --> Testbed: simulated | live
+                                                              |
+                            Result <-- checks/table.py <-- Evidence
 
-The runner uses only the testbed (testbed.py), so it works in both worlds. A violated invariant ends the run
-at once, so that the report ends where the problem is. After a failed expectation the run continues.
+A front end calls ``begin``, then ``do`` for each step that it chooses, then ``finish`` and ``result``.
 """
 
 from __future__ import annotations
 
 import asyncio
-import math
-from collections.abc import Callable
+from functools import partial
 
-from shoal.judge.verdict import Finding, ScenarioKind, Verdict
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
-from shoal.scenario.checks.idle_faults import fault_verdict
-from shoal.scenario.checks.output_excerpt import with_printed
-from shoal.scenario.checks.rules import judged
-from shoal.scenario.checks.started import ended_with_errors, never_started
+from shoal.scenario.checks.evidence import Check, Evidence
+from shoal.scenario.checks.started import ended_with_errors
+from shoal.scenario.checks.table import CHECKS
 from shoal.scenario.compose.outages import ProjectHistory
 from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.docker.set_up import StartProject, set_up
-from shoal.scenario.faults.counter import subject_of
+from shoal.scenario.faults.counter import Subject
+from shoal.scenario.faults.record import Fault
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.observers.expectations import Expectations, dropped
+from shoal.scenario.observers.expectations import dropped
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.leaders import rivals
 from shoal.scenario.observers.recovery import Recovery
-from shoal.scenario.observers.recovery_meter import RecoveryMeter
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.watches import WatchRecorder
-from shoal.scenario.play.step_executor import NOT_DONE, StepExecutor
-from shoal.scenario.play.timeline import Reporter, Timeline, all_done
-from shoal.scenario.results.result import SET_UP, Line, Result
+from shoal.scenario.play.log import Emit, RunLog, ignore
+from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
+from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.output_excerpt import with_printed
+from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
-from shoal.scenario.schema.roles import roles_of
-from shoal.scenario.schema.variant import drawn_steps
+from shoal.scenario.schema.roles import NotAimed, roles_of
+from shoal.scenario.schema.step import with_id
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
 from shoal.scenario.workload.traffic import Traffic
 from shoal.scenario.worlds.testbed import Testbed
 
-Emit = Callable[[float, str], None]
+NOT_DONE = "not done: "
 
 
-def ignore(at: float, what: str) -> None:
-    """Do nothing: the default for ``emit``."""
-
-
-class ScenarioRunner:
-    """Plays one scenario once.
-
-    ``emit`` is called with the time and text of each progress line. ``late`` returns the delay, in seconds,
-    to add to a step's time.
-    """
+class Run:
+    """One experiment on a testbed. ``emit`` is called with the time and text of each progress line."""
 
     def __init__(
-        self,
-        scenario: model.Scenario,
-        testbed: Testbed,
-        *,
-        emit: Emit = ignore,
-        late: Callable[[model.AnyStep], float] = lambda _: 0.0,
+        self, scenario: model.Scenario, testbed: Testbed, seed: int = 0, emit: Emit = ignore
     ) -> None:
-        self._scenario = scenario
-        self._testbed = testbed
+        self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self._services = ServiceHistory(self._say)
-        invariants = create_invariants(scenario.invariants)
-        self._invariants = InvariantRunner(invariants, self._broke, testbed.now, self._services.look)
-        self._emit = emit
-        self._late = late
-        self._living: dict[str, None] = dict.fromkeys(testbed.nodes())
-        self._docker = DockerClient(testbed)
-        self._recovery = Recovery(testbed, self._docker, self._living)
-        self._tasks = TaskScope(self._crashed)
-        self._traffic = Traffic(testbed, self._docker, self._tasks, self._lost)
-        self._executor = StepExecutor(testbed, self._docker, self._living, self._tasks, self._not_returned)
-        self._meter = RecoveryMeter(scenario, testbed, self._recovery, self._tasks)
-        self._watches = WatchRecorder(testbed, self._docker, self._say)
-        self._project = ProjectHistory(testbed, self._docker, self._say)
-        reporter = Reporter(self._say, lambda what, text: self._fail("step", what, text), self._add)
-        self._timeline = Timeline(scenario, testbed, self._executor, self._watches, self._meter, reporter)
-        self._verdict = Verdict()
-        self._story: list[Line] = []
-        self._has_played_all = False
-        self._has_begun = asyncio.Event()
-        self._over = asyncio.Event()
-        """Set to end the run early: after a violated invariant, a crash, or at ``until``."""
-
-    async def play(
-        self, seed: int = 0, until: float = math.inf, project: StartProject | None = None
-    ) -> Result:
-        """Play the scenario to its end, or to time ``until``."""
-        playing = asyncio.ensure_future(self._play(project, seed))
-        over = asyncio.ensure_future(self._over.wait())
-        if until < math.inf:
-            self._tasks.start(self._end_at(until), "end")
-        try:
-            await asyncio.wait([playing, over], return_when=asyncio.FIRST_COMPLETED)
-            if playing.done():
-                playing.result()
-        finally:
-            for task in (playing, over):
-                task.cancel()
-                await asyncio.wait([task])
-            await self._tasks.close()
-        lasted_s = self._testbed.now()
-        faults = await self._executor.faults.effects(subject_of(self._scenario), drawn_steps(self._scenario))
-        self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
-        output = await self._testbed.output()
-        self._add(self._testbed.take_crashes())
-        if not self._over.is_set():  # else later steps have started nothing
-            self._add(never_started(self._scenario, output))
-            self._add(self._watches.verdict())
-        workloads = [one.result() for one in self._traffic.workloads]
-        self._add(sum((one.verdict for one in workloads), Verdict()))
-        is_simulated = self._testbed.world == "simulated"
-        self._add(judged(self._scenario.judge, output, lasted_s, simulated=is_simulated, histories=workloads))
-        roles = (role for step in self._scenario.timeline for role in roles_of(step))
-        printed = [*output.lines, *self._timeline.outputs]
-        # What the judge finds at the end can be the cause of what failed during the run.
-        in_order = sorted(self._verdict.findings, key=lambda finding: finding.at)
-        findings = tuple(with_printed(finding, printed) for finding in in_order)
-        return Result(
-            title=self._scenario.title,
-            world=self._testbed.world,
-            seed=seed,
-            lasted_s=lasted_s,
-            steps=tuple(step for _, step in sorted(self._timeline.steps.items())),
-            samples=tuple(self._traffic.samples),
-            workloads=tuple(workloads),
-            rivals=rivals(self._watches.answers, roles),
-            answers=(*self._watches.answers, *self._services.answers),
-            services=tuple(self._project.services.values()),
-            faults=faults,
-            errors=ended_with_errors(self._scenario, output),
-            recoveries=tuple(self._meter.recoveries),
-            broken=tuple(self._invariants.broken),
-            verdict=Verdict(findings, self._verdict.undecided),
-            story=tuple(self._story),
-            moments=self._invariants.snapshots,
+        self.invariants = InvariantRunner((), self._broke, testbed.now, self._services.look)
+        self.log: RunLog = RunLog(testbed.now, emit, self.invariants)
+        self.docker = DockerClient(testbed)
+        self.tasks = TaskScope(self._crashed)
+        self.watches = WatchRecorder(testbed, self.docker, self.log.say)
+        self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
+        self.faults = self._executor.record
+        self.traffic = Traffic(
+            testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
+        self.recovery = Recovery(testbed, self.docker)
+        self._project = ProjectHistory(testbed, self.docker, self.log.say)
+        self.is_broken = asyncio.Event()
+        """Set once an invariant is violated, or a task of the run has crashed."""
+        self.crash: BaseException | None = None
+        self.tests_containers = False
+        """Whether the user's containers are under test, and not only Shoal's swarm."""
+        self.is_random = False
+        """Whether a script draws its steps. Then one fault that acts is enough, as with `chaos`."""
+        self.seen_exits: set[str] = set()
+        self._roles: set[str] = set()
+        self._aims: dict[int, dict[str, str]] = {}
+        self._has_recovered = False
 
-    async def _end_at(self, until: float) -> None:
-        await self._has_begun.wait()
-        await self._testbed.sleep_until(until)
-        self._over.set()
+    async def begin(self, *, is_guest: bool = False) -> None:
+        """Start to observe the swarm, and start the scenario's traffic and watches.
 
-    async def _play(self, project: StartProject | None, seed: int) -> None:
-        scenario, testbed = self._scenario, self._testbed
-        problem = await set_up(scenario, testbed, self._docker, project)
-        testbed.begin()
-        self._has_begun.set()
-        if problem:
-            self._fail("step", SET_UP, problem)
-            return
-        self._say("the scenario begins")
+        A guest finds a swarm that others have set up and go on using, so it checks only the invariants that
+        its scenario names, and does not wait for recovery.
+        """
+        scenario, testbed = self.scenario, self.testbed
+        if is_guest:
+            await self.docker.find_all()
         first = await testbed.snapshot()
         self._services.look(first)
-        await self._project.begin(self._tasks)
-        expectations = Expectations(testbed, self._docker, self._living, dropped(first))
-        if self._invariants.invariants:
-            # With a judge, users' programs are under test: the swarm itself is only checked regularly.
-            is_judged = scenario.judge or any(one.model for one in scenario.traffic)
-            testbed.watch(self._invariants, closely=True, each_change=not is_judged)
-            self._tasks.start(self._invariants.run_regularly(testbed), "invariants")
-        for number, spec in enumerate(scenario.traffic):
-            self._traffic.start(number, spec, seed)
-        for name, watch in scenario.watch.items():
-            self._watches.start(name, watch, self._tasks)
-        await self._timeline.run(expectations, self._tasks, self._late)
-        self._has_played_all = True
-        self._add(expectations.verdict())
-        await self._end()
+        self._executor.expectations.drops_before = dropped(first)
+        # Hosts that form swarms of their own use other stores, which no snapshot shows.
+        if scenario.invariants or (first.members and not is_guest):
+            self.invariants.check(create_invariants(scenario.invariants))
+            self.invariants.has_events = testbed.world == "simulated" and not is_guest
+            if not is_guest:
+                # With a judge, users' programs are under test: the swarm itself is only checked regularly.
+                is_judged = scenario.judge or any(one.model for one in scenario.traffic)
+                testbed.watch(self.invariants, closely=True, each_change=not is_judged)
+            self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
+        self.scenario = replace(scenario, traffic=(), watch={}, judge=())
+        await self.include(scenario)
+
+    async def include(self, part: model.Scenario) -> None:
+        """Start the traffic and the watches of a scenario, take its rules, and follow its Compose project."""
+        old = self.scenario
+        self.scenario = replace(
+            old,
+            compose=old.compose or part.compose,
+            traffic=old.traffic + part.traffic,
+            watch=old.watch | part.watch,
+            judge=old.judge + part.judge,
+        )
+        self.tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
+        if part.compose:
+            await self._project.begin(self.tasks)
+        for number, spec in enumerate(part.traffic, len(old.traffic)):
+            self.traffic.start(number, spec, self.seed)
+        for name, watch in part.watch.items():
+            self.watches.start(name, watch, self.tasks)
+
+    # -- steps ------------------------------------------------------------------------------------
+
+    async def aim(self, number: int, step: model.AnyStep, within_s: float = 0.0) -> model.AnyStep | None:
+        """Return a step with names for its roles. If a role has no holder, skip the step, and return None."""
+        began, roles = self.testbed.now(), roles_of(step)
+        self._roles.update(roles)
+        try:
+            aimed, self._aims[number] = await self.watches.aim(step, within_s)
+        except NotAimed as error:
+            self.log.step(step, _result(number, step, began, self.testbed.now(), skipped=str(error)))
+            self.log.add(
+                Verdict(undecided=(f'"{describe(step)}" at {began:.1f} s was {NOT_DONE}{error}',)), number
+            )
+            return None
+        return aimed
+
+    async def do(self, number: int, step: model.AnyStep) -> StepResult:
+        """Execute a step that has no roles left, and record its result. Raises Unsupported."""
+        step, began = with_id(step, number), self.testbed.now()
+        problem = said = skipped = ""
+        self._has_recovered = False
+        self.tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
+        if not isinstance(step, model.ExpectStep):
+            self.log.say(describe(step))
+        try:
+            said = await self._executor.do(number, step)
+        except StepFailed as error:
+            problem, said = str(error), error.output
+        except Skipped as error:
+            skipped = str(error)
+        done = _result(number, step, began, self.testbed.now(), skipped=skipped)
+        done = replace(done, problem=problem, said=done.said or said, aimed=self._aims.pop(number, {}))
+        self.log.step(step, done)
+        if problem:
+            self.log.fail("step", done.what, f"{done.what}: {problem}", number)
+        elif isinstance(step, model.ExpectStep | model.WaitStep):
+            self.log.say(f"{done.what}: ok")
+        elif done.said and not isinstance(step, model.ExecStep):
+            self.log.say(done.said)  # what the fault does not reach, or why a drawn step was not done
+        return done
 
     # -- the end ----------------------------------------------------------------------------------
 
-    async def _end(self) -> None:
-        """End all faults, and fail the run unless the swarm recovers within `recovery`."""
-        await self._executor.end_all()
-        self._say("the timeline is over, and no fault is left")
-        recovery_times = await self._recovery.wait(self._testbed.now() + self._scenario.recovery)
-        await all_done(self._meter.measuring)
-        self._add(await self._traffic.finish(self._watches.unsettled))
-        missing = await self._project.end()
-        for name, text in missing.items():
-            self._fail("recovery", name, text)
-        if recovery_times.everything is None:
-            late = f"Shoal's swarm has not recovered {self._scenario.recovery:g} s after the last fault"
-            self._fail("recovery", "end", f"{late}: {recovery_times.reason}")
-        elif not missing:
-            self._say("Shoal's swarm has recovered")
-        self._invariants.snapshot(await self._testbed.snapshot())
-        checked = self._invariants.verdict(self._scenario.invariants, is_live=self._testbed.world == "live")
-        self._add(Verdict(undecided=checked.undecided))  # violations were added when they showed
+    async def recover(self) -> None:
+        """Fail the run unless the swarm recovers within `recovery`. With a fault in force, do nothing."""
+        is_disturbed = any(model.duration_of(fault.step) for fault in self.faults.in_force())
+        if self._has_recovered or is_disturbed or not self.invariants.invariants:
+            return
+        self._has_recovered = True
+        times = await self.recovery.wait(self.testbed.now() + self.scenario.recovery)
+        if times.everything is None:
+            late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
+            self.log.fail("recovery", "end", f"{late}: {times.reason}")
+        else:
+            self.log.say("Shoal's swarm has recovered")
+
+    async def finish(self) -> None:
+        """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
+        try:
+            await self._executor.heal(model.HealStep(at=Seconds()))
+        except StepFailed as error:
+            self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
+        await self.recover()
+        self.log.add(await self.traffic.finish(self.watches.unsettled))
+        for name, text in (await self._project.end()).items():
+            self.log.fail("recovery", name, text)
+
+    async def effects(self) -> tuple[FaultEffect, ...]:
+        """Return when each fault began and ended, and what it has affected so far."""
+        subject = Subject(containers=self.tests_containers, services=bool(self._services.answers))
+        effects = await self._executor.counter.effects(subject)
+        drawn = self.scenario.drawn or () if isinstance(self.scenario, Variant) else ()
+        return tuple(replace(one, is_drawn=one.id in drawn) for one in effects)
+
+    async def result(self, *, is_cut: bool = False, leave_out: Check | None = None) -> Result:
+        """Run all checks on what has happened so far. ``is_cut``: not all steps were done."""
+        testbed, log = self.testbed, self.log
+        if not is_cut:
+            self.invariants.snapshot(await testbed.snapshot())
+        now, effects = testbed.now(), await self.effects()
+        faults = [one for one in effects if one.step not in log.excused]
+        if self.is_random and any(one.matched for one in faults):
+            faults = [replace(one, is_drawn=True) for one in faults]
+        done = [pair for number, pair in sorted(log.steps.items()) if number not in log.excused]
+        evidence = Evidence(
+            scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
+            is_simulated=testbed.world == "simulated",
+            now=now,
+            is_cut=is_cut,
+            steps=tuple(result for _, result in done),
+            faults=faults,
+            output=await testbed.output(),
+            seen_exits=self.seen_exits,
+            docker=self.docker,
+            traffic=self.traffic,
+            watches=self.watches,
+            invariants=self.invariants,
+            expectations=self._executor.expectations,
+        )
+        log.add(testbed.take_crashes())
+        verdict = log.verdict(sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict()))
+        printed = [*evidence.output.lines, *log.outputs]
+        # What the judge finds at the end can be the cause of what failed during the run.
+        findings = (with_printed(one, printed) for one in sorted(verdict.findings, key=lambda one: one.at))
+        return Result(
+            title=self.scenario.title,
+            world=testbed.world,
+            seed=self.seed,
+            lasted_s=now,
+            steps=tuple(evidence.steps),
+            samples=tuple(self.traffic.samples),
+            workloads=tuple(evidence.histories),
+            rivals=rivals(self.watches.answers, self._roles),
+            answers=(*self.watches.answers, *self._services.answers),
+            services=tuple(self._project.services.values()),
+            faults=effects,
+            errors=ended_with_errors(evidence.scenario, evidence.output),
+            broken=tuple(self.invariants.broken),
+            verdict=Verdict(tuple(findings), verdict.undecided),
+            story=tuple(log.story),
+            moments=self.invariants.snapshots,
+        )
 
     def _say(self, what: str) -> None:
-        at = self._testbed.now()
-        self._story.append(Line(at=at, who="scenario", what=what))
-        self._emit(at, what)
+        self.log.say(what)
 
-    def _add(self, verdict: Verdict) -> None:
-        """Add the verdict of one part of the run to the verdict of the whole."""
-        for finding in verdict.findings:
-            self._say(f"FAILED: {finding.sentence}")
-        for reason in verdict.undecided:
-            self._say(f"UNDECIDED: {reason}")
-        self._verdict += verdict
-
-    def _fail(self, kind: ScenarioKind, name: str, text: str) -> None:
-        at = self._testbed.now()
-        packets, exchanges = self._invariants.packets.lines(), self._invariants.exchanges.lines()
-        self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
-
-    def _not_returned(self, step: model.LifecycleStep, text: str) -> None:
-        if step.optional:
-            self._say(f"{NOT_DONE}{text}")
+    def _not_returned(self, fault: Fault, text: str) -> None:
+        if getattr(fault.step, "optional", False):
+            self.log.say(f"{NOT_DONE}{text}")
         else:
-            self._fail("step", describe(step), f"{describe(step)}: {text}")
-
-    def _lost(self, what: str, text: str) -> None:
-        self._fail("traffic", what, f"{what}: {text}")
+            self.log.fail("step", describe(fault.step), f"{describe(fault.step)}: {text}", fault.number)
 
     def _broke(self, broken: Finding) -> None:
-        self._fail("invariant", broken.subject, f"{broken.subject} is broken: {broken.sentence}")
-        self._over.set()
+        self.log.fail("invariant", broken.subject, f"{broken.subject} is broken: {broken.sentence}")
+        self.is_broken.set()
 
     def _crashed(self, name: str, error: BaseException) -> None:
-        self._fail("crash", name, f"{name} ended with {error!r}")
-        self._over.set()
+        self.log.fail("crash", name, f"{name} ended with {error!r}")
+        self.crash = error
+        self.is_broken.set()
+
+
+def _result(number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str) -> StepResult:
+    return StepResult(
+        number=number,
+        kind=str(type(step).__struct_config__.tag),
+        what=describe(step),
+        began=began,
+        ended=ended,
+        said=skipped and f"{NOT_DONE}{skipped}",
+        subject=step.subject if isinstance(step, model.LifecycleStep) else "",
+        is_skipped=bool(skipped),
+    )

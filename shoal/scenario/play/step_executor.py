@@ -1,31 +1,32 @@
-"""Executes the steps of a timeline on a testbed, except expectations (expectations.py)."""
+"""Executes steps on a testbed, and keeps the record of their faults."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Callable
 
-import msgspec
-
-from shoal.node.errors import NodeError
+from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, error_message, is_done
 from shoal.scenario.docker.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.faults.counter import FaultCounter
-from shoal.scenario.faults.lifecycle import Lifecycle, NotReturned
-from shoal.scenario.observers.expectations import RETRY_S
+from shoal.scenario.faults.lifecycle import Lifecycle
+from shoal.scenario.faults.record import Fault, FaultRecord
+from shoal.scenario.observers.expectations import RETRY_S, Expectations
+from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.swarm_steps import SwarmStep
-from shoal.scenario.worlds.testbed import Outcome, Testbed
+from shoal.scenario.worlds.testbed import Outcome, Testbed, Unsupported
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
 QUOTED_MAX = 200
-NOT_DONE = "not done: "
+RETURN_S = 0.001
+"""`heal` cuts the time of a lost store member down to this."""
 
 
 class StepFailed(Exception):
@@ -39,87 +40,117 @@ class StepFailed(Exception):
         self.output = output
 
 
-class StepExecutor:
-    """Executes the steps of one run.
+class Skipped(Exception):
+    """An optional step was refused."""
 
-    It keeps ``living`` up to date: the names of the nodes that must be alive. ``not_returned`` is called
-    if a timed kill or pause cannot be undone; by default, that raises StepFailed.
-    """
+
+class StepExecutor:
+    """Executes the steps of one run. ``not_returned`` is called if a kill or a pause cannot be undone."""
 
     def __init__(
         self,
         testbed: Testbed,
         docker: DockerClient,
-        living: dict[str, None],
+        watches: WatchRecorder,
         tasks: TaskScope,
-        not_returned: NotReturned,
+        not_returned: Callable[[Fault, str], None],
     ) -> None:
-        self._testbed = testbed
-        self._docker = docker
-        self._swarm = SwarmClient(testbed, living)
-        self._tasks = tasks
-        self.faults = FaultCounter(testbed, docker, living)
-        self.lifecycle = Lifecycle(testbed, docker, living, tasks, not_returned)
+        self._testbed, self._docker, self._watches = testbed, docker, watches
+        self._swarm = SwarmClient(testbed, docker.living)
+        self.record = FaultRecord(testbed.now, docker.containers)
+        self.counter = FaultCounter(testbed, docker, self.record)
+        self.expectations = Expectations(testbed, docker)
+        self._lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
-        """Execute a step. Return its command's output, a fault's warnings, or why it was skipped.
+        """Execute a step. Return its command's output, or a fault's warnings.
 
-        Raises StepFailed and Unsupported.
+        Raises StepFailed, Skipped and Unsupported.
         """
+        problem = ""
         match step:
-            case StoreMemberLostStep():
-                await self._testbed.lose_store_member(step.member, step.lasts)
-                self.faults.done(number, step)
-            case model.DiskStep():
-                self.faults.done(number, step, await self._disturb_disk(step))
-            case FaultStep():
+            case FaultStep() | model.DiskStep():
                 return await self._fault(number, step)
             case model.HealStep():
-                try:
-                    await self._testbed.heal(step.ids)
-                except NodeError as error:
-                    raise StepFailed(str(error)) from None
-                self.faults.healed(step.ids)
+                await self.heal(step)
             case model.LifecycleStep():
-                refusal = await self.faults.lifecycle_step(number, step, self.lifecycle.do)
-                if refusal and not step.optional:
-                    raise StepFailed(refusal)
-                return refusal and f"{NOT_DONE}{refusal}"
+                if (problem := await self._lifecycle.do(number, step)) and step.optional:
+                    raise Skipped(problem)
+            case model.ExpectStep():
+                problem = await self.expectations.check(step)
+            case model.WaitStep():
+                problem = await self._watches.wait(step)
             case model.ExecStep():
                 return await self._command(step)
             case SwarmStep():
-                _check_outcome(await self._swarm.do(step), step.fails)
+                problem = _mismatch(await self._swarm.do(step), step.fails)
             case _:
-                _check_outcome(await self._request(step), getattr(step, "fails", ""))
+                problem = _mismatch(await self._request(step), getattr(step, "fails", ""))
+        if problem:
+            raise StepFailed(problem)
         return ""
 
     # -- faults -----------------------------------------------------------------------------------
 
-    async def _fault(self, number: int, step: FaultStep) -> str:
-        named = msgspec.structs.replace(step, id=step.id or f"step-{number}")
+    async def _fault(self, number: int, step: FaultStep | model.DiskStep) -> str:
+        fault, said = self.record.begin(number, step), ""
+        try:
+            if isinstance(step, model.DiskStep):
+                fault.touched = await self._disturb_disk(step)
+            elif isinstance(step, StoreMemberLostStep):
+                await self._testbed.lose_store_member(step.member, step.lasts)
+            else:
+                said = await self._inject(fault, step)
+        except (NodeError, Unsupported) as error:
+            if not fault.shares:
+                self.record.discard(fault)
+            if isinstance(error, Unsupported):
+                raise
+            raise StepFailed(str(error)) from None
+        finally:
+            fault.expires = self._testbed.now() + step.lasts
+        return said
+
+    async def _inject(self, fault: Fault, step: FaultStep) -> str:
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         warnings = []
-        try:
-            for node, injection in injections(named, self._testbed.nodes(), homes):
-                if warning := await self._testbed.inject(node, injection):
-                    warnings.append(f"{node}: {warning}")
-                await self.faults.injected(number, step, node, injection, warning)
-        except NodeError as error:
-            raise StepFailed(str(error)) from None
+        for node, injection in injections(step, self._testbed.nodes(), homes):
+            fault.planes = injection.scope.planes
+            if warning := await self._testbed.inject(node, injection):
+                fault.warnings.append(warning)
+                warnings.append(f"{node}: {warning}")
+            await self.counter.injected(fault, node)
         return "\n".join(warnings)
 
     async def _disturb_disk(self, step: model.DiskStep) -> Callable[[], int]:
         if bool(step.node) == bool(step.container) or not (step.delay > 0 or step.error):
-            raise StepFailed("a fault of a disk needs a node or a container, and delay, full or failing")
+            raise InvalidParameter(
+                "a fault of a disk needs a node or a container, and delay, full or failing"
+            )
         placed = self._docker.containers.get(step.container)
         if placed is None and step.container:
-            raise StepFailed(f'there is no container "{step.container}"')
+            raise InvalidParameter(f'there is no container "{step.container}"')
         return await self._testbed.disturb_disk(step.node if placed is None else placed.node, step)
 
-    async def end_all(self) -> None:
-        """End all faults, pauses and outages now."""
-        await self.lifecycle.return_all()
-        await self._testbed.heal()
+    async def heal(self, heal: model.HealStep) -> None:
+        """End the faults that a `heal` names, or all that have `for`. Raises StepFailed."""
+        faults = [fault for fault in self.record.in_force() if heal.ends(fault.step)]
+        away = [fault for fault in faults if isinstance(fault.step, model.LifecycleStep)]
+        try:
+            # A frozen node takes no call, and a container needs its host: so pauses end first, kills last.
+            for fault in away:
+                if isinstance(fault.step, model.PauseStep):
+                    await self.record.undo(fault, "heal")
+            await self._testbed.heal(heal.ids)
+            for fault in self.record.in_force():
+                if fault in faults and fault not in away:
+                    if isinstance(fault.step, StoreMemberLostStep):
+                        await self._testbed.lose_store_member(fault.step.member, RETURN_S)
+                    self.record.close(fault, "heal")
+            for fault in reversed(away):
+                await self.record.undo(fault, "heal")
+        except NodeError as error:
+            raise StepFailed(str(error)) from None
 
     # -- what users do ----------------------------------------------------------------------------
 
@@ -136,10 +167,14 @@ class StepExecutor:
                 if step.container not in docker.containers:
                     return Outcome(-1, f"container {step.container} does not run")
         match step:
-            case model.RemoveStep():
-                return await docker.remove(step.container)
-            case model.StopStep():
-                return await docker.change(step.container, "stop")
+            case model.RemoveStep() | model.StopStep():
+                removes = isinstance(step, model.RemoveStep)
+                for fault in self._lifecycle.faults_of("", step.container):
+                    if removes or isinstance(fault.step, model.PauseStep):
+                        self.record.close(fault, "step")
+                return await (
+                    docker.remove(step.container) if removes else docker.change(step.container, "stop")
+                )
             case model.ConnectStep():
                 return await docker.change_network(step.container, step.network, "connect")
             case model.DisconnectStep():
@@ -177,11 +212,11 @@ def _quoted(text: str) -> str:
     return json.dumps(text if len(text) <= QUOTED_MAX else f"{text[:QUOTED_MAX]}...", ensure_ascii=False)
 
 
-def _check_outcome(outcome: Outcome, fails: str) -> None:
-    """Raise StepFailed unless a request succeeded, or failed as expected."""
-    if not fails and not is_done(outcome):
-        raise StepFailed(error_message(outcome))
-    if fails and is_done(outcome):
-        raise StepFailed(f'it succeeded, but it was to fail with "{fails}"')
-    if fails and fails not in error_message(outcome):
-        raise StepFailed(f'it was to fail with "{fails}", but the error is: {error_message(outcome)}')
+def _mismatch(outcome: Outcome, fails: str) -> str:
+    """Return an error message unless a request succeeded, or failed as expected."""
+    if is_done(outcome):
+        return fails and f'it succeeded, but it was to fail with "{fails}"'
+    error = error_message(outcome)
+    if not fails:
+        return error
+    return "" if fails in error else f'it was to fail with "{fails}", but the error is: {error}'

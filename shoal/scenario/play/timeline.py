@@ -1,161 +1,138 @@
-"""Plays the steps of a timeline, each at its time, and records their results.
+"""Plays a scenario: hands each step of its timeline to a Run, at its time.
 
-While a `wait` step waits or a role is looked up, the timeline stands still: all later times shift. Faults
-that have begun still end after their own duration.
+    set up --> begin --> step, step, step ... --> the last fault ends --> finish
+
+A violated invariant ends the run at once, so that the report ends where the problem is. After a failed
+expectation the run continues.
 """
 
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
-from typing import NamedTuple
 
-from shoal.judge.verdict import Verdict
-from shoal.node.tasks import TaskScope
-from shoal.scenario.observers.expectations import Expectations
+from msgspec.structs import replace
+
+from shoal.scenario.docker.set_up import StartProject, set_up
 from shoal.scenario.observers.recovery_meter import RecoveryMeter
-from shoal.scenario.observers.watches import WatchRecorder
-from shoal.scenario.play.step_executor import NOT_DONE, StepExecutor, StepFailed
-from shoal.scenario.results.result import Line, StepResult
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.play.run import Run
+from shoal.scenario.results.result import SET_UP, Result
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
-from shoal.scenario.schema.planned import last_end
-from shoal.scenario.schema.roles import NotAimed, roles_of
-from shoal.scenario.schema.step import FaultStep
-from shoal.scenario.schema.variant import drawn_steps
+from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.schema.variant import Variant
 from shoal.scenario.worlds.testbed import Testbed
 
 ELECTION_S = 10.0
 """How long a random fault waits for its role: the fault before it may have removed the leader."""
 
 
-class Reporter(NamedTuple):
-    """Where a timeline sends its progress, its failed steps (description, message) and other verdicts."""
-
-    say: Callable[[str], None]
-    fail: Callable[[str, str], None]
-    add: Callable[[Verdict], None]
-
-
 class Timeline:
-    """The steps of one run."""
+    """Plays one scenario once. ``late`` returns the delay, in seconds, to add to a step's time."""
 
     def __init__(
         self,
         scenario: model.Scenario,
         testbed: Testbed,
-        executor: StepExecutor,
-        watches: WatchRecorder,
-        meter: RecoveryMeter,
-        reporter: Reporter,
+        seed: int = 0,
+        *,
+        emit: Emit = ignore,
+        late: Callable[[model.AnyStep], float] = lambda _: 0.0,
     ) -> None:
-        self._scenario, self._testbed, self._executor = scenario, testbed, executor
-        self._watches, self._meter, self._reporter = watches, meter, reporter
-        self.steps: dict[int, StepResult] = {}
-        self.outputs: list[Line] = []
-        """What failed commands printed."""
-        self._aims: dict[int, dict[str, str]] = {}
+        self._scenario, self._testbed, self._late = scenario, testbed, late
+        self._run = run = Run(scenario, testbed, seed, emit)
+        self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
 
-    async def run(
-        self, expectations: Expectations, tasks: TaskScope, late: Callable[[model.AnyStep], float]
-    ) -> None:
-        """Execute every step at its time. Steps with `within` run concurrently with the later ones."""
-        expected: list[asyncio.Task[None]] = []
+    async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
+        """Play the scenario to its end, or to time ``until``."""
+        run, is_whole = self._run, False
+        try:
+            problem = await set_up(self._scenario, self._testbed, run.docker, project)
+            self._testbed.begin()
+            if problem:
+                run.log.fail("step", SET_UP, problem)
+            else:
+                is_whole = await self._play_until(until)
+        finally:
+            await run.tasks.close()
+        return replace(await run.result(is_cut=not is_whole), recoveries=tuple(self._meter.recoveries))
+
+    async def _play_until(self, until: float) -> bool:
+        """Return whether the timeline was played to its end."""
+        ends = [self._play(), self._run.is_broken.wait()]
+        ends += [self._testbed.sleep_until(until)] if until < math.inf else []
+        playing, *_ = tasks = [asyncio.ensure_future(end) for end in ends]
+        try:
+            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            if playing.done():
+                playing.result()
+            return playing.done()
+        finally:
+            for task in tasks:
+                task.cancel()
+                await asyncio.wait([task])
+
+    async def _play(self) -> None:
+        run = self._run
+        run.log.say("the scenario begins")
+        await run.begin()
+        await self._testbed.sleep_until(self._scenario.lasts + await self._steps())
+        for fault in run.faults.in_force():
+            if model.duration_of(fault.step):
+                await run.faults.wait(fault)
+        run.log.say("the timeline is over, and no fault is left")
+        await run.finish()
+        await _all_done(self._meter.measuring)
+
+    async def _steps(self) -> float:
+        """Execute every step at its time. Return the seconds for which waits have held the timeline up.
+
+        Steps with `within` run concurrently with the later ones.
+        """
+        run, scenario = self._run, self._scenario
+        running: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
-        shift_s, drawn = 0.0, drawn_steps(self._scenario)
-        for number, written in enumerate(self._scenario.timeline):
-            due = written.at + late(written)
+        shift_s, drawn = 0.0, scenario.drawn or () if isinstance(scenario, Variant) else ()
+        for number, written in enumerate(scenario.timeline):
+            due = written.at + self._late(written)
             await self._testbed.sleep_until(due + shift_s)
             step: model.AnyStep | None = written
-            if isinstance(written, model.WaitStep) or roles_of(written):
-                step = await self._look_up(number, written, ELECTION_S if number in drawn else 0.0)
+            if isinstance(written, model.WaitStep):
+                step = None
+                await self._do(number, written)
+            elif roles_of(written):
+                step = await run.aim(number, written, ELECTION_S if written.id in drawn else 0.0)
+            if step is not written:
                 shift_s = self._testbed.now() - due  # slow steps before it count, too
             if step is None:
+                self._meter.step_over(run.log.steps[number][1])
                 continue
-            if isinstance(step, model.ExpectStep):
-                task = tasks.start(self._expect(expectations, number, step), f"step {number}")
-                expected.append(task)
-                if not step.within:
-                    expected_now.append(task)
-                continue
-            await all_done(expected_now)  # the next step would change what they see
-            expected_now.clear()
-            if _takes_long(step):
-                expected.append(tasks.start(self._act(number, step), f"step {number}"))
+            if not isinstance(step, model.ExpectStep):
+                await _all_done(expected_now)  # this step would change what they see
+                expected_now.clear()
+            if _runs_beside(step):
+                running.append(run.tasks.start(self._do(number, step), f"step {number}"))
+                expected_now += running[-1:] if isinstance(step, model.ExpectStep) and not step.within else ()
             else:
-                await self._act(number, step)
-        await all_done(expected)
-        await self._testbed.sleep_until(
-            max(self._scenario.lasts, last_end(self._scenario.timeline)) + shift_s
-        )
+                await self._do(number, step)
+        await _all_done(running)
+        return shift_s
 
-    async def _look_up(self, number: int, step: model.AnyStep, within_s: float) -> model.AnyStep | None:
-        """Wait for a role, or look up those of a step. Return the step that is left to do, if any."""
-        began = self._testbed.now()
-        if isinstance(step, model.WaitStep):
-            self._reporter.say(describe(step))
-            self._record(number, step, began, await self._watches.wait(step), "")
-            return None
-        try:
-            step, self._aims[number] = await self._watches.aim(step, within_s)
-        except NotAimed as error:
-            self._record(number, step, began, "", f"{NOT_DONE}{error}")
-            self._meter.step_skipped(number)
-            self._reporter.add(
-                Verdict(undecided=(f'"{describe(step)}" at {began:.1f} s was {NOT_DONE}{error}',))
-            )
-            return None
-        return step
-
-    async def _expect(self, expectations: Expectations, number: int, step: model.ExpectStep) -> None:
-        began = self._testbed.now()
-        problem = await expectations.check(step)
-        self._record(number, step, began, problem, "")
-
-    async def _act(self, number: int, step: model.AnyStep) -> None:
-        began = self._testbed.now()
-        self._reporter.say(describe(step))
-        problem = said = ""
-        try:
-            said = await self._executor.do(number, step)
-        except StepFailed as error:
-            problem, said = str(error), error.output
-            who, at = getattr(step, "container", ""), self._testbed.now()
-            self.outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
-        if said and isinstance(step, FaultStep | model.LifecycleStep):
-            self._reporter.say(said)  # what the fault does not reach, or why a drawn step was not done
-        self._record(number, step, began, problem, said)
-        if not (isinstance(step, model.LifecycleStep) and (problem or said)):  # else it has disturbed nothing
-            self._meter.step_done(number, step, began)
-
-    def _record(self, number: int, step: model.AnyStep, began: float, problem: str, said: str) -> None:
-        what = describe(step)
-        self.steps[number] = StepResult(
-            number=number,
-            kind=str(type(step).__struct_config__.tag),
-            what=what,
-            began=began,
-            ended=self._testbed.now(),
-            problem=problem,
-            said=said,
-            aimed=self._aims.get(number, {}),
-            subject=step.subject if isinstance(step, model.LifecycleStep) else "",
-        )
-        if problem:
-            self._reporter.fail(what, f"{what}: {problem}")
-        elif isinstance(step, model.ExpectStep | model.WaitStep) and not said:
-            self._reporter.say(f"{what}: ok")
+    async def _do(self, number: int, step: model.AnyStep) -> None:
+        self._meter.step_over(await self._run.do(number, step))
 
 
-def _takes_long(step: model.AnyStep) -> bool:
+def _runs_beside(step: model.AnyStep) -> bool:
     """Return whether a step runs in the background, so that later steps do not wait for it."""
     if isinstance(step, model.ExecStep):
         return step.within > 0
-    return isinstance(step, model.RestartStep) and bool(step.container)
+    return isinstance(step, model.ExpectStep) or (
+        isinstance(step, model.RestartStep) and bool(step.container)
+    )
 
 
-async def all_done(tasks: list[asyncio.Task[None]]) -> None:
-    """Wait until these tasks have ended."""
+async def _all_done(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
         if not task.done():
             await asyncio.wait([task])

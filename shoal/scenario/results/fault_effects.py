@@ -1,4 +1,4 @@
-"""Defines FaultEffect, the counts of what a fault has affected, and formats it. fault_counter.py counts.
+"""Defines FaultEffect, the counts of what a fault has affected, and formats it. faults/counter.py counts.
 
 A fault is idle if nothing was in its scope. A `loss` of 1 % that matched 20 packets and dropped none is not
 idle, and neither is an `mtu` that all packets fit through.
@@ -19,13 +19,22 @@ Unit: TypeAlias = Literal[
 ]
 
 
+Ending: TypeAlias = Literal["time", "heal", "step", "host", "refusal"]
+"""Why a fault has ended: it took its time; `heal`; another step on its node or container, such as `start`;
+its hosts went down; or it was refused, and never began."""
+
+
 class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
-    """What one fault has affected, summed over all nodes."""
+    """When one fault began and ended, and what it has affected, summed over all nodes."""
 
     step: int
     """Its position in the timeline, from 0."""
     what: str
+    id: str = ""
     at: float
+    ended: float | None = None
+    """None if it is still in force. A kill or a pause ends when its node or container is back."""
+    ended_by: Ending | None = None
     unit: Unit
     matched: int
     """How many units were in its scope."""
@@ -36,6 +45,7 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     is_lower_bound: bool = False
     """Whether the final counts of some node are unknown."""
     is_over: bool = True
+    """Whether its counts are final."""
     is_drawn: bool = False
     """Whether `chaos` generated it."""
     idle: str = ""

@@ -31,6 +31,8 @@ class StepResult(msgspec.Struct, frozen=True, kw_only=True):
     """The container that each of its roles stood for."""
     subject: str = ""
     """The node or container that it kills, pauses, starts or restarts."""
+    is_skipped: bool = False
+    """Whether it was not done: its role had no holder, or it is optional and was refused."""
 
 
 class Sample(msgspec.Struct, frozen=True, kw_only=True):
@@ -125,6 +127,8 @@ class Recovered(msgspec.Struct, frozen=True, kw_only=True):
     """After this time, the name servers agreed too."""
     reason: str = ""
     """The last problem."""
+    has_pinged: bool = True
+    """If not, ``after_s`` does not say that containers reach each other."""
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):

@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 from collections.abc import Iterator, Sequence
 from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from shoal.judge import History, Outcome, Verdict
+from shoal.judge import Operation, Outcome, Verdict
 
 Kind: TypeAlias = Literal["write", "read"]
 Phase: TypeAlias = Literal["first", "run", "final"]
 KINDS: tuple[Kind, ...] = ("write", "read")
-READS = ("read", "contains", "dequeue")
-PRINTED_MAX = 20_000
-"""How many operations of a printed history a result keeps. The judge has seen all."""
 SILENCE_S = 1.0
 """A shorter time without a success is not reported."""
 
@@ -29,7 +25,7 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     kind: Kind
     argument: Any = None
     result: Any = None
-    """What a read returned; for a set, its size."""
+    """What a read returned. A result has only the size of a set."""
     began: float
     ended: float
     """When the response arrived, or the client stopped waiting; ``began`` if that is not known."""
@@ -40,6 +36,21 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     """The first read comes before the clients start, and the final reads after all faults."""
     is_lost: bool = False
     """It is a confirmed write that the final reads lack."""
+    container: str = ""
+    """Where its command ran."""
+    is_unreadable: bool = False
+    """Its command exited with 0, and printed neither a response nor an error message."""
+
+    @property
+    def value(self) -> Any:
+        """The value that it writes. The argument of a compare-and-set has the old value first."""
+        return self.argument[-1] if isinstance(self.argument, tuple) else self.argument
+
+    def judged(self) -> Operation:
+        """Return it as the judge takes it."""
+        end = math.inf if self.outcome == "unknown" else self.ended
+        outcome, result = Outcome(self.outcome), self.result
+        return Operation(self.client, self.function, "", self.argument, result, self.began, end, outcome)
 
 
 class Silence(msgspec.Struct, frozen=True, kw_only=True):
@@ -102,41 +113,3 @@ def with_silences(sentence: str, outages: Sequence[Silence]) -> str:
         if longest := max((one.ended - one.began for one in outages if one.kind == kind), default=0.0):
             sentence += f"; no {kind} succeeded for {longest:.{0 if longest >= 10 else 1}f} s"
     return sentence
-
-
-def printed_history(name: str, model: str, history: History, verdict: Verdict) -> WorkloadResult:
-    """Return the result for a history that clients have printed, and that a rule has judged."""
-    operations = tuple(
-        OperationResult(
-            client=one.client,
-            function=one.function,
-            kind="read" if one.function in READS else "write",
-            argument=one.argument,
-            result=len(one.result) if model == "set" and isinstance(one.result, list) else one.result,
-            began=round(one.begin, 6),
-            ended=round(one.begin if one.outcome is Outcome.UNKNOWN else one.end, 6),
-            outcome=one.outcome.value,
-        )
-        for one in itertools.islice(history, PRINTED_MAX)
-    )
-    answered = [one.function for one in history if one.outcome is Outcome.OK]
-    if verdict:
-        sentence = f"all {len(answered):,} confirmed operations are linearizable as a {model}"
-    else:
-        sentence = (
-            verdict.findings[0].sentence if verdict.findings else f"not decided: {verdict.undecided[0]}"
-        )
-    outages, is_cut = tuple(silences(operations)), len(history) > PRINTED_MAX
-    return WorkloadResult(
-        name=name,
-        model=model,
-        sentence=sentence if is_cut else with_silences(sentence, outages),
-        verdict=verdict,
-        began=operations[0].began,
-        ended=max(one.ended for one in operations),
-        confirmed=sum(function not in READS for function in answered),
-        lost=None,
-        operations=operations,
-        outages=outages,
-        notes=(f"only the first {PRINTED_MAX:,} of {len(history):,} operations are shown",) if is_cut else (),
-    )

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Literal, TypeAlias
 
 import msgspec
 
+from shoal.scenario.models.table import FUNCTIONS, MODELS
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
@@ -24,11 +25,19 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
 
 
 Command: TypeAlias = tuple[str, ...] | ScenarioCommand | None
-FUNCTIONS = ("add", "write", "cas", "read", "enqueue", "dequeue", "acquire", "release")
-"""The keys of a workload that hold commands."""
+
+if TYPE_CHECKING:
+    ModelName: TypeAlias = str
+    _Commands = Struct
+else:
+    ModelName = Literal[("", *MODELS)]
+    _FIELDS = [
+        (name, Annotated[Command, msgspec.Meta(description=text)], None) for name, text in FUNCTIONS.items()
+    ]
+    _Commands = msgspec.defstruct("_Commands", _FIELDS, bases=(Struct,), frozen=True, kw_only=True)
 
 
-class ScenarioTraffic(Struct, frozen=True, kw_only=True):
+class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """A request that is sent at a regular interval or, with `model`, a workload of commands."""
 
     source: str | tuple[str, ...] = msgspec.field(name="from")
@@ -44,24 +53,8 @@ class ScenarioTraffic(Struct, frozen=True, kw_only=True):
     2s."""
     may_lose: int | None = None
     """The run fails if more requests than this fail. By default there is no limit."""
-    model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
+    model: ModelName = ""
     """Clients run the commands for the operations of this model, and their history is judged."""
-    add: Command = None
-    """Adds `{value}` to a set, or 1 to a counter."""
-    write: Command = None
-    """Writes `{value}` to a register."""
-    cas: Command = None
-    """Replaces `{old}` by `{value}` in a register."""
-    read: Command = None
-    """Prints the values of a set, or the value of a register or counter."""
-    enqueue: Command = None
-    """Appends `{value}` to a queue."""
-    dequeue: Command = None
-    """Takes the oldest value from a queue, and prints it."""
-    acquire: Command = None
-    """Takes a lock."""
-    release: Command = None
-    """Releases a lock."""
     clients: int | None = None
     """The number of clients in each container; by default 2."""
     reads: float | None = None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.node.chaos.faults import Direction, Scope
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.kinds import BETWEEN_NODES, Partition, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep
 from shoal.scenario.schema.step import FaultStep
@@ -14,17 +14,34 @@ _INTERNAL: dict[tuple[Plane, ...], str] = {
     step.only_planes: step.text for step in (FlowsKeptStep, BackendsKeptStep)
 }
 """These planes carry updates inside a node, so "no traffic" would not explain their faults."""
+_PLANES = {
+    Plane.DATA: "overlay networks",
+    Plane.CABLE: "the LAN",
+    Plane.CONTROL: "calls between hosts",
+    Plane.STORE: "the swarm's store",
+    Plane.NAMES: "DNS",
+    Plane.PORTS: "published ports",
+    Plane.TRACKING: "connection tracking",
+    Plane.BALANCERS: "load balancers",
+}
 
 
-def describe(seen: ActiveFault) -> str:
-    """Describe a fault of one node: "no traffic to and from node-2 (data)"."""
+def describe(seen: ActiveFault, *, in_words: bool = False) -> str:
+    """Describe a fault of one node: "no traffic to and from node-2 (data)".
+
+    ``in_words`` is for readers who do not know the names of planes. All traffic between hosts needs none.
+    """
     scope, kind = seen.fault.scope, seen.fault.kind
     peers = _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _WAYS[scope.direction]
     what = _INTERNAL.get(scope.planes) or kind.describe() + peers + _packets(scope)
     manner = kind.manner() if isinstance(kind, Partition) else ""
-    networks = f"; {', '.join(scope.networks)}" if scope.networks else ""
-    planes = ", ".join(scope.planes) + " and hosts" * scope.is_firewall
-    return f"{what}{manner} ({planes}{networks})"
+    planes, networks = ", ".join(scope.planes), ", ".join(scope.networks)
+    if in_words:
+        is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.is_firewall
+        planes = "" if is_all else ", ".join(_PLANES.get(one, one) for one in scope.planes)
+        networks = networks and f"in {networks}"
+    where = "; ".join(filter(None, (planes + " and hosts" * scope.is_firewall, networks)))
+    return f"{what}{manner} ({where})" if where else f"{what}{manner}"
 
 
 def describe_scope(step: FaultStep) -> str:

@@ -48,6 +48,7 @@ def _subclasses(base: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
 
 def _describe_keys(kind: type[msgspec.Struct], keys: dict[str, Any]) -> None:
     bases = [base for base in reversed(kind.__mro__) if base.__module__.startswith("shoal.")]
+    bases = [base for base in bases if base.__doc__]  # a generated class has no source
     texts = {name: text for base in bases for name, text in _field_docstrings(base).items()}
     for field in msgspec.structs.fields(kind):
         helps = (one.help for one in getattr(field.type, "__metadata__", ()) if isinstance(one, Param))

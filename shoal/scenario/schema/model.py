@@ -7,7 +7,7 @@
     invariants                                are checked all the time; if one is violated, the run fails
 
 More steps are in fault_steps.py and swarm_steps.py.
-The file is YAML (load.py). Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
+The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
 """
 
 from __future__ import annotations
@@ -106,6 +106,15 @@ class HealStep(Step, tag="heal", frozen=True, kw_only=True):
 
     ids: tuple[str, ...] = ()
     """The `id` of each fault to end; without this, all."""
+
+    def ends(self, step: Step) -> bool:
+        """Return whether it ends the fault of an earlier step."""
+        return duration_of(step) > 0 and (not self.ids or step.id in self.ids)
+
+
+def duration_of(step: Step) -> float:
+    """Return the `for` of a fault, a kill or a pause; 0 for every other step."""
+    return float(getattr(step, "lasts", 0.0))
 
 
 class CreateNetworkStep(Step, tag="create-network", frozen=True, kw_only=True):

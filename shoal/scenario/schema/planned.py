@@ -1,31 +1,24 @@
-"""Works out from a timeline when its faults are planned to end, for what is decided before a run."""
+"""Works out when the faults of a timeline are planned to end, for what is decided before a run.
+
+During and after a run, only its record says when a fault has ended (faults/record.py).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.scenario.schema import model
-from shoal.scenario.schema.step import FaultStep, Step
-
-LASTING = (FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
-"""The steps that have a duration (`for`). That of a kill is the time until the restart."""
+from shoal.scenario.schema.model import HealStep, Scenario, duration_of
+from shoal.scenario.schema.step import Step
 
 
 def end_of(timeline: Sequence[Step], number: int) -> float:
-    """Return when the fault, pause or outage of this step ends."""
+    """Return when a step's `for` is over, or a `heal` ends it. Without `for`, that is its own time."""
     step = timeline[number]
-    assert isinstance(step, LASTING), "only these last"
-    heals = [one for one in timeline[number + 1 :] if isinstance(one, model.HealStep)]
-    if not isinstance(step, FaultStep | model.DiskStep):
-        heals = []
-    return min(
-        [step.at + step.lasts, *(h.at for h in heals if not h.ids or getattr(step, "id", "") in h.ids)]
-    )
+    later = timeline[number + 1 :] if duration_of(step) else ()
+    heals = (one.at for one in later if isinstance(one, HealStep) and one.ends(step))
+    return min(step.at + duration_of(step), next(heals, float("inf")))
 
 
-def last_end(timeline: Sequence[Step]) -> float:
-    """Return when the last fault, pause or outage ends; 0 if there is none."""
-    return max(
-        (end_of(timeline, number) for number, step in enumerate(timeline) if isinstance(step, LASTING)),
-        default=0.0,
-    )
+def length_of(scenario: Scenario) -> float:
+    """Return when the timeline is over, and its last fault."""
+    return max([scenario.lasts, *(end_of(scenario.timeline, one) for one in range(len(scenario.timeline)))])

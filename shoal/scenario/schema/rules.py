@@ -10,6 +10,7 @@ from shoal.judge import (
     at_most,
     never,
 )
+from shoal.scenario.schema.background import ModelName
 from shoal.scenario.schema.values import Struct
 
 
@@ -24,7 +25,7 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
     """At least this many containers must print it."""
     counted: Literal["containers", "lines"] = "containers"
     """With "lines", lines are counted, not containers."""
-    model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
+    model: ModelName = ""
     """The operations that clients print must be linearizable for one object of this kind."""
     containers: tuple[str, ...] = ()
     """Only the output of these containers is judged; by default that of all."""

@@ -17,6 +17,14 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
 
     at: Seconds
     """When the step happens, counted from the start of the timeline."""
+    id: str = ""
+    """A name, for `heal`; by default `step-0` for the first step, and so on. If it begins with "hidden",
+    `shoal chaos list` does not show the fault."""
+
+
+def with_id(step: Step, number: int) -> Step:
+    """Return the step with an id. Without one of its own, its position in the file gives it one."""
+    return step if step.id else msgspec.structs.replace(step, id=f"step-{number}")
 
 
 class ChaosCommand(NamedTuple):
@@ -67,8 +75,6 @@ class FaultStep(Step, frozen=True, kw_only=True):
     """Only packets of these protocols are affected."""
     ports: tuple[int, ...] = ()
     """Only packets with one of these TCP or UDP ports, at either end."""
-    id: str = ""
-    """A name, for `heal`. If it begins with "hidden", `shoal chaos list` does not show the fault."""
 
     @property
     def selects_packets(self) -> bool:

@@ -18,7 +18,7 @@ from shoal.scenario.schema.planned import end_of
 from shoal.scenario.schema.roles import is_role, roles_of
 from shoal.scenario.schema.rules import wrong_rule
 from shoal.scenario.schema.services import ScenarioService
-from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.step import FaultStep, with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import background_problems
@@ -126,7 +126,9 @@ class _Names:
         if isinstance(step, (model.ConnectStep, model.DisconnectStep)):
             yield from self._one((*key, "network"), step.network, self._networks, "network")
         if isinstance(step, model.ExpectStep):
-            yield from self._expectation(key, step)
+            yield from wrong_expectation(step, key)
+            if step.source:
+                yield from self._one((*key, "from"), step.source, self._containers, "container")
         if isinstance(step, FaultStep):
             yield from self._fault(key, step)
         if isinstance(step, model.DiskStep) and not (step.delay > 0 or step.error):
@@ -160,24 +162,6 @@ class _Names:
         if not 0 <= chaos.begins < chaos.until <= model.DURATION_S_MAX:
             yield (*key, "until"), f"it ends after its beginning, and within {model.DURATION_S_MAX:g} s"
 
-    def _expectation(self, key: Key, step: model.ExpectStep) -> Iterator[Problem]:
-        asks = step.reachable is not None or step.resolves or step.fetches or step.throughput
-        if asks and not step.source:
-            yield key, "this expectation needs a container that it is checked from: add from"
-        if step.source:
-            yield from self._one((*key, "from"), step.source, self._containers, "container")
-        if (step.reachable is not None or step.throughput) and not step.to:
-            yield key, "this expectation needs a target: add to"
-        about_service = (step.running is not None, step.on is not None, step.update is not None)
-        if (any(about_service) or step.task_error) and not step.service:
-            yield key, "this expectation needs the name of a service: add service"
-        asks = asks or any(about_service) or step.task_error
-        if not (asks or step.converged or step.no_drops or step.drops):
-            yield (
-                key,
-                "it expects nothing: add reachable, resolves, fetches, throughput, converged or no_drops",
-            )
-
     def _fault(self, key: Key, step: FaultStep) -> Iterator[Problem]:
         if isinstance(step, PartitionStep):
             if step.groups and (step.on or step.peers):
@@ -205,6 +189,24 @@ class _Names:
     def _each(self, key: Key, names: tuple[str, ...], known: Collection[str], what: str) -> Iterator[Problem]:
         for number, name in enumerate(names):
             yield from self._one((*key, number), name, known, what)
+
+
+def wrong_expectation(step: model.ExpectStep, key: Key = ()) -> Iterator[Problem]:
+    """Yield (path, message) for each key that an expectation lacks."""
+    asks = step.reachable is not None or step.resolves or step.fetches or step.throughput
+    if asks and not step.source:
+        yield key, "this expectation needs a container that it is checked from: add from"
+    if (step.reachable is not None or step.throughput) and not step.to:
+        yield key, "this expectation needs a target: add to"
+    about_service = (step.running is not None, step.on is not None, step.update is not None)
+    if (any(about_service) or step.task_error) and not step.service:
+        yield key, "this expectation needs the name of a service: add service"
+    asks = asks or any(about_service) or step.task_error
+    if not (asks or step.converged or step.no_drops or step.drops):
+        yield (
+            key,
+            "it expects nothing: add reachable, resolves, fetches, throughput, converged or no_drops",
+        )
 
 
 def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
@@ -275,16 +277,16 @@ def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
             yield key, f"{node} is frozen or down until {frozen_until[node]:g} s"
         if isinstance(step, model.KillStep) and not step.lasts:
             dead.add(node)
-        elif isinstance(step, (model.PauseStep, model.KillStep)):
-            frozen_until[node] = step.at + step.lasts
+        else:
+            frozen_until[node] = end_of(scenario.timeline, number)
 
 
 def _heals(scenario: Scenario) -> Iterator[Problem]:
     """Check that `heal` names only faults that come before it."""
     known: set[str] = set()
     for number, step in enumerate(scenario.timeline):
-        if isinstance(step, FaultStep):
-            known.add(step.id or f"step-{number}")
+        if model.duration_of(step):
+            known.add(with_id(step, number).id)
         for identity in step.ids if isinstance(step, model.HealStep) else ():
             if identity not in known:
                 yield ("timeline", number, "ids"), f'no fault before this step has the id "{identity}"'

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from shoal.judge.printed import compiled
 from shoal.scenario.models.table import (
-    WORKLOAD_MODELS,
+    FUNCTIONS,
+    MODELS,
 )
-from shoal.scenario.schema.background import FUNCTIONS, ScenarioTraffic
+from shoal.scenario.schema.background import ScenarioTraffic
 
 CLIENTS_MAX = 48
 """For all workloads of a run together."""
@@ -32,7 +33,7 @@ def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]
 
 
 def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
-    model = WORKLOAD_MODELS[spec.model]
+    model = MODELS[spec.model]
     for key, is_set in (
         ("to", spec.to),
         ("kind", spec.kind != "ping"),
@@ -47,7 +48,10 @@ def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], st
     if not 0.001 <= spec.timeout_s <= 60:
         yield ("timeout",), "the timeout of a command is 1ms to 60s"
     if spec.reads is not None and not (model.read and 0 <= spec.reads < 1):
-        yield ("reads",), "write a share below 1, such as 0.2" if model.read else "a lock has no reads"
+        yield (
+            ("reads",),
+            "write a share below 1, such as 0.2" if model.read else f"a {spec.model} has no reads",
+        )
     needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
     for function in FUNCTIONS:
         if getattr(spec, function) is not None and function not in model.functions:
@@ -60,18 +64,16 @@ def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], st
 
 
 def _wrong_command(spec: ScenarioTraffic, function: str) -> Iterator[str]:
-    command, is_read = spec.command_of(function), function == WORKLOAD_MODELS[spec.model].read
+    command, model = spec.command_of(function), MODELS[spec.model]
     if not command.command:
         yield "a command has at least the name of a program"
     has = {name for name in PLACEHOLDERS if any(name in word for word in command.command)}
-    values = {"{value}", "{old}"} if function == "cas" else {"{value}"}
-    if is_read or spec.model == "lock":
-        values = set()
+    values = model.placeholders(function)
     for name in sorted(has - values - {"{client}"}):
         yield f"{function} has no {name}"
-    for name in sorted(values - has) if spec.model != "counter" else ():
+    for name in sorted(values - has) if model.has_own_values else ():
         yield f'{function} needs "{name}" in one of its arguments'
-    if command.values and not is_read:
+    if command.values and function != model.read:
         yield f"{function} returns no values: leave out values"
     for pattern in filter(None, (command.ok, command.failed, command.values)):
         try:

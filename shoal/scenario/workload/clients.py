@@ -17,17 +17,20 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge import History, Operation, Outcome
+from msgspec import structs
+
+from shoal.judge import Outcome as Known
+from shoal.judge.history import Timestamps
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.commands import COMMAND_S, NO_ANSWER
-from shoal.scenario.models.table import WORKLOAD_MODELS, shape_of
-from shoal.scenario.results.workload_result import Phase, WorkloadResult
+from shoal.scenario.faults.record import FaultRecord
+from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.workload_result import OperationResult, Phase, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.replies import Reply, reply_of
-from shoal.scenario.workload.verdict import Attempt, FinalReads, Recording, judge_workload, missing_in
-from shoal.scenario.worlds.testbed import Outcome as Ended
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.workload.replies import Counts, Reply, reply_of
+from shoal.scenario.workload.verdict import FinalReads, Recording, judge_workload
+from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 OPERATIONS_MAX = 200_000
 ELEMENTS_MAX = 10_000_000
@@ -51,19 +54,27 @@ class Workload:
     """One entry of `traffic` with a model. ``seed`` decides when a client reads, and when it writes."""
 
     def __init__(
-        self, spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient, tasks: TaskScope, seed: str
+        self,
+        spec: ScenarioTraffic,
+        testbed: Testbed,
+        docker: DockerClient,
+        faults: FaultRecord,
+        tasks: TaskScope,
+        seed: str,
     ) -> None:
         self.spec = spec
-        self._testbed, self._docker, self._tasks = testbed, docker, tasks
-        self._model = WORKLOAD_MODELS[spec.model]
-        self._rng = random.Random(seed)
-        self._history = History(testbed.now)
-        self._recording = Recording(spec, spec.name, testbed.now(), testbed.now())
-        self._values = itertools.count(1)
+        self.is_scripted = False
+        """Whether a script finishes it, and judges its result."""
+        self._testbed, self._docker, self._faults, self._tasks = testbed, docker, faults, tasks
+        self._rng, self._timestamps = random.Random(seed), Timestamps(testbed.now)
+        self._model = model = MODELS[spec.model](self._rng, spec.reads)
+        self._recording = Recording(spec, model, spec.name, testbed.now(), testbed.now())
+        self._operations = self._recording.operations
+        self._counts = {
+            name: Counts(are_usual=model.prints_counts, servers=len(spec.sources)) for name in model.functions
+        }
         self._own_values: range | None = None
         """The values that this run writes, if it could not see that the system begins empty."""
-        self._latest: int | None = None
-        """The value of the last confirmed write."""
         self._elements = 0
         self._open: dict[str, set[asyncio.Task[None]]] = {}
         """The commands that still run, by client."""
@@ -93,7 +104,7 @@ class Workload:
         """
         self._is_stopping.set()
         await self._has_stopped.wait()
-        if not self._model.read or self._latest is None or self._recording.has_leftovers:
+        if not self._model.read or self._model.latest is None or self._recording.has_leftovers:
             return
         since = self._testbed.now()
         deadline, before = since + self.spec.settle_s, None
@@ -102,7 +113,7 @@ class Workload:
             final = await self._final_reads(unsettled)
             if self._recording.has_leftovers:
                 return
-            missing = list(missing_in(self.spec, list(self._history), final).values())
+            missing = [self._model.missing(self._operations, read) for read in final.answers.values()]
             now, agree = self._testbed.now(), final.is_whole and all(one == missing[0] for one in missing)
             if not agree or missing != before:
                 since, before = now, missing
@@ -120,15 +131,14 @@ class Workload:
 
     def result(self) -> WorkloadResult:
         """Judge what has been recorded."""
-        failures = [one for one in self._docker.power_failures if one[0] >= self._recording.began]
-        return judge_workload(
-            replace(self._recording, operations=list(self._history), power_failures=failures)
-        )
+        faults = (one for one in self._faults.faults.values() if one.began >= self._recording.began)
+        failures = [(one.began, bool(one.losses)) for one in faults if one.losses is not None]
+        return judge_workload(replace(self._recording, power_failures=failures))
 
     # -- the clients ------------------------------------------------------------------------------
 
     async def _client(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
-        spec, may_hold = self.spec, False
+        spec = self.spec
         client = f"{container}/{number // len(spec.sources) + 1}" if spec.clients_each > 1 else container
         running = self._open.setdefault(client, set())
         at = self._testbed.now() + spec.every_s * number / spec.client_count
@@ -137,14 +147,8 @@ class Workload:
             if len(running) >= max(1, OPEN_MAX // all_clients()):
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
-            elif spec.model == "lock":
-                reply = await self._do(client, container, "release" if may_hold else "acquire")
-                if not reply.is_unsent:
-                    may_hold = reply.outcome is Outcome.UNKNOWN or (
-                        reply.outcome is Outcome.OK and not may_hold
-                    )
             else:
-                await self._do(client, container, *self._next())
+                await self._do(client, container, *self._model.next(client))
 
     async def _first_read(self) -> None:
         """Make sure that data of an earlier run can neither hide a loss nor pass for a wrong result.
@@ -152,23 +156,23 @@ class Workload:
         If the read fails, a set or queue gets values of its own. A counter has none, so it reads again.
         """
         for container in itertools.cycle(self.spec.sources):
-            reply = await self._do(container, container, self._model.read, phase="first")
-            if reply.outcome is Outcome.OK:
-                if reply.result:
+            read = await self._do(container, container, self._model.read, phase="first")
+            if read.outcome == "ok":
+                if read.result:
                     self._stop_for_leftovers(
                         f"the {self.spec.model} is not empty before the first write: {NEW_KEY}"
                     )
                 return
-            if self.spec.model != "counter":
+            if self._model.has_own_values:
                 # Not from the seed: the earlier run may have had the same.
                 rng = random.SystemRandom() if self._testbed.world == "live" else self._rng
                 start = BLOCK * rng.randint(1, BLOCKS)
-                self._own_values, self._values = range(start, start + BLOCK), itertools.count(start + 1)
+                self._own_values, self._model.values = range(start, start + BLOCK), itertools.count(start + 1)
                 return
             if not await self._goes_on(self._testbed.now() + ROUND_S / 2):
-                said = self._recording.attempts[-1].said
                 self._stop_for_leftovers(
-                    f'no read showed that the counter begins at 0, "{said}": create it in a step at 0s'
+                    f'no read showed that the {self.spec.model} begins at 0, "{read.said}": '
+                    "create it in a step at 0s"
                 )
                 return
 
@@ -190,59 +194,63 @@ class Workload:
             await self._testbed.sleep_until(min(at, now + ROUND_S))
             if at <= now + ROUND_S:
                 break
-        if len(self._history) >= OPERATIONS_MAX or self._elements >= ELEMENTS_MAX:
+        if len(self._operations) >= OPERATIONS_MAX or self._elements >= ELEMENTS_MAX:
             self._recording.stopped = self._recording.stopped or (
                 f"the clients stopped at {self._testbed.now():.1f} s, at the limit of {OPERATIONS_MAX:,} "
                 f"operations or {ELEMENTS_MAX:,} values read: make every longer, or reads smaller"
             )
         return not (self._is_stopping.is_set() or self._recording.stopped)
 
-    def _next(self) -> tuple[str, Any]:
-        """Choose the function and argument of an operation. Only a counter gets a value twice."""
-        model, is_written = self._model, self._latest is not None
-        share = model.reads if self.spec.reads is None else self.spec.reads
-        if (is_written or model.begins_empty) and self._rng.random() < share:
-            return model.read, None
-        function = self._rng.choice(model.writes) if is_written else model.writes[0]
-        value = 1 if self.spec.model == "counter" else next(self._values)
-        return function, (self._latest, value) if function == "cas" else value
-
     async def _do(
         self, client: str, container: str, function: str, argument: Any = None, phase: Phase = "run"
-    ) -> Reply:
+    ) -> OperationResult:
         """Run one command, and record it as an operation."""
-        command = self.spec.command_of(function)
-        old, value = argument if function == "cas" else (None, argument)
+        command, counts, place = self.spec.command_of(function), self._counts[function], len(self._operations)
+        began = self._timestamps.take(is_end=False)
+        operation = OperationResult(
+            client=client,
+            container=container,
+            function=function,
+            kind="read" if function == self._model.read else "write",
+            argument=argument,
+            began=began,
+            ended=began,
+            outcome="unknown",
+            said="the run ended first",
+            phase=phase,
+        )
+        self._operations.append(operation)
+        counts.unconfirmed += 1
+        old, value = str(argument[0] if isinstance(argument, tuple) else None), str(operation.value)
         words = tuple(
-            word.replace("{value}", str(value)).replace("{old}", str(old)).replace("{client}", client)
+            word.replace("{value}", value).replace("{old}", old).replace("{client}", client)
             for word in command.command
         )
-        self._recording.attempts.append(attempt := Attempt(container, phase))
-        call = self._history.begin(client, function, argument=argument)
         timeout_s = max(self.spec.timeout_s, FINAL_READ_S if phase == "final" else 0.0)
         ended = await self._execute(client, container, words, timeout_s)
-        reply = reply_of(shape_of(self.spec.model, function), command, ended.code, ended.text)
-        if ended.is_unsent:
-            reply = Reply(Outcome.FAILED, is_unsent=True)
-        attempt.ended, attempt.is_unreadable = self._testbed.now(), reply.is_unreadable
-        if reply.outcome is not Outcome.OK:
-            attempt.said = " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX] or (
-                f"nothing, with exit code {ended.code}"
-            )
-            (call.fail if reply.outcome is Outcome.FAILED else call.give_up)()
-            return reply
-        attempt.said = ""
-        self._check_values(reply.result)
-        call.succeed(
-            (reply.result or 0) if (self.spec.model, function) == ("counter", "read") else reply.result
+        reply = counts.checked(reply_of(self._model.functions[function], command, ended.code, ended.text))
+        reply = Reply(Known.FAILED) if ended.is_unsent else reply
+        said = (
+            " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX] or f"nothing, with exit code {ended.code}"
         )
+        operation = structs.replace(
+            operation,
+            result=reply.result,
+            ended=max(began, self._timestamps.take(is_end=True)),
+            outcome=reply.outcome.value,
+            said="" if reply.outcome is Known.OK else said,
+            is_unreadable=reply.is_unreadable,
+        )
+        self._check_values(reply.result)
         self._elements += len(reply.result) if isinstance(reply.result, tuple) else 0
-        self._latest = self._latest if value is None else value
-        return reply
+        self._operations[place] = self._model.answered(operation, is_refused=reply.is_refusal)
+        return self._operations[place]
 
-    async def _execute(self, client: str, container: str, words: tuple[str, ...], timeout_s: float) -> Ended:
+    async def _execute(
+        self, client: str, container: str, words: tuple[str, ...], timeout_s: float
+    ) -> Outcome:
         """Run a command. After the timeout it goes on, and counts as open until it ends."""
-        ends: list[Ended] = []
+        ends: list[Outcome] = []
 
         async def execute() -> None:
             ends.append(await self._docker.execute(container, words, COMMAND_S))
@@ -253,25 +261,24 @@ class Workload:
         running.add(task := self._tasks.start(execute(), f"a command of {client}"))
         task.add_done_callback(running.discard)
         await asyncio.wait([task], timeout=timeout_s)
-        return ends[0] if ends else Ended(-1, f"{NO_ANSWER} {timeout_s:g} s")
+        return ends[0] if ends else Outcome(-1, f"{NO_ANSWER} {timeout_s:g} s")
 
     # -- the final reads --------------------------------------------------------------------------
 
     async def _final_reads(self, unsettled: Callable[[], str]) -> FinalReads:
-        reason, start = unsettled(), len(self._history)
-        await asyncio.gather(*map(self._final_read, self.spec.sources))
-        pairs = zip(list(self._history)[start:], self._recording.attempts[start:], strict=True)
-        last: dict[str, tuple[Operation, Attempt]] = {pair[1].container: pair for pair in pairs}
-        answers = {name: one for name, (one, _) in last.items() if one.outcome is Outcome.OK}
+        reason = unsettled()
+        last = {one.container: one for one in await asyncio.gather(*map(self._final_read, self.spec.sources))}
+        answers = {name: one for name, one in last.items() if one.outcome == "ok"}
         down = tuple([name for name in last if name not in answers and await self._is_down(name)])
-        silent = {name: pair[1].said for name, pair in last.items() if name not in (*answers, *down)}
+        silent = {name: one.said for name, one in last.items() if name not in (*answers, *down)}
         return FinalReads(answers, silent, down, reason or unsettled())
 
-    async def _final_read(self, container: str) -> None:
-        """Read once. Dequeue until the queue is empty, or has returned more than can be in it."""
-        for _ in range(len(self._history) if self.spec.model == "queue" else 1):
-            if (await self._do(container, container, self._model.read, phase="final")).result is None:
-                return
+    async def _final_read(self, container: str) -> OperationResult:
+        """Read once. If reads take items, read until none is left, or more came than there can be."""
+        for _ in range(len(self._operations) if self._model.read_takes else 1):
+            if (read := await self._do(container, container, self._model.read, phase="final")).result is None:
+                break
+        return read
 
     async def _is_down(self, name: str) -> bool:
         """Return whether a container is known to be removed, to have exited, or to have lost its host."""

@@ -12,12 +12,13 @@ from typing import Any, NamedTuple
 
 from shoal.judge import Outcome
 from shoal.judge.printed import compiled
-from shoal.scenario.models.table import Shape
+from shoal.scenario.models.base import Shape
 from shoal.scenario.schema.background import ScenarioCommand
 
 INTERRUPTED = 124
 """Exit codes from here up: `timeout` ended the command, it could not start, or a signal killed it."""
-_COUNT = r"[1-9]\d*"
+HTTP_STATUSES = range(100, 600)
+_COUNT = r"[1-9][0-9]{0,17}"
 _ACKNOWLEDGEMENT = re.compile(
     rf"OK|ok|SUCCESS|true|t|(\(integer\) |INSERT 0 |UPDATE |DELETE |MERGE )?{_COUNT}|BEGIN|COMMIT|SET"
 )
@@ -36,8 +37,43 @@ class Reply(NamedTuple):
     result: Any = None
     is_unreadable: bool = False
     """The command exited with 0, and its output is neither a response nor an error message."""
-    is_unsent: bool = False
-    """It has failed because the command could not start."""
+    is_refusal: bool = False
+    """The system itself has said no to a conditional write."""
+    number: int = 0
+    """The acknowledgement, if it is a bare number."""
+
+
+class Counts:
+    """Decides whether the bare numbers that one command prints can be counts, such as the new size of a list.
+
+    A number above 1 can also be an HTTP status or an error code. A count grows by one with each write. After
+    one number that cannot be a count, none above 1 confirms a write. ``are_usual``: the model's writes answer
+    with counts, and a wrong one is for the judge. ``servers`` can each print the same number in a row.
+    """
+
+    def __init__(self, *, are_usual: bool, servers: int) -> None:
+        self.unconfirmed = 0
+        """The writes that were begun, and not confirmed."""
+        self._are_usual, self._servers = are_usual, servers
+        self._highest = self._last = self._repeats = 0
+        self._are_counts = True
+
+    def checked(self, reply: Reply) -> Reply:
+        """Return the reply to a write, or an unreadable one if its number confirms nothing."""
+        if reply.outcome is not Outcome.OK:
+            return reply
+        number, is_high = reply.number, reply.number > self._highest + self.unconfirmed
+        self._repeats, self._last = self._repeats + 1 if number == self._last else 1, number
+        if (
+            is_high and number in HTTP_STATUSES
+            if self._are_usual
+            else is_high or self._repeats > self._servers
+        ):
+            self._are_counts = False
+        if number > 1 and not self._are_counts:
+            return Reply(Outcome.UNKNOWN, is_unreadable=True)
+        self._highest, self.unconfirmed = max(self._highest, number), self.unconfirmed - 1
+        return reply
 
 
 def reply_of(shape: Shape, command: ScenarioCommand, code: int, text: str) -> Reply:
@@ -64,9 +100,9 @@ def _written(shape: Shape, text: str) -> Reply | None:
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     # An empty line is not the same as no output: it is how redis-cli prints nil.
     if all(map(_ACKNOWLEDGEMENT.fullmatch, lines)) and (lines or (shape == "write" and not text)):
-        return Reply(Outcome.OK)
+        return Reply(Outcome.OK, number=max(map(int, filter(_NUMBER.fullmatch, lines)), default=0))
     if shape == "conditional" and text and len(lines) <= 1 and all(map(_REFUSAL.fullmatch, lines)):
-        return Reply(Outcome.FAILED)
+        return Reply(Outcome.FAILED, is_refusal=True)
     return None
 
 

@@ -10,6 +10,7 @@ from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
+from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.clients import Workload
@@ -36,7 +37,12 @@ class Traffic:
     """
 
     def __init__(
-        self, testbed: Testbed, docker: DockerClient, tasks: TaskScope, lost: Callable[[str, str], None]
+        self,
+        testbed: Testbed,
+        docker: DockerClient,
+        faults: FaultRecord,
+        tasks: TaskScope,
+        lost: Callable[[str, str], None],
     ) -> None:
         self.samples: list[Sample] = []
         self.workloads: list[Workload] = []
@@ -44,6 +50,7 @@ class Traffic:
         self._lost: dict[int, int] = {}
         self._testbed = testbed
         self._docker = docker
+        self._faults = faults
         self._tasks = tasks
         self._open: dict[int, dict[asyncio.Task[None], None]] = {}
         self._with_status: set[int] = set()
@@ -57,7 +64,9 @@ class Traffic:
         if not spec.model:
             self._tasks.start(self._run(number, spec), f"traffic {number}")
             return
-        workload = Workload(spec, self._testbed, self._docker, self._tasks, f"{seed}/traffic/{number}")
+        workload = Workload(
+            spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
+        )
         workload.tell_apart(self.workloads)
         self.workloads.append(workload)
         self._tasks.start(workload.run(self._clients), f"traffic {number}")
@@ -86,8 +95,7 @@ class Traffic:
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
         self._is_finished = True
-        if self.workloads:
-            await asyncio.gather(*(one.finish(unsettled) for one in self.workloads))
+        await asyncio.gather(*(one.finish(unsettled) for one in self.workloads if not one.is_scripted))
         undecided = []
         for number, spec in self._limited.items():
             while self._open[number]:
@@ -116,12 +124,8 @@ class Traffic:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if spec.may_lose is not None and lost == spec.may_lose + 1:
                 how = "failed" if number in self._with_status else "got no answer"
-                self._report(
-                    spec.name,
-                    f"{lost} requests {how}, and only {spec.may_lose} may: {said}"
-                    if spec.may_lose
-                    else f"a request {how}: {said}",
-                )
+                what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
+                self._report(spec.name, f"{spec.name}: {what}: {said}")
 
     async def _outcome(self, spec: ScenarioTraffic) -> Outcome:
         match spec.kind:

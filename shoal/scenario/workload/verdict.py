@@ -7,38 +7,23 @@ keeps the final reads from showing all writes leaves the workload undecided.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from shoal.judge import Finding, Operation, Outcome, Verdict, linearizable
-from shoal.scenario.models.table import MODELS, WORKLOAD_MODELS, Missing, never_dequeued, written_by
+from msgspec.structs import replace
+
+from shoal.judge import Finding, Operation, Verdict, linearizable
+from shoal.scenario.models.base import Missing, WorkloadModel, confirmed_writes
 from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.results.workload_result import (
-    OperationResult,
-    Phase,
-    WorkloadResult,
-    silences,
-    with_silences,
-)
+from shoal.scenario.results.workload_result import OperationResult, WorkloadResult, silences, with_silences
 from shoal.scenario.schema.background import ScenarioTraffic
-
-
-@dataclass(slots=True)
-class Attempt:
-    """What a history does not hold about an operation."""
-
-    container: str
-    phase: Phase
-    ended: float | None = None
-    said: str = "the run ended first"
-    is_unreadable: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class FinalReads:
     """One round of final reads, by container."""
 
-    answers: dict[str, Operation] = field(default_factory=dict)
+    answers: dict[str, OperationResult] = field(default_factory=dict)
     silent: dict[str, str] = field(default_factory=dict)
     """What the read said in each running container where it did not succeed."""
     down: tuple[str, ...] = ()
@@ -61,14 +46,14 @@ class FinalReads:
 
 @dataclass(slots=True)
 class Recording:
-    """All that a workload has seen. ``attempts`` has an entry for each of the ``operations``."""
+    """All that a workload has seen."""
 
     spec: ScenarioTraffic
+    model: WorkloadModel
     name: str
     began: float
     ended: float
-    operations: Sequence[Operation] = ()
-    attempts: list[Attempt] = field(default_factory=list)
+    operations: list[OperationResult] = field(default_factory=list)
     final: FinalReads | None = None
     """None if the run ended before them."""
     stopped: str = ""
@@ -80,32 +65,23 @@ class Recording:
     notes: dict[str, None] = field(default_factory=dict)
 
 
-def missing_in(
-    spec: ScenarioTraffic, operations: Sequence[Operation], final: FinalReads
-) -> dict[str, Missing]:
-    """Return the confirmed writes that the final read of each container lacks."""
-    missing = WORKLOAD_MODELS[spec.model].missing
-    return {name: missing(operations, read) for name, read in final.answers.items()} if missing else {}
-
-
 def judge_workload(recording: Recording) -> WorkloadResult:
     """Return the result of a workload."""
-    spec, final = recording.spec, recording.final or FinalReads()
-    model = WORKLOAD_MODELS[spec.model]
-    confirmed = sum(
-        one.function in model.writes and one.outcome is Outcome.OK for one in recording.operations
-    )
-    missing = missing_in(spec, recording.operations, final)
+    spec, model, final = recording.spec, recording.model, recording.final or FinalReads()
+    confirmed = len(confirmed_writes(recording.operations))
+    missing = {name: model.missing(recording.operations, read) for name, read in final.answers.items()}
     lost = _in_all(list(missing.values())) if final.is_whole and confirmed else None
     lacks_writes = bool(lost and lost.number)
     if lost and lacks_writes and (keepers := _may_keep(recording, lost)):
         lacking = f"the {counted(lost.number, 'confirmed write')} that the others lack"
         lost, reasons = None, [f"{keepers} down, and may still have {lacking}: let the run start it again"]
     else:
-        reasons = [*_reasons(recording, confirmed, missing, lost), *_untested(recording, lost)]
-    if spec.model == "queue" and lost and not lost.number and never_dequeued(recording.operations):
-        lost = None
-    judged = linearizable(_history(recording, missing), MODELS[spec.model](), must_read=True)
+        reasons = [*_reasons(recording, confirmed, missing, lost)]
+    if lost and not lost.number:
+        if doubt := model.doubt(recording.operations):
+            lost, reasons = None, [*reasons, doubt]
+        reasons += _untested(recording)
+    judged = linearizable(_history(recording, missing), model.checker(), must_read=True)
     others = [
         one for one in judged.findings if not (lacks_writes and one.kind in ("lost write", "lost item"))
     ]
@@ -117,12 +93,13 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         are = "was" if lost.number == 1 else "were"
         least = "at least " if not lost.writes else ""
         sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
-        at = max(read.end for read in final.answers.values())
-        findings.insert(0, Finding("traffic", sentence + _which(lost), at, lost.writes[:1], recording.name))
+        at = max(read.ended for read in final.answers.values())
+        first = tuple(one.judged() for one in lost.writes[:1])
+        findings.insert(0, Finding("traffic", sentence + _which(lost), at, first, recording.name))
     elif findings or undecided:
         sentence = findings[0].sentence if findings else f"not decided: {undecided[0]}"
     else:
-        sentence = _passed(recording, confirmed)
+        sentence = model.passed(recording.operations)
         if recording.power_failures and not any(has_data for _, has_data in recording.power_failures):
             sentence += "; no unsynced data were at risk, because the power failure hit no `data` folder"
     operations = tuple(_shown(recording, lost))
@@ -153,31 +130,16 @@ def _in_all(missing: Sequence[Missing]) -> Missing:
 def _may_keep(recording: Recording, lost: Missing) -> str:
     """Return "db is" if containers that are down have confirmed all the missing writes; else ""."""
     assert recording.final is not None, "they are missing in the final reads"
-    writes = WORKLOAD_MODELS[recording.spec.model].writes
-    theirs = {
-        one: attempt.container
-        for one, attempt in zip(recording.operations, recording.attempts, strict=True)
-        if attempt.container in recording.final.down and one.function in writes and one.outcome is Outcome.OK
-    }
-    if len(theirs) < lost.number or not all(one in theirs for one in lost.writes):
+    theirs = [one for one in confirmed_writes(recording.operations) if one.container in recording.final.down]
+    if len(theirs) < lost.number or not {*lost.writes} <= {*theirs}:
         return ""
-    names = sorted({theirs[one] for one in lost.writes or theirs})
+    names = sorted({one.container for one in lost.writes or theirs})
     return f"{' and '.join(names)} {'are' if names[1:] else 'is'}"
 
 
-def _untested(recording: Recording, lost: Missing | None) -> Iterator[str]:
-    """Yield why final reads that lack nothing prove nothing."""
-    if lost is None or lost.number:
-        return
-    if recording.spec.model == "queue" and (items := len(never_dequeued(recording.operations))):
-        yield (
-            f"nobody got {counted(items, 'confirmed item')}, which unknown dequeues may have taken: "
-            "give dequeue a pattern in failed, or set reads to 0"
-        )
-    writes = WORKLOAD_MODELS[recording.spec.model].writes
-    first = min(
-        one.end for one in recording.operations if one.function in writes and one.outcome is Outcome.OK
-    )
+def _untested(recording: Recording) -> Iterator[str]:
+    """Yield a reason if the power failures came too early to lose a write."""
+    first = min(one.ended for one in confirmed_writes(recording.operations))
     last = max((at for at, has_data in recording.power_failures if has_data), default=first)
     if last < first:
         yield f"no write was confirmed before the last power failure, at {last:.1f} s: cut the power later"
@@ -186,19 +148,11 @@ def _untested(recording: Recording, lost: Missing | None) -> Iterator[str]:
 def _which(lost: Missing) -> str:
     if not lost.writes:
         return ""
-    first, last = min(lost.writes, key=lambda one: one.end), max(one.end for one in lost.writes)
-    which = f"{written_by(first)}, confirmed to {first.client} at {first.end:.2f} s"
+    first, last = min(lost.writes, key=lambda one: one.ended), max(one.ended for one in lost.writes)
+    which = f"{first.value}, confirmed to {first.client} at {first.ended:.2f} s"
     return (
         f": the first is {which}; the last was confirmed at {last:.2f} s" if lost.number > 1 else f": {which}"
     )
-
-
-def _passed(recording: Recording, confirmed: int) -> str:
-    spec = recording.spec
-    if spec.model == "set":
-        return f"none of {counted(confirmed, 'confirmed write')} was lost"
-    answered = sum(one.outcome is Outcome.OK for one in recording.operations)
-    return f"all {counted(answered, 'confirmed operation')} are linearizable as a {spec.model}"
 
 
 def _history(recording: Recording, missing: dict[str, Missing]) -> list[Operation]:
@@ -208,15 +162,13 @@ def _history(recording: Recording, missing: dict[str, Missing]) -> list[Operatio
     """
     if recording.has_leftovers:
         return []
-    if recording.spec.model == "queue":
-        return list(recording.operations)
-    pairs = zip(recording.operations, recording.attempts, strict=True)
-    history = [one for one, attempt in pairs if attempt.phase != "final"]
-    if missing and (final := recording.final):
+    takes = recording.model.read_takes
+    history = [one for one in recording.operations if takes or one.phase != "final"]
+    if missing and not takes and (final := recording.final):
         best = min(missing, key=lambda name: missing[name].number)
         if not missing[best].number:  # else they are lost, or there is a reason why that is undecided
             history.append(final.answers[best])
-    return history
+    return [one.judged() for one in history]
 
 
 def _reasons(
@@ -224,25 +176,25 @@ def _reasons(
 ) -> Iterator[str]:
     """Yield why a workload cannot pass, apart from what the judge says."""
     spec, final = recording.spec, recording.final
-    model, pairs = WORKLOAD_MODELS[spec.model], [*zip(recording.operations, recording.attempts, strict=True)]
+    model, operations = recording.model, recording.operations
     if recording.stopped:
         yield recording.stopped
-    if unreadable := [pair for pair in pairs if pair[1].is_unreadable]:
-        operation, attempt = unreadable[0]
+    if unreadable := [one for one in operations if one.is_unreadable]:
+        operation = unreadable[0]
         hint = "make it print only the numbers, or give it a pattern in values"
         yield (
             f"the output of {counted(len(unreadable), 'command')} cannot be read, such as that of "
-            f'{operation.function} in {attempt.container} at {operation.begin:.1f} s, "{attempt.said}": '
+            f'{operation.function} in {operation.container} at {operation.began:.1f} s, "{operation.said}": '
             f"{hint if operation.function == model.read else 'give it a pattern in ok or failed'}"
         )
     if not confirmed:
         if not recording.stopped:
-            yield f"no write was confirmed{_mostly(pairs, model.writes)}"
+            yield f"no write was confirmed{_mostly(one for one in operations if one.kind == 'write')}"
         return
     for function in model.functions:
-        tried = [one for one, attempt in pairs if one.function == function and attempt.phase == "run"]
-        if tried and not any(one.outcome is Outcome.OK for one in tried):
-            yield f"no {function} succeeded while the clients ran{_mostly(pairs, (function,))}"
+        tried = [one for one in operations if one.function == function and one.phase == "run"]
+        if tried and not any(one.outcome == "ok" for one in tried):
+            yield f"no {function} succeeded while the clients ran{_mostly(tried)}"
     if not model.read or recording.has_leftovers:
         return
     late = f"{spec.settle_s:g} s after the last fault"
@@ -263,9 +215,9 @@ def _reasons(
             yield f"the final read in {name} lacks {lacks.number:,} of {confirmed:,} confirmed writes{but}"
 
 
-def _mostly(pairs: Sequence[tuple[Operation, Attempt]], functions: Sequence[str]) -> str:
-    """Return the end of a message: the most frequent output of these functions."""
-    said = Counter(attempt.said for one, attempt in pairs if one.function in functions)
+def _mostly(operations: Iterable[OperationResult]) -> str:
+    """Return the end of a message: the most frequent output of these operations."""
+    said = Counter(one.said for one in operations)
     if not said:
         return ": none was tried"
     text, times = said.most_common(1)[0]
@@ -273,19 +225,8 @@ def _mostly(pairs: Sequence[tuple[Operation, Attempt]], functions: Sequence[str]
 
 
 def _shown(recording: Recording, lost: Missing | None) -> Iterator[OperationResult]:
-    read = WORKLOAD_MODELS[recording.spec.model].read
     gone = {id(one) for one in lost.writes} if lost else set()
-    for one, attempt in zip(recording.operations, recording.attempts, strict=True):
-        yield OperationResult(
-            client=one.client,
-            function=one.function,
-            kind="read" if one.function == read else "write",
-            argument=one.argument,
-            result=len(one.result) if isinstance(one.result, tuple) else one.result,
-            began=round(one.begin, 6),
-            ended=round(one.begin if attempt.ended is None else attempt.ended, 6),
-            outcome=one.outcome.value,
-            said=attempt.said,
-            phase=attempt.phase,
-            is_lost=id(one) in gone,
-        )
+    for one in recording.operations:
+        result = len(one.result) if isinstance(one.result, tuple) else one.result
+        began, ended = round(one.began, 6), round(one.ended, 6)
+        yield replace(one, result=result, began=began, ended=ended, is_lost=id(one) in gone)

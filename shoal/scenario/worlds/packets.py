@@ -90,7 +90,7 @@ def describe_hop(hop: Hop, *, is_lost: bool = False) -> str:
     if hop.peer:
         what += f" {'to' if hop.stage == 'encapsulate' else 'from'} {hop.peer}"
     if hop.drop is not None:
-        what = f"{DROPPED} as {hop.drop.value}"
+        what = f"{DROPPED} as {hop.drop.words}"
     elif is_lost:
         what += f", {LOST} on the way"
     elif hop.peer:

@@ -1,6 +1,6 @@
 """Defines Testbed, the interface between a scenario and a world: a simulation or a live cluster.
 
-The runner (runner.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
+A run (play/run.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
 message names the world that can.
 """
 
@@ -33,6 +33,8 @@ class Outcome:
     text: str
     is_unsent: bool = field(default=False, compare=False)
     """The command has certainly not started."""
+    is_late: bool = field(default=False, compare=False)
+    """The caller stopped waiting for it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,6 +31,7 @@ class DiskFault:
     """The number of calls that this fault has delayed or failed."""
     parts: tuple[DiskFault, ...] = ()
     """The active faults that this one combines."""
+    id: str = ""
 
     def count(self, calls: int = 1) -> None:
         """Add hits to the faults in ``parts``: to those with an error if there are any, else to all."""

@@ -2,7 +2,7 @@
 import { html, nothing } from "./vendor/lit-html.js";
 import { containerRow, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";
-import { LOST_S, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
+import { LOST_S, WORDS, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
 const LINES = 5;
 const DURATIONS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
@@ -72,7 +72,7 @@ function ofNetwork(page, network) {
 
 function ofPacket(page, { at, value }) {
   const part = (title, lines) => (lines.length ? html`<h3>${title}</h3><ol>${lines.map((line) => html`<li><code>${line}</code></li>`)}</ol>` : nothing);
-  return [`Packet at ${page.clock(at)}`, html`${value.lost ? html`<p class="bad">✕ ${value.lost}: ${page.about.meanings[value.lost]}</p>` : nothing}
+  return [`Packet at ${page.clock(at)}`, html`${value.lost ? html`<p class="bad">✕ ${WORDS[value.lost]}: ${page.about.meanings[value.lost]}</p>` : nothing}
     ${part("Outer headers, between the hosts' processes", value.outer)} ${part("Inner headers", value.inner)} ${part("Its path", value.walk)}
     <button @click=${() => page.select({ network: value.network })}>Back to ${value.network}</button>`];
 }
@@ -106,7 +106,7 @@ export function lists(page, { hosts, faults, drops, change }) {
   const fault = ([id, parts]) =>
     ({ name: id, content: html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
   const away = hosts.filter((one) => ["dead", "frozen"].includes(one.state)).map((one) => `${one.name} is ${one.state}.`);
-  const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b>${one.reason}</b>, ${page.about.meanings[one.reason]}`;
+  const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b title=${one.reason}>${WORDS[one.reason]}</b>, ${page.about.meanings[one.reason]}`;
   const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;
   return html`<section class="box" aria-label="Faults, drops and events">
     ${list("Faults", [...numbered(away), ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}

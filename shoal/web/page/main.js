@@ -5,7 +5,7 @@ import { asTable, drawing } from "./drawing.js";
 import { Journal } from "./journal.js";
 import { forks, report } from "./run.js";
 import { FLIGHT_S, Sparks } from "./sparks.js";
-import { counted, headline, swarmAt } from "./swarm.js";
+import { WORDS, counted, headline, swarmAt } from "./swarm.js";
 import { SystemView } from "./system.js";
 import { connectTerminal, socketTo } from "./terminal.js";
 import { timeline } from "./timeline.js";
@@ -53,6 +53,7 @@ class Page {
     const isFirst = !this.about;
     if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
     this.journal.take(message);
+    Object.assign(WORDS, message.about?.words);
     if (message.about?.run) {
       const { steps, failures } = this.about.run.result, origin = this.about.origin;
       const events = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, one.kind === "undecided" ? one.text : `FAILED: ${one.text}`])];
@@ -184,7 +185,7 @@ function headlineOf(page, swarm) {
   const { verdict, undecided, lasted_s: lasted } = page.about.run?.result ?? {};
   if (verdict === "undecided" && !page.system && page.about.origin + lasted <= page.moment + 1e-3) return ["warning", `Not decided: ${undecided[0]}`];
   if (page.system && headline(swarm)[0] === "good") return ["plain", "At this moment, all hosts run, and no network fault is active."]; // green would read as a verdict
-  return failed && !page.system ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text.replace(/^at [\d.]+ s, /, "")}`] : headline(swarm);
+  return failed && !page.system ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`] : headline(swarm);
 }
 
 /** Renders the verdict on the user's system, its plots and the result. The replay follows them. */

@@ -1,5 +1,5 @@
 // Animates packets, drops, and the line that a user drags between hosts, on a canvas over the drawing.
-import { isLoss } from "./swarm.js";
+import { WORDS, isLoss } from "./swarm.js";
 
 export const FLIGHT_S = 0.6; // a real packet is too fast to see
 const BURST_S = 1.2, NEAR_PIXELS = 14, SPARKS_MAX = 400;
@@ -37,12 +37,12 @@ export class Sparks {
     const bursts = new Map(); // one per host, or their labels would overlap
     if (!isStill.matches) {
       for (const { at, value } of journal.between("drops", moment - BURST_S, moment)) {
-        if (isLoss(value) && !bursts.has(value.node)) bursts.set(value.node, [value.network, value.reason, moment - at]);
+        if (isLoss(value) && !bursts.has(value.node)) bursts.set(value.node, [value.network, WORDS[value.reason], moment - at]);
       }
       for (const packet of journal.between("packet", moment - FLIGHT_S - BURST_S, moment).filter(shows)) {
         const age = moment - packet.at, { target, network, lost } = packet.value;
         if (age <= FLIGHT_S && this.drawn.length < SPARKS_MAX) this.#spark(packet, age / FLIGHT_S);
-        else if (age > FLIGHT_S && lost && isLoss({ reason: lost })) bursts.set(target, [network, lost, age - FLIGHT_S]);
+        else if (age > FLIGHT_S && lost && isLoss({ reason: lost })) bursts.set(target, [network, WORDS[lost], age - FLIGHT_S]);
       }
     }
     this.#squares(this.drawn, this.ink, 8);

@@ -3,6 +3,7 @@
 export const LOST_S = 10; // the time window in which drops are counted
 // Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response.
 const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
+export const WORDS = {}; // for the name of each drop reason; the server sends them
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const inOrder = new Intl.Collator("en", { numeric: true }).compare;
 export const figure = new Intl.NumberFormat("en").format;
@@ -22,7 +23,7 @@ export function withoutIds(text) {
 }
 
 export function isLoss(drop) {
-  return !ROUTINE.has(drop.reason.replaceAll(" ", "_")); // a report has words for the names
+  return !ROUTINE.has(drop.reason);
 }
 
 /** Returns the state of the whole swarm at a given time. */
@@ -146,6 +147,6 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   if (faults.length) return ["warning", `Injected fault on ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
   if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
   if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
-  if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${drops[0].reason}.`];
+  if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${WORDS[drops[0].reason]}.`];
   return ["good", "All is well, as far as the hosts can tell."];
 }

@@ -17,12 +17,12 @@ from shoal.judge import Finding, Verdict
 from shoal.report.junit import junit
 from shoal.report.markup import tag
 from shoal.report.reconvergence import measured
+from shoal.report.run_page import about_run
 from shoal.report.summary import failure, summary
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Answer, Line, Recovered, Result, Sample, StepResult
 from shoal.scenario.schema.model import Scenario
 from shoal.simulator.play import play
-from shoal.web.runs import Recording, about_run
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import scenario as planted
 
@@ -85,7 +85,7 @@ def result(scenario: Scenario) -> Result:
 
 def shown(scenario: Scenario, result: Result) -> str:
     """What the page gets beside its journal. tests/shoal/web looks at it in a browser."""
-    return msgspec.json.encode(about_run(Recording(), scenario, result, "again"), enc_hook=float).decode()
+    return msgspec.json.encode(about_run(scenario, result, "again"), enc_hook=float).decode()
 
 
 def test_the_page_tells_the_run(scenario: Scenario, result: Result) -> None:

@@ -192,7 +192,7 @@ def test_a_recovery_without_pings_says_so() -> None:
 
 
 def test_faults_beyond_the_limit_leave_a_script_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("shoal.scenario.faults.counter.FAULTS_MAX", 2)
+    monkeypatch.setattr("shoal.scenario.faults.record.FAULTS_MAX", 2)
 
     def script(faults: int) -> None:
         with shoal.simulated(nodes=1) as swarm:

@@ -13,11 +13,12 @@ from shoal.node.chaos.faults import Fault, Scope
 from shoal.node.chaos.kinds import Loss
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
+from shoal.report.run_page import about_run
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Result
 from shoal.web import document
 from shoal.web.recorder import Recorder
-from shoal.web.runs import Recording, about_run, record_simulation
+from shoal.web.runs import Recording, record_simulation
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import assert_accessible, button, details, headline, host, opened
 
@@ -51,7 +52,7 @@ def small_screen(tmp_path: Path) -> Iterator[Page]:
 
 
 def report(folder: Path, recording: Recording, result: Result) -> str:
-    inside = document.whole(about_run(recording, CUTS, result, "shoal sim"), recording.journal)
+    inside = document.whole(about_run(CUTS, result, "shoal sim", recording.origin), recording.journal)
     (file := folder / "run.html").write_text(document.page(inside), "utf-8")
     return file.as_uri()
 

@@ -11,13 +11,14 @@ from playwright.sync_api import expect
 from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
+from shoal.report.run_page import about_run
 from shoal.scenario.faults.fork import forked
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.results.result import Answer, Line, Result
 from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.recorder import Recorder
-from shoal.web.runs import Recording, about_run, record_simulation
+from shoal.web.runs import Recording, record_simulation
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import EVIL, assert_accessible, button, details, headline, host, opened, served
 
@@ -119,7 +120,7 @@ def test_a_container_with_markup_as_its_name_stays_text(tmp_path: Path) -> None:
         verdict=Verdict((Finding("step", evil, 0.0, packets=lines, printed=lines),), (evil,)),
         story=lines,
     )
-    about = about_run(recording, parse(FAILING.replace("It fails", f"'{evil}'")), result, evil)
+    about = about_run(parse(FAILING.replace("It fails", f"'{evil}'")), result, evil, recording.origin)
     (file := tmp_path / "run.html").write_text(
         document.page(document.whole(about, recording.journal)), "utf-8"
     )

@@ -10,13 +10,14 @@ from playwright.sync_api import expect
 
 from shoal.judge import Finding, Operation, Outcome, Verdict
 from shoal.node.datapath.drops import Drop
+from shoal.report.run_page import about_run
 from shoal.report.system import about_system
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Answer, Rivals
 from shoal.scenario.results.workload_result import OperationResult, Silence, WorkloadResult
 from shoal.simulator.play import play
 from shoal.web import document
-from shoal.web.runs import about_run, record_simulation
+from shoal.web.runs import record_simulation
 from tests.shoal.web.browser import EVIL, assert_accessible, details, headline, opened
 
 pytestmark = pytest.mark.slow
@@ -86,7 +87,7 @@ def test_the_page_tells_what_was_lost_among_100_000_operations(cut, tmp_path):
         ),
         rivals=(Rivals(watch="role", value="master", containers=("db1", "db2"), began=5, ended=7),),
     )
-    inside = document.whole(about_run(recording, parse(CUT), result, "again"), recording.journal)
+    inside = document.whole(about_run(parse(CUT), result, "again", recording.origin), recording.journal)
     (file := tmp_path / "run.html").write_text(document.page(inside), "utf-8")
     with opened(file.as_uri()) as page:
         expect(page.get_by_role("status").first).to_have_text(f"✕ {SENTENCE}")

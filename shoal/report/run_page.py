@@ -1,0 +1,74 @@
+"""Builds what the HTML report shows of a run: its summary, plots and lanes. web/page/run.js draws it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Verdict
+from shoal.report import messages
+from shoal.report.summary import summary
+from shoal.report.system import about_system
+from shoal.scenario.faults.fork import forks_of
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variant import Variant
+
+STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
+
+
+def about_run(scenario: Scenario, result: Result, again: str, origin: float = 0.0) -> dict[str, Any]:
+    """Return what the page shows of a run beside its journal.
+
+    ``again`` is the command that repeats it, and ``origin`` the time in the journal at which it begins.
+    """
+    forks = forks_of(scenario) if result.world == "simulated" else {}
+    verdict = Verdict(result.verdict.findings[:FAILURES_MAX], result.undecided[:FAILURES_MAX])
+    shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict, workloads=())
+    return {
+        "title": scenario.title,
+        "origin": origin,
+        "is_fork": isinstance(scenario, Variant) and scenario.is_fork,
+        "run": {
+            "about": scenario.about.strip(),
+            "again": again,
+            "summary": [*summary(scenario, result)],
+            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()).as_json(),
+            "messages": [*messages.text(result)],
+            "system": about_system(scenario, result),
+            "lanes": _lanes(scenario, result),
+            "forks": [
+                {"step": number + 1, "what": describe(scenario.timeline[number]), "until": until}
+                for number, until in forks.items()
+            ],
+        },
+    }
+
+
+def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
+    """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text)."""
+    names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
+    changes = [
+        (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
+    ]
+    changes += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
+    for service in result.services:
+        name = f"{service.name} on {service.node}"
+        changes.append((0.0, name, True, "runs"))
+        for outage in service.outages:
+            changes += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
+            if outage.ended is not None:
+                changes.append((outage.ended, name, True, "runs"))
+    lanes: dict[str, list[tuple[float, bool, str]]] = {}
+    for at, name, ok, said in sorted(changes, key=lambda one: one[0]):
+        lane = lanes.setdefault(name, [])
+        if not lane or lane[-1][1:] != (ok, said):
+            lane.append((at, ok, said))
+    for lane in lanes.values():
+        if len(lane) > BARS_MAX:
+            lane[BARS_MAX:] = [
+                (lane[BARS_MAX][0], False, f"{len(lane) - BARS_MAX} more changes are not shown")
+            ]
+    return lanes

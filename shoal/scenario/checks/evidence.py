@@ -1,0 +1,48 @@
+"""Defines Evidence: all that a run has seen, for the checks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.observers.expectations import Expectations
+from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.result import StepResult
+from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.workload.traffic import Traffic
+from shoal.scenario.worlds.transcript import Printed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Evidence:
+    """What a run has seen so far. It is the same whichever front end has chosen the steps."""
+
+    scenario: Scenario
+    """What was asked for. Its timeline has the steps that were done, with names in place of roles."""
+    is_simulated: bool
+    now: float
+    """Seconds since the start."""
+    is_cut: bool
+    """Whether the run was stopped before all its steps were done."""
+    steps: Sequence[StepResult]
+    faults: Sequence[FaultEffect]
+    """When each fault began and ended, and what it has affected."""
+    output: Printed
+    """What the containers have printed, and how their programs have ended."""
+    seen_exits: Collection[str]
+    """The containers whose exit a script has seen, and judges itself."""
+    docker: DockerClient
+    traffic: Traffic
+    watches: WatchRecorder
+    invariants: InvariantRunner
+    expectations: Expectations
+    histories: list[WorkloadResult] = field(default_factory=list)
+    """A check that judges a history adds it here, for the report."""
+
+
+Check = Callable[[Evidence], Verdict]

@@ -1,0 +1,25 @@
+"""The table of checks. A new check is a function from Evidence to Verdict, and a row here.
+
+The verdict of a run is the sum of these, and of what failed at the moment that it happened: a step, a request
+of the traffic, an invariant, the recovery, or Shoal itself.
+"""
+
+from __future__ import annotations
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.evidence import Check
+from shoal.scenario.checks.idle_faults import idle_faults, unreached_faults
+from shoal.scenario.checks.rules import rules
+from shoal.scenario.checks.started import never_started
+from shoal.scenario.checks.workloads import workloads
+
+CHECKS: tuple[Check, ...] = (
+    lambda run: run.expectations.verdict(),
+    lambda run: run.invariants.gaps(run.scenario.invariants) if not run.is_cut else Verdict(),
+    unreached_faults,
+    idle_faults,
+    never_started,
+    lambda run: run.watches.verdict() if not run.is_cut else Verdict(),
+    workloads,
+    rules,
+)

@@ -1,0 +1,118 @@
+"""Records when each fault of a run really began and ended, and why. Kills and pauses are faults, too.
+
+`heal`, the wait for recovery, the verdict and the report read this record, and never the timeline.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.table import FaultCount
+from shoal.scenario.docker.commands import PlacedContainer
+from shoal.scenario.results.fault_effects import Ending
+from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.worlds.testbed import DataLoss
+
+FAULTS_MAX = 100_000
+"""How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
+ROUNDING_S = 1e-6
+
+
+@dataclass(slots=True, eq=False)
+class Share:
+    """One node's part of a fault, with the counts last read from that node."""
+
+    node: str
+    fault: Fault
+    count: FaultCount | None = None
+    is_exact: bool = True
+    is_lost: bool = False
+    """Whether the node has gone down, and forgotten the fault."""
+
+
+@dataclass(slots=True, eq=False)
+class Fault:
+    """One fault of a run. Times are seconds since the start."""
+
+    number: int
+    step: AnyStep
+    began: float
+    hosts: frozenset[str]
+    """The nodes that had the user's containers when it began."""
+    ended: float | None = None
+    why: Ending | None = None
+    expires: float = math.inf
+    """When it ends by itself, as a fault in the table of a node does."""
+    undo: Callable[[], Awaitable[None]] | None = None
+    """Ends a fault that does not end by itself. None once it has been called."""
+    is_over: asyncio.Event = field(default_factory=asyncio.Event)
+    planes: tuple[Plane, ...] = ()
+    shares: list[Share] = field(default_factory=list)
+    touched: Callable[[], int] = lambda: 1
+    """Returns the hit count of a fault that is not in the nodes' fault tables."""
+    warnings: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    losses: list[DataLoss] | None = None
+    """For a power failure of real programs: what it did to the data folders of each container."""
+
+
+class FaultRecord:
+    """The faults of one run, by the numbers of their steps."""
+
+    def __init__(self, now: Callable[[], float], containers: Mapping[str, PlacedContainer]) -> None:
+        self.faults: dict[int, Fault] = {}
+        self.dropped = 0
+        self._now, self._containers = now, containers
+        self._open: dict[Fault, None] = {}
+
+    def begin(self, number: int, step: AnyStep) -> Fault:
+        """Record that a step's fault is in force from now on."""
+        self.in_force()
+        if len(self.faults) >= FAULTS_MAX:
+            del self.faults[next(iter(self.faults))]
+            self.dropped += 1
+        hosts = frozenset(placed.node for placed in self._containers.values())
+        fault = self.faults[number] = Fault(number, step, self._now(), hosts)
+        self._open[fault] = None
+        return fault
+
+    def in_force(self) -> list[Fault]:
+        """Return the faults that have not ended, the oldest first."""
+        for fault in [one for one in self._open if one.expires <= self._now() + ROUNDING_S]:
+            self.close(fault, "time")
+        return list(self._open)
+
+    def close(self, fault: Fault, why: Ending) -> None:
+        """Record that a fault has ended now, or when it expired. Only the first call counts."""
+        if fault.ended is None:
+            fault.ended, fault.why, fault.undo = round(min(self._now(), fault.expires), 9), why, None
+            fault.is_over.set()
+            del self._open[fault]
+
+    def discard(self, fault: Fault) -> None:
+        """Forget a fault that no node has accepted."""
+        del self.faults[fault.number], self._open[fault]
+
+    async def undo(self, fault: Fault, why: Ending) -> None:
+        """End a kill or a pause, or wait for the call that is ending it."""
+        undo, fault.undo = fault.undo, None
+        if undo is None:
+            await fault.is_over.wait()
+            return
+        try:
+            await undo()
+        finally:
+            self.close(fault, why)
+
+    async def wait(self, fault: Fault) -> None:
+        """Wait until a fault has ended."""
+        while fault in self.in_force():
+            left_s = fault.expires + ROUNDING_S - self._now()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(left_s if left_s < math.inf else None):
+                    await fault.is_over.wait()

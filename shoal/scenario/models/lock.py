@@ -1,0 +1,48 @@
+"""The model of a lock."""
+
+from __future__ import annotations
+
+import random
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.judge import Lock
+from shoal.scenario.models.base import WorkloadModel
+from shoal.scenario.results.workload_result import OperationResult
+
+RELEASES_MAX = 10
+"""After this many failed releases a client acquires once: the user's `failed` may match "not the holder"."""
+
+
+class LockModel(WorkloadModel):
+    """Each client acquires the lock, and releases it until the lock itself has answered."""
+
+    name, checker, functions = "lock", Lock, {"acquire": "conditional", "release": "conditional"}
+    read, begins_empty = "", False
+
+    def __init__(self, rng: random.Random, reads: float | None = None) -> None:
+        super().__init__(rng, reads)
+        self._failed: dict[str, int] = {}
+        """The clients that may hold the lock, and how many of their releases have failed in a row."""
+
+    @classmethod
+    def placeholders(cls, function: str) -> set[str]:
+        return set()
+
+    def next(self, client: str) -> tuple[str, Any]:
+        return "release" if self._failed.get(client, RELEASES_MAX) < RELEASES_MAX else "acquire", None
+
+    def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
+        client, outcome = operation.client, operation.outcome
+        may_hold = client in self._failed
+        if operation.function == "acquire":
+            if may_hold or outcome != "failed":
+                self._failed[client] = 0
+            if may_hold and outcome == "ok":  # a re-entrant lock grants it to its holder, too
+                return replace(operation, outcome="unknown", said="granted to a client that may have held it")
+        elif outcome == "ok" or is_refused:
+            del self._failed[client]
+        elif outcome == "failed":
+            self._failed[client] += 1
+        return operation

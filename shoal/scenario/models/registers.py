@@ -1,0 +1,42 @@
+"""The models that keep the last value: a register, without and with compare-and-set."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from shoal.judge import CasRegister, Register
+from shoal.scenario.models.base import Missing, WorkloadModel, confirmed_writes
+from shoal.scenario.results.workload_result import OperationResult
+
+
+class RegisterModel(WorkloadModel):
+    """Clients write distinct values. A read returns the last one."""
+
+    name, functions, begins_empty = "register", {"write": "write", "read": "value"}, False
+    checker = Register
+
+    def missing(self, operations: Sequence[OperationResult], read: OperationResult) -> Missing:
+        """Return the writes that began after the write of the value that was read had ended."""
+        ends = (one.judged().end for one in operations if one.kind == "write" and one.value == read.result)
+        end = next(ends, -math.inf if read.result is None else math.inf)
+        writes = tuple(one for one in confirmed_writes(operations) if one.began > end)
+        return Missing(len(writes), writes)
+
+
+class CasRegisterModel(RegisterModel):
+    """Half of the writes replace the last confirmed value, and are refused if it has changed."""
+
+    name, functions = "cas-register", {"write": "write", "cas": "conditional", "read": "value"}
+    checker = CasRegister
+
+    @classmethod
+    def placeholders(cls, function: str) -> set[str]:
+        return {"{value}", "{old}"} if function == "cas" else super().placeholders(function)
+
+    def next(self, client: str) -> tuple[str, Any]:
+        function, value = super().next(client)
+        if function == "write" and self.latest is not None and self._rng.choice((False, True)):
+            return "cas", (self.latest, value)
+        return function, value

@@ -1,0 +1,76 @@
+"""Keeps what happens in a run: its progress lines, the results of its steps, and what has failed so far."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+
+from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
+from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.results.result import StepResult
+from shoal.scenario.schema.model import AnyStep
+
+KEPT_MAX = 200_000
+"""How many progress lines and steps are kept. With more steps, the run is undecided."""
+
+Emit = Callable[[float, str], None]
+
+
+def ignore(at: float, what: str) -> None:
+    """Do nothing: the default for ``emit``."""
+
+
+class RunLog:
+    """The log of one run. A failure gets the last packets and exchanges that ``observer`` has seen."""
+
+    def __init__(self, now: Callable[[], float], emit: Emit, observer: InvariantRunner) -> None:
+        self._now, self._emit, self._observer = now, emit, observer
+        self.story: deque[Line] = deque(maxlen=KEPT_MAX)
+        self.steps: dict[int, tuple[AnyStep, StepResult]] = {}
+        self.outputs: deque[Line] = deque(maxlen=KEPT_MAX)
+        """What failed commands printed."""
+        self.found: dict[int | None, Verdict] = {}
+        """What has failed, or could not be decided, by the number of its step; under None all else."""
+        self.excused: set[int] = set()
+        """The steps whose refusal a script has got as an exception. It judges them itself."""
+        self._checked = Verdict()
+
+    def say(self, what: str) -> None:
+        """Log a progress line."""
+        self.story.append(line := Line(at=self._now(), who="scenario", what=what))
+        self._emit(line.at, what)
+
+    def step(self, step: AnyStep, done: StepResult) -> None:
+        """Log the result of a step."""
+        if len(self.steps) >= KEPT_MAX:
+            self.excused.discard(oldest := next(iter(self.steps)))
+            del self.steps[oldest]
+            reason = f"a run keeps only its last {KEPT_MAX:,} steps: split it into shorter runs"
+            self.found[None] = self.found.get(None, Verdict()) + Verdict(undecided=(reason,))
+        self.steps[done.number] = step, done
+        who, lines = getattr(step, "container", ""), done.said.splitlines() if done.problem else ()
+        self.outputs.extend(Line(at=done.ended, who=who, what=line) for line in lines)
+
+    def add(self, verdict: Verdict, step: int | None = None) -> None:
+        """Make something that has just happened part of the run's verdict."""
+        self._announce(verdict)
+        self.found[step] = self.found.get(step, Verdict()) + verdict
+
+    def fail(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
+        """Fail the run now."""
+        packets, exchanges = self._observer.packets.lines(), self._observer.exchanges.lines()
+        finding = Finding(kind, text, self._now(), subject=subject, packets=packets, exchanges=exchanges)
+        self.add(Verdict((finding,)), step)
+
+    def verdict(self, checked: Verdict) -> Verdict:
+        """Return all that was found so far, with the present verdict of the checks."""
+        if checked != self._checked:
+            self._announce(checked)
+        self._checked = checked
+        return sum((*self.found.values(), checked), Verdict())
+
+    def _announce(self, verdict: Verdict) -> None:
+        for finding in verdict.findings:
+            self.say(f"FAILED: {finding.sentence}")
+        for reason in verdict.undecided:
+            self.say(f"UNDECIDED: {reason}")
