@@ -9,11 +9,11 @@ from shoal.course import formats
 from shoal.course.grading import Job, grade
 from shoal.course.load import LabFile
 from tests.support.choice import sampled
+from tests.verdicts.as_script import options_of, perform
 from tests.verdicts.ways import (
     WAYS,
     Way,
     check,
-    crash,
     of_json,
     of_junit,
     of_page,
@@ -59,40 +59,45 @@ def test_many_seeds(name, tmp_path):
     assert f">{way.word.upper()}</b>" in page.read_text()
 
 
-SCRIPTS = {
-    "passes": Way("passed", "", "swarm.run('app', 'sleep', '9')"),
-    "crash in a node": Way(
-        "failed",
-        "planted",
-        "swarm.create_network('app'); swarm.run('app', network='app')",
-        ("shoal.node.networks.name_server.NameServer._accept", crash),
-    ),
-    "never started": Way(
-        "undecided", "never started", "swarm.run('app', 'sh', '-c', 'nope', files='.'); swarm.sleep(2)"
-    ),
-    "cut log": Way(
-        "undecided",
-        "is incomplete",
-        "swarm.run('app', 'sh', '-c', 'echo a; echo PANIC'); swarm.sleep(1); assert swarm.logs",
-        ("shoal.scenario.worlds.transcript.CONTAINER_LINES_MAX", 1),
-    ),
-}
-
-
-@pytest.mark.parametrize("name", SCRIPTS)
-def test_a_script(name, tmp_path, monkeypatch):
-    way = SCRIPTS[name]
-    (tmp_path / "files").mkdir()
-    monkeypatch.chdir(tmp_path / "files")
+@pytest.mark.parametrize("name", WAYS)
+def test_a_script_and_a_test_have_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
+    way = WAYS[name]
     if way.patch:
         monkeypatch.setattr(*way.patch)
+    text = (file := way.file(tmp_path)).read_text()
+    played, options = shoal.play(file).verdict, options_of(text)
     try:
-        with shoal.simulated() as swarm:
-            exec(way.text, {"swarm": swarm})
-        alone = "passed", ""
-    except (AssertionError, shoal.Undecided) as error:
-        alone = "undecided" if isinstance(error, shoal.Undecided) else "failed", str(error)
-    check(way, python=alone, pytest=run_pytest(tmp_path, f"def test_it(swarm): {way.text}"))
+        with shoal.simulated(**options) as swarm:
+            perform(swarm, text)
+            swarm.finish().require()
+        script = "passed", ""
+    except (AssertionError, shoal.Refused, shoal.Undecided) as error:
+        script = "undecided" if isinstance(error, shoal.Undecided) else "failed", str(error)
+    source = (
+        "import pytest\nfrom tests.verdicts.as_script import perform\n"
+        f"@pytest.mark.swarm(**{options})\ndef test_it(swarm): perform(swarm, {text!r})"
+    )
+    check(way, scenario=(played.word, str(played)), script=script, pytest=run_pytest(tmp_path, source))
+
+
+def test_the_end_of_a_script_raises_its_verdict(tmp_path):
+    text = WAYS["model"].file(tmp_path).read_text()
+    with pytest.raises(AssertionError, match=WAYS["model"].reason), shoal.simulated(nodes=2) as swarm:
+        perform(swarm, text)
+
+
+def test_a_script_gets_no_log_that_was_cut(monkeypatch):
+    monkeypatch.setattr(*WAYS["cut log"].patch)
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.run("app", "sh", "-c", "echo a; echo PANIC").wait()
+        with pytest.raises(shoal.Undecided, match="is incomplete"):
+            assert swarm.logs
+
+
+def test_the_own_program_of_a_script_must_start(tmp_path):
+    with pytest.raises(shoal.Undecided, match="never started"), shoal.simulated(nodes=1) as swarm:  # noqa: PT012
+        swarm.run("app", "sh", "-c", "nope", files=tmp_path)
+        swarm.sleep(2)
 
 
 NO_ANSWERS = """

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -69,14 +70,12 @@ def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
     assert "far were not checked for crashes" in reason
 
 
-def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass():
-    with shoal.simulated(nodes=1) as swarm, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(swarm._session.testbed, "take_crashes", lambda: Verdict(undecided=("not read",)))
-        with pytest.warns(UserWarning, match="not read"):
-            worlds._require_verdict(swarm._session, ("not read",))
+def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass(monkeypatch):
+    unchecked = Verdict(undecided=("not read",))
+    monkeypatch.setattr(worlds, "_script", partial(worlds._script, tolerated=unchecked))
+    monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.take_crashes", lambda _: unchecked)
+    with pytest.warns(UserWarning, match="not read"), shoal.simulated(nodes=1) as swarm:
         assert swarm.verdict().word == "undecided"
-        patch.undo()
-        swarm._session._crashes = Verdict()
 
 
 @pytest.mark.long

@@ -126,7 +126,7 @@ WAYS = {
     ),
     "output of a command": Way(
         "failed",
-        "echo 10",
+        ", not ",
         app() + "timeline: [{at: 0s, do: exec, container: app, command: [echo, '10'], prints_exactly: '0'}]",
     ),
     "refused step": Way(
@@ -160,6 +160,35 @@ WAYS = {
     ),
     "crash in a node": Way(
         "failed", "planted", PAIR + "lasts: 1s", ("shoal.node.networks.name_server.NameServer._accept", crash)
+    ),
+    "invariant with a grace period": Way(
+        "failed",
+        "names is broken",
+        PAIR + "timeline: [{at: 1s, do: remove, container: web}]\nlasts: 8s",
+        ("shoal.node.dns.zones.Zones.remove", lambda *_, **__: None),
+    ),
+    "a host with a task is killed": Way(
+        "passed",
+        "",
+        app() + "timeline: [{at: 0s, do: create-service, name: web, service: {image: nginx, replicas: 2}},"
+        "{at: 3s, do: kill, node: node-1, for: 1s}, {at: 5s, do: exec, container: app, command: ['true']}]",
+    ),
+    "heal ends a pause": Way(
+        "passed",
+        "",
+        app() + "timeline: [{at: 0s, do: pause, container: app, for: 90s}, {at: 1s, do: heal},"
+        "{at: 1s, do: exec, container: app, command: ['true']}]",
+    ),
+    "silent watch": Way(
+        "undecided",
+        "never got an answer",
+        app() + "watch: {w: {containers: [app], command: [nope]}}\nlasts: 2s",
+    ),
+    "busy watch": Way(
+        "undecided",
+        "watch busy stopped",
+        app() + "watch: {busy: {containers: [app], command: [date]}}\nlasts: 5s",
+        ("shoal.scenario.observers.watches.ANSWERS_MAX", 3),
     ),
     "idle fault": Way("undecided", "touched nothing", PAIR + CUT),
     "no operation": Way("undecided", "printed no operation", app("hello") + SET),
