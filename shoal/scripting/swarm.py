@@ -23,7 +23,7 @@ Value = TypeVar("Value")
 
 
 class Swarm(SystemCalls):
-    """A swarm of simulated Docker hosts: networks, containers and faults. See ``simulated`` and ``live``."""
+    """A swarm of emulated Docker hosts: networks, containers and faults. See ``simulated`` and ``live``."""
 
     def __init__(self, session: Session, seed: int) -> None:
         super().__init__(session, seed)

@@ -68,11 +68,11 @@ def explain(reason: str, root: Any, key: Sequence[str | int | None], whole: type
 
 
 def steps() -> Iterator[StepShape]:
-    """Yield all steps that a timeline can have. The key `at` is left out, because every step needs it."""
+    """Yield all steps that a timeline can have. `at` and `id` are left out, because every step has them."""
     for kind in get_args(model.AnyStep):
         shape = inspect.type_info(kind)
         assert isinstance(shape, inspect.StructType)
-        fields = [field for field in shape.fields if field.name != "at"]
+        fields = [field for field in shape.fields if field.name not in Step.__struct_fields__]
         yield StepShape(
             str(shape.tag),
             tuple(field.encode_name for field in fields if field.required),
@@ -115,6 +115,7 @@ def _known(root: Any, key: Sequence[str | int | None], whole: type) -> list[str]
 
 def _chosen(kind: inspect.Type, value: Any) -> inspect.Type:
     """Resolve a union type: to the step that ``value`` names with `do`, or to an optional field's type."""
+    kind = kind.type if isinstance(kind, inspect.Metadata) else kind
     if not isinstance(kind, inspect.UnionType):
         return kind
     tag = value.get("do") if isinstance(value, dict) else None

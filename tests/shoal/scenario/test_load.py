@@ -78,7 +78,7 @@ def test_a_good_file_is_read() -> None:
         ("to: web, reachable", "reachable", (16, 5), "add to"),
         ("reachable: false}", "reachable: false", (17, 1), "invalid YAML"),
         ("do: partition", "do: explode", (12, 5), "write one of partition, loss, delay"),
-        ("planes: [data]", "between: [data]", (14, 5), "write one of at, for, on, peers"),
+        ("planes: [data]", "between: [data]", (14, 5), "write one of at, id, for, on, peers"),
         ("planes: [data]", "planes: data", (14, 5), "a list is expected here, as in [one, two]"),
         ("for: 1m", "id: a", (11, 5), '"for" is missing here'),
         ("title: Two", "title: !!python/object:os.system Two", (1, 8), "cannot be read"),

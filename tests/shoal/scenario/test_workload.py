@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -277,7 +278,11 @@ def test_a_pass_needs_a_write_that_the_power_failure_could_lose(at, has_data, ve
         return "LOADING Redis is loading\n" if asked.at < 0.8 else await honest()
 
     store = changed("set", starting)
-    result = run(store, meanwhile=lambda: store.power_failures.append((store.start + at, has_data)))
+
+    def lose_power():
+        store.faults[0] = SimpleNamespace(began=store.start + at, losses=["db"] * has_data)
+
+    result = run(store, meanwhile=lose_power)
     assert result.verdict.word == verdict
     assert said in result.sentence
 

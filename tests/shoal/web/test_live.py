@@ -73,7 +73,7 @@ def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
     run(page, "Cut")
     expect(headline(page)).to_contain_text("Nothing gets from node-1 to node-3, or back")
     assert "no traffic" in sh("shoal chaos list")
-    expect(page.get_by_role("list", name="Lost")).to_contain_text("underlay_fault, an injected fault")
+    expect(page.get_by_role("list", name="Lost")).to_contain_text("fault between hosts, an injected fault")
     assert_accessible(page)
     for name, words in (("Delay", "200"), ("Lose", "30")):
         run(page, name)
