@@ -57,7 +57,7 @@ def test_heal_leaves_the_faults_that_it_does_not_name():
 
 
 def test_chaos_does_not_change_the_id_of_a_written_step():
-    chaos = "chaos: [{containers: [web], do: [delay], every: [1s, 2s], for: [100ms, 200ms], until: 5s}]\n"
+    chaos = "chaos: [{containers: [web], do: [delay], every: [1s, 2s], for: [1s, 2s], until: 5s}]\n"
     scenario, result = played(
         f"{{at: 6s, {FAULTS[0]}, for: 90s}}", "{at: 7s, do: heal, ids: [step-0]}", ANSWERS, rest=chaos
     )

@@ -60,7 +60,7 @@ def with_failed(monkeypatch):
 
 
 @pytest.mark.usefixtures("with_failed")
-@pytest.mark.parametrize(("is_reentrant", "begins"), itertools.product([False, True], [1.0, 1.07, 1.12]))
+@pytest.mark.parametrize(("is_reentrant", "begins"), [*itertools.product([False, True], [1.0, 1.07, 1.12])])
 def test_a_release_that_failed_is_tried_again(is_reentrant, begins):
     result = run(Lock(is_reentrant=is_reentrant, down=(begins, begins + 1)))
     assert result.verdict, result
