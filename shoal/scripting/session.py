@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
+import re
 import sys
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
@@ -43,6 +44,9 @@ PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
+STORAGE = re.compile(r"^(/v[\d.]+)?/(volumes|images|secrets|configs)/")
+"""Matches the paths of requests that change no container, service or network."""
+MEMBERSHIP = re.compile(r"/swarm/(init|join|leave)|^DELETE (/v[\d.]+)?/nodes/")
 UNSEEN_S = 1.0
 """After this time between two calls, a problem that is seen again may be a new one."""
 ACTIONS_MAX = 1000
@@ -208,7 +212,10 @@ class Session:
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
-        self.docker.knows_all &= method.upper() in ("GET", "HEAD")
+        if method.upper() not in ("GET", "HEAD"):
+            self.docker.knows_all &= bool(STORAGE.search(path))
+            if MEMBERSHIP.search(f"{method.upper()} {path}"):
+                self.run.members_change()
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
         if not ok(outcome):
             raise Refused(error_message(outcome))

@@ -11,7 +11,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.compose.empty_disk import replace_service
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_done, ok
 from shoal.scenario.faults.counter import FaultCounter
-from shoal.scenario.faults.record import Fault, FaultRecord
+from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultRecord
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -133,6 +133,8 @@ class Lifecycle:
     async def _return(self, fault: Fault, step: model.LifecycleStep) -> None:
         """Undo a kill or a pause."""
         refusal = ""
+        if step.container and step.container not in self._docker.containers:  # it is being replaced
+            return
         if isinstance(step, model.KillStep):
             refusal = await self._change(
                 model.StartStep(at=step.at, node=step.node, container=step.container)
@@ -143,5 +145,10 @@ class Lifecycle:
             outcome = await self._docker.change(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
             refusal = "" if is_over else error_message(outcome)
-        if refusal:
+        # A heal need not bring back a container that a later step has taken away, or its host.
+        is_early = self._testbed.now() < fault.began + model.duration_of(step) - ROUNDING_S
+        is_gone = step.container and (
+            not self._docker.knows_all or self._docker.has_lost_host(step.container)
+        )
+        if refusal and not (is_early and is_gone):
             self._not_returned(fault, f"{step.subject} has not come back: {refusal}")

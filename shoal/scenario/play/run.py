@@ -39,6 +39,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import NotAimed, roles_of
 from shoal.scenario.schema.step import with_id
+from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import Variant
 from shoal.scenario.workload.traffic import Traffic
@@ -78,6 +79,8 @@ class Run:
         self._roles: set[str] = set()
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
+        self._lease_s: float | None = None
+        """The lease of the swarm's hosts; None if the run does not wait for them to recover."""
 
     async def begin(self, *, is_guest: bool = False) -> None:
         """Start to observe the swarm, and start the scenario's traffic and watches.
@@ -96,6 +99,7 @@ class Run:
             self.invariants.check(create_invariants(scenario.invariants))
             self.invariants.has_events = testbed.world == "simulated" and not is_guest
             if not is_guest:
+                self._lease_s = first.lease_s
                 # With a judge, users' programs are under test: the swarm itself is only checked regularly.
                 is_judged = scenario.judge or any(one.model for one in scenario.traffic)
                 testbed.watch(self.invariants, closely=True, each_change=not is_judged)
@@ -120,6 +124,14 @@ class Run:
             self.traffic.start(number, spec, self.seed)
         for name, watch in part.watch.items():
             self.watches.start(name, watch, self.tasks)
+
+    def members_change(self) -> None:
+        """Stop expecting that all running hosts agree, because one leaves the swarm or joins another."""
+        self._lease_s = None
+        self.invariants.check([one for one in self.invariants.invariants if not one.within_s])
+        self.log.say(
+            "the members of the swarm change: recovery and agreement of hosts are not checked any more"
+        )
 
     # -- steps ------------------------------------------------------------------------------------
 
@@ -154,6 +166,12 @@ class Run:
         done = _result(number, step, began, self.testbed.now(), skipped=skipped)
         done = replace(done, problem=problem, said=done.said or said, aimed=self._aims.pop(number, {}))
         self.log.step(step, done)
+        if (
+            isinstance(step, RemoveNodeStep)
+            and step.node in self.docker.living
+            and not (problem or step.fails)
+        ):
+            self.members_change()
         if problem:
             self.log.fail("step", done.what, f"{done.what}: {problem}", number)
         elif isinstance(step, model.ExpectStep | model.WaitStep):
@@ -167,10 +185,12 @@ class Run:
     async def recover(self) -> None:
         """Fail the run unless the swarm recovers within `recovery`. With a fault in force, do nothing."""
         is_disturbed = any(model.duration_of(fault.step) for fault in self.faults.in_force())
-        if self._has_recovered or is_disturbed or not self.invariants.invariants:
+        if self._has_recovered or is_disturbed or self._lease_s is None:
             return
         self._has_recovered = True
-        times = await self.recovery.wait(self.testbed.now() + self.scenario.recovery)
+        # A dead host stays a member until its lease ends.
+        lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.nodes()) else 0.0
+        times = await self.recovery.wait(self.testbed.now() + lease_s + self.scenario.recovery)
         if times.everything is None:
             late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
             self.log.fail("recovery", "end", f"{late}: {times.reason}")

@@ -137,9 +137,9 @@ class StepExecutor:
         faults = [fault for fault in self.record.in_force() if heal.ends(fault.step)]
         away = [fault for fault in faults if isinstance(fault.step, model.LifecycleStep)]
         try:
-            # A frozen node takes no call, and a container needs its host: so pauses end first, kills last.
+            # A frozen node takes no call, so it returns first. A container needs its host, so it is last.
             for fault in away:
-                if isinstance(fault.step, model.PauseStep):
+                if isinstance(fault.step, model.PauseStep) and fault.step.node:
                     await self.record.undo(fault, "heal")
             await self._testbed.heal(heal.ids)
             for fault in self.record.in_force():
@@ -147,7 +147,7 @@ class StepExecutor:
                     if isinstance(fault.step, StoreMemberLostStep):
                         await self._testbed.lose_store_member(fault.step.member, RETURN_S)
                     self.record.close(fault, "heal")
-            for fault in reversed(away):
+            for fault in sorted(away, key=lambda one: not getattr(one.step, "node", "")):
                 await self.record.undo(fault, "heal")
         except NodeError as error:
             raise StepFailed(str(error)) from None

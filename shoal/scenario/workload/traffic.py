@@ -57,11 +57,12 @@ class Traffic:
         self._limited: dict[int, ScenarioTraffic] = {}
         """The traffic with `may_lose`."""
         self._left_out: dict[int, int] = {}
-        self._is_finished = False
+        self._sending: set[int] = set()
 
     def start(self, number: int, spec: ScenarioTraffic, seed: int = 0) -> None:
         """Send requests, or run the clients of a workload, until ``finish``."""
         if not spec.model:
+            self._sending.add(number)
             self._tasks.start(self._run(number, spec), f"traffic {number}")
             return
         workload = Workload(
@@ -79,7 +80,7 @@ class Traffic:
         waiting = self._open[number] = {}
         if spec.may_lose is not None:
             self._limited[number] = spec
-        while not self._is_finished:
+        while number in self._sending:
             if len(waiting) >= OPEN_MAX:
                 self._left_out[number] = self._left_out.get(number, 0) + 1
             elif len(self.samples) < SAMPLES_MAX or number in self._limited:
@@ -94,7 +95,7 @@ class Traffic:
 
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
-        self._is_finished = True
+        self._sending.clear()
         await asyncio.gather(*(one.finish(unsettled) for one in self.workloads if not one.is_scripted))
         undecided = []
         for number, spec in self._limited.items():
