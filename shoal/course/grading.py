@@ -91,7 +91,7 @@ def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
 
 def _commands(job: Job, lab: Lab, show: Callable[[bytes], None]) -> Grade:
     initial = cluster_checks.initial_state_of(lab, job.seeds[0])
-    with closing(Driver(initial, (), lambda _: None, is_script=True)) as driver:
+    with closing(Driver(initial, (), lambda *_: None, is_script=True)) as driver:
         notes, remark = list[str](), ""
         if SCRIPT not in job.files:
             remark = f"The submission has no file {SCRIPT}."

@@ -16,8 +16,8 @@ async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
     """Set up a scenario and execute its steps. Return the first error message, or ""."""
     if problem := await set_up(scenario, testbed, DockerClient(testbed)):
         return problem
-    verdict = await do_steps(model.Scenario(title="", timeline=scenario.timeline), testbed)
-    return next((one.sentence for one in verdict.findings), "")
+    await _play(run := Run(model.Scenario(title="", timeline=scenario.timeline), testbed))
+    return next((one.sentence for found in run.log.found.values() for one in found.findings), "")
 
 
 async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
@@ -26,10 +26,14 @@ async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
     A step starts after the previous one has finished, and not before its time, which counts from this call.
     Faults stay active after the last step, but timed kills and pauses are undone.
     """
-    run = Run(scenario, testbed)
+    is_whole = await _play(run := Run(scenario, testbed))
+    return (await run.result(is_cut=not is_whole)).verdict
+
+
+async def _play(run: Run) -> bool:
     try:
         await run.begin(is_guest=True)
-        is_whole = await _steps(run, scenario)
+        is_whole = await _steps(run, run.scenario)
         if is_whole:
             run.log.add(await run.traffic.finish())
     finally:
@@ -39,7 +43,7 @@ async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
         await run.tasks.close()
     if run.crash is not None:
         raise run.crash
-    return (await run.result(is_cut=not is_whole)).verdict
+    return is_whole
 
 
 async def _steps(run: Run, scenario: model.Scenario) -> bool:

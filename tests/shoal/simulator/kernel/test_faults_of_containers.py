@@ -51,7 +51,7 @@ def test_all_ways_to_write_fail_while_the_disk_is_full(host: shoal.Swarm) -> Non
 
 def test_a_fault_of_a_disk_counts_the_calls_that_it_refuses_or_delays(host: shoal.Swarm, monkeypatch) -> None:
     made = []
-    monkeypatch.setattr(testbed, "DiskFault", lambda *given: made.append(DiskFault(*given)) or made[-1])
+    monkeypatch.setattr(testbed, "DiskFault", lambda *given, **_: made.append(DiskFault(*given)) or made[-1])
     box = host.run("box", image="python")
     for fault, program in (
         ({"full": True}, "f = open('/a', 'wb', 0)\nfor _ in 'abc':\n with suppress(OSError): f.write(b'x')"),
