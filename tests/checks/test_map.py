@@ -44,6 +44,5 @@ def test_every_answer_is_where_the_map_says() -> None:
     answers = re.findall(r"^\|[^|]+\| (?:`(\w+)` in )?`([\w/.]+)` \|$", MAP, re.MULTILINE)
     assert len(answers) >= 10
     for name, path in answers:
-        assert re.search(rf"^ *(async def|def|class) {name}\b", (ROOT / path).read_text(), re.MULTILINE), (
-            f"{path} has no {name}"
-        )
+        definition = rf"^ *(async def|def|class) {name}\b|^{name}(:| =)"
+        assert re.search(definition, (ROOT / path).read_text(), re.MULTILINE), f"{path} has no {name}"
