@@ -8,6 +8,7 @@ declared:
       --container: ['= ', value]
       --count: [value]
       --drops: [flag]
+      --esp-keys: ['= ', value]
       --for: [value]
       --name: [$SHOAL_CLUSTER, = default, value]
       --network: ['= ', value]
@@ -66,7 +67,7 @@ declared:
         --peer: [repeats, value]
         --plane: [choice cable, choice containers, choice data, repeats, value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --queue: [= 256k, value]
         --to: [repeats, value]
       corrupt: &id001
@@ -81,7 +82,7 @@ declared:
         --peer: [repeats, value]
         --plane: [choice cable, choice containers, choice data, repeats, value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
       delay:
         '#1': [required, value]
@@ -96,7 +97,7 @@ declared:
         --peer: [repeats, value]
         --plane: [choice cable, choice containers, choice control, choice data, choice names, choice store, choice telemetry, repeats, value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
       duplicate: *id001
       flows:
@@ -124,7 +125,7 @@ declared:
         --peer: [repeats, value]
         --plane: [choice cable, choice containers, choice control, choice data, choice names, choice store, choice telemetry, repeats, value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
       mtu: *id001
       names:
@@ -148,7 +149,7 @@ declared:
         --plane: [choice cable, choice containers, choice control, choice data, choice names, choice ports, choice store, choice telemetry, choice tracking, repeats,
           value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --reject: [flag]
         --to: [repeats, value]
         --unplug: [flag]
@@ -171,7 +172,7 @@ declared:
         --peer: [repeats, value]
         --plane: [choice cable, choice containers, choice data, repeats, value]
         --port: [repeats, value]
-        --protocol: [choice icmp, choice tcp, choice udp, repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
       skew:
         --for: [= 30s, value]
@@ -250,6 +251,7 @@ declared:
       --on: ['= ', value]
       --out: [= grades, value]
       --seed: [repeats, value]
+      --seeds: [value]
       --time-limit: [= 60, value]
       --trust: [flag]
     incident:
@@ -257,10 +259,12 @@ declared:
         --json: [flag]
       run:
         '#1': [required, value]
+        --fixed: [flag]
         --json: [flag]
         --live: [flag]
         --mended: [flag]
         --seed: [= 0, value]
+        --seeds: [value]
       show:
         '#1': [required, value]
     kill:
@@ -374,6 +378,7 @@ declared:
       '#1': [required, value]
       --json: [flag]
       --junit: [value]
+      --keep: [value]
       --name: [value]
       --python: [value]
       --report: [value]
@@ -411,6 +416,7 @@ declared:
       --insecure: [flag]
       --json: [flag]
       --junit: [value]
+      --keep: [value]
       --on: ['= ', value]
       --python: [value]
       --reconvergence: [flag]
@@ -450,10 +456,12 @@ declared:
       --no-swarm: [flag]
       --nodes: [= 3, value]
       --plugin-patience: [= 30.0, value]
+      --plugin-timeout: [= 30.0, value]
       --python: [value]
       --seed: [value]
       --set: [repeats, value]
       --simulated: [flag]
+      --tls: [flag]
       -d: [flag]
     wait:
       '#1': [required, value]
@@ -502,11 +510,11 @@ declared:
               is: [is boolean, is integer, is null, is string]
               is_not: [is boolean, is integer, is null, is string]
               run: [= "", is string]
-              steps: &id013
+              steps: &id016
                 .: [is array]
                 '[]':
                   .: [is object]
-                  do backends-kept: &id008
+                  do backends-kept: &id009
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -532,11 +540,11 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do bandwidth:
+                  do bandwidth: &id023
                     at: [is string, required]
                     bits_per_second: [is number, required]
                     containers:
@@ -560,7 +568,7 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     queue_bytes: [= 262144, is integer]
                     to:
                       .: [is array]
@@ -589,17 +597,18 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     rate: [= 1.0, is number]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do connect:
+                  do connect: &id007
                     at: [is string, required]
                     container: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     network: [is string, required]
-                  do corrupt: &id007
+                  do corrupt: &id008
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -622,19 +631,23 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     rate: [is number, required]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do create-network:
+                  do create-network: &id024
                     at: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     name: [is string, required]
-                    network: &id011
+                    network: &id014
                       .: [is object]
                       driver: [= "overlay", is string]
+                      enable_ipv4: [= true, is boolean]
+                      enable_ipv6: [= false, is boolean]
                       gateway: [= "", is string]
+                      gateway6: [= "", is string]
                       ingress: [= false, is boolean]
                       internal: [= false, is boolean]
                       'on':
@@ -644,11 +657,14 @@ declared:
                         '*': [is string]
                         .: [is object]
                       range: [= "", is string]
+                      range6: [= "", is string]
                       subnet: [= "", is string]
+                      subnet6: [= "", is string]
                     'on': [is string, required]
                   do create-service:
                     at: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     name: [is string, required]
                     'on': [= "", is string]
                     service:
@@ -667,7 +683,7 @@ declared:
                         '*': [is string]
                         .: [is object]
                       files: [= "", is string]
-                      healthcheck: &id010
+                      healthcheck: &id012
                         .: [is null, is object]
                         interval: [is string]
                         retries: [= 3, is integer]
@@ -685,7 +701,7 @@ declared:
                         .: [is array]
                         '[]': [is string]
                       replicas: [is integer, is null]
-                      restart_policy: &id012
+                      restart_policy: &id015
                         .: [is null, is object]
                         condition: [= "any", choice any, choice none, choice on-failure]
                         delay: [is string]
@@ -730,23 +746,21 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do disconnect:
-                    at: [is string, required]
-                    container: [is string, required]
-                    fails: [= "", is string]
-                    network: [is string, required]
+                  do disconnect: *id007
                   do disk:
                     at: [is string, required]
                     container: [= "", is string]
                     delay: [is string]
+                    failing: [= false, is boolean]
                     for: [is string, required]
                     full: [= false, is boolean]
+                    id: [= "", is string]
                     node: [= "", is string]
-                  do duplicate: *id007
+                  do duplicate: *id008
                   do exec:
                     at: [is string, required]
                     code: [= 0, is integer]
@@ -754,7 +768,9 @@ declared:
                       .: [is array, required]
                       '[]': [is string]
                     container: [is string, required]
+                    id: [= "", is string]
                     prints: [= "", is string]
+                    prints_exactly: [is null, is string]
                     within: [is string]
                   do expect:
                     addresses:
@@ -767,6 +783,7 @@ declared:
                       '[]': [is string]
                     fetches: [= "", is string]
                     from: [= "", is string]
+                    id: [= "", is string]
                     no_drops:
                       .: [is array]
                       '[]': [is string]
@@ -782,9 +799,10 @@ declared:
                     to: [= "", is string]
                     update: [choice completed, choice paused, choice rollback_completed, choice rollback_paused, choice updating, is null]
                     within: [is string]
-                  do flows-kept: *id008
+                  do flows-kept: *id009
                   do heal:
                     at: [is string, required]
+                    id: [= "", is string]
                     ids:
                       .: [is array]
                       '[]': [is string]
@@ -792,8 +810,10 @@ declared:
                     at: [is string, required]
                     container: [= "", is string]
                     for: [is string]
+                    id: [= "", is string]
                     node: [= "", is string]
-                  do loss:
+                    optional: [= false, is boolean]
+                  do loss: &id027
                     at: [is string, required]
                     burst: [= 1.0, is number]
                     containers:
@@ -817,12 +837,12 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     rate: [is number, required]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do mtu:
+                  do mtu: &id028
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -846,11 +866,11 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do name-server-silent: *id008
+                  do name-server-silent: *id009
                   do partition:
                     at: [is string, required]
                     containers:
@@ -883,16 +903,18 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do pause:
+                  do pause: &id029
                     at: [is string, required]
                     container: [= "", is string]
                     for: [is string, required]
+                    id: [= "", is string]
                     node: [= "", is string]
-                  do port-dead:
+                    optional: [= false, is boolean]
+                  do port-dead: &id030
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -916,7 +938,7 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
@@ -924,20 +946,24 @@ declared:
                     at: [is string, required]
                     container: [is string, required]
                     fails: [= "", is string]
-                  do remove-network:
+                    id: [= "", is string]
+                  do remove-network: &id031
                     at: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     name: [is string, required]
                     'on': [is string, required]
-                  do remove-node:
+                  do remove-node: &id032
                     at: [is string, required]
                     fails: [= "", is string]
                     force: [= false, is boolean]
+                    id: [= "", is string]
                     node: [is string, required]
                     'on': [= "", is string]
-                  do remove-service:
+                  do remove-service: &id010
                     at: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     'on': [= "", is string]
                     service: [is string, required]
                   do reorder:
@@ -964,26 +990,25 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     rate: [is number, required]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do restart:
+                  do restart: &id033
                     at: [is string, required]
                     container: [= "", is string]
+                    id: [= "", is string]
                     loses_files: [= false, is boolean]
                     node: [= "", is string]
-                  do rollback:
-                    at: [is string, required]
-                    fails: [= "", is string]
-                    'on': [= "", is string]
-                    service: [is string, required]
-                  do run:
+                    optional: [= false, is boolean]
+                  do rollback: *id010
+                  do run: &id034
                     at: [is string, required]
                     container:
                       .: [is object, required]
                       address: [= "", is string]
+                      address6: [= "", is string]
                       aliases:
                         .: [is array]
                         '[]': [is string]
@@ -992,6 +1017,9 @@ declared:
                         '[]': [is string]
                       command:
                         .: [is array]
+                        '[]': [is string]
+                      data:
+                        .: [is array, is string]
                         '[]': [is string]
                       environment:
                         '*': [is string]
@@ -1009,14 +1037,16 @@ declared:
                       restart: [= "no", is string]
                       user: [= "", is string]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     name: [is string, required]
-                  do scale:
+                  do scale: &id035
                     at: [is string, required]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     'on': [= "", is string]
                     replicas: [is integer, required]
                     service: [is string, required]
-                  do slow-node: &id009
+                  do slow-node: &id011
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1040,18 +1070,21 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do start:
+                  do start: &id036
                     at: [is string, required]
                     container: [= "", is string]
+                    id: [= "", is string]
                     node: [= "", is string]
+                    optional: [= false, is boolean]
                   do stop:
                     at: [is string, required]
                     container: [is string, required]
-                  do store-member-lost:
+                    id: [= "", is string]
+                  do store-member-lost: &id037
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1075,16 +1108,17 @@ declared:
                       '[]': [is integer]
                     protocols:
                       .: [is array]
-                      '[]': [choice icmp, choice tcp, choice udp]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do store-slow: *id009
-                  do store-unavailable: *id008
-                  do update-node:
+                  do store-slow: *id011
+                  do store-unavailable: *id009
+                  do update-node: &id038
                     at: [is string, required]
                     availability: [choice active, choice drain, choice pause, is null]
                     fails: [= "", is string]
+                    id: [= "", is string]
                     labels:
                       '*': [is null, is string]
                       .: [is object]
@@ -1104,21 +1138,53 @@ declared:
                       .: [is object]
                     fails: [= "", is string]
                     force: [= false, is boolean]
-                    healthcheck: *id010
+                    healthcheck: *id012
+                    id: [= "", is string]
                     image: [= "", is string]
                     'on': [= "", is string]
                     service: [is string, required]
-                  do watch-stalled: *id008
-              traffic: &id014
+                  do wait:
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    count: [is integer, is null]
+                    id: [= "", is string]
+                    until: [is string, required]
+                    within: [is string]
+                  do watch-stalled: *id009
+              traffic: &id017
                 .: [is array]
                 '[]':
                   .: [is object]
-                  every: [is string]
-                  from: [is string, required]
+                  acquire: &id013
+                    .: [is array, is null, is object]
+                    '[]': [is string]
+                    command:
+                      .: [is array, required]
+                      '[]': [is string]
+                    failed: [= "", is string]
+                    ok: [= "", is string]
+                    values: [= "", is string]
+                  add: *id013
+                  cas: *id013
+                  clients: [is integer, is null]
+                  dequeue: *id013
+                  enqueue: *id013
+                  every: [is null, is string]
+                  from:
+                    .: [is array, is string, required]
+                    '[]': [is string]
                   kind: [= "ping", choice fetch, choice ping, choice resolve]
                   may_lose: [is integer, is null]
-                  timeout: [is string]
-                  to: [is string, required]
+                  model: [= "", 'choice ', choice cas-register, choice counter, choice lock, choice queue, choice register, choice set]
+                  read: *id013
+                  reads: [is null, is number]
+                  release: *id013
+                  settle: [is null, is string]
+                  timeout: [is null, is string]
+                  to: [= "", is string]
+                  write: *id013
               why: [is string, required]
               without:
                 .: [is array, is null]
@@ -1137,14 +1203,14 @@ declared:
       cluster:
         .: [is null, is object]
         about: [= "", is string]
-        chaos: &id015
+        chaos:
           .: [is array]
           '[]':
             .: [is object]
             containers:
               .: [is array]
               '[]': [is string]
-            do:
+            do: &id018
               .: [is array, required]
               '[]': [choice clock-skew, choice delay, choice duplicate, choice full-disk, choice kill, choice lose-files, choice loss, choice one-way, choice partition,
                 choice pause, choice reorder, choice restart, choice slow-disk]
@@ -1156,10 +1222,11 @@ declared:
               '[]': [is string]
             until: [is string, required]
         compose: [= "", is string]
-        containers: &id016
+        containers: &id019
           '*':
             .: [is object]
             address: [= "", is string]
+            address6: [= "", is string]
             aliases:
               .: [is array]
               '[]': [is string]
@@ -1168,6 +1235,9 @@ declared:
               '[]': [is string]
             command:
               .: [is array]
+              '[]': [is string]
+            data:
+              .: [is array, is string]
               '[]': [is string]
             environment:
               '*': [is string]
@@ -1185,10 +1255,15 @@ declared:
             restart: [= "no", is string]
             user: [= "", is string]
           .: [is object]
+        data:
+          '*':
+            .: [is array, is string]
+            '[]': [is string]
+          .: [is object]
         invariants:
           .: [is array]
           '[]': [is string]
-        judge: &id017
+        judge: &id020
           .: [is array]
           '[]':
             .: [is object]
@@ -1201,15 +1276,17 @@ declared:
             model: [= "", 'choice ', choice cas-register, choice counter, choice lock, choice queue, choice register, choice set]
             printed: [= "", is string]
         lasts: [is string]
-        networks: &id018
-          '*': *id011
+        networks: &id021
+          '*': *id014
           .: [is object]
         nodes: [= 3, is integer]
         place:
-          '*': [is string]
+          '*':
+            .: [is array, is string]
+            '[]': [is string]
           .: [is object]
         recovery: [is string]
-        services: &id019
+        services:
           '*':
             .: [is object]
             cap_add:
@@ -1226,7 +1303,7 @@ declared:
               '*': [is string]
               .: [is object]
             files: [= "", is string]
-            healthcheck: *id010
+            healthcheck: *id012
             image: [= "alpine", is string]
             max_replicas_per_node: [= 0, is integer]
             mode: [= "replicated", choice global, choice replicated]
@@ -1238,7 +1315,7 @@ declared:
               .: [is array]
               '[]': [is string]
             replicas: [is integer, is null]
-            restart_policy: *id012
+            restart_policy: *id015
             rollback_config: *id006
             secrets:
               '*': [is string]
@@ -1250,10 +1327,10 @@ declared:
         settings:
           '*': [is string]
           .: [is object]
-        timeline: *id013
+        timeline: *id016
         title: [is string, required]
-        traffic: *id014
-        watch: &id020
+        traffic: *id017
+        watch:
           '*':
             .: [is object]
             command:
@@ -1263,6 +1340,7 @@ declared:
               .: [is array, required]
               '[]': [is string]
             every: [is string]
+            pattern: [= "", is string]
           .: [is object]
       facts:
         '*': [is string]
@@ -1291,27 +1369,42 @@ declared:
                 answer: [is object]
                 any_order: [= false, is boolean]
                 at: [is string]
+                background: [= false, is boolean]
                 body: [is object, required]
+                every: [is string]
                 fails: [= false, is boolean]
+                final: [= false, is boolean]
                 for: [is string]
                 from: [= "", is string]
                 nodes:
                   .: [is array]
                   '[]': [is string]
+                or_end: [= false, is boolean]
+                rising: [= "", is string]
+                silent: [= "", is string]
                 times: [= 1, is integer]
                 unique: [= "", is string]
+                why: [= "", is string]
                 within: [is string]
               do duplicate:
                 at: [is string]
                 rate: [is number, required]
               do find:
                 answer: [is object, required]
+                any: [= false, is boolean]
                 at: [is string]
                 body: [is object, required]
+                every: [is string]
                 name: [is string, required]
                 nodes:
                   .: [is array]
                   '[]': [is string]
+                or_end: [= false, is boolean]
+                others:
+                  .: [is array]
+                  '[]': [is string]
+                silent: [= "", is string]
+                why: [= "", is string]
                 within: [is string, required]
               do heal:
                 at: [is string]
@@ -1332,6 +1425,7 @@ declared:
                 to:
                   .: [is array]
                   '[]': [is string]
+                type: [= "", is string]
               do pause:
                 at: [is string]
                 nodes:
@@ -1355,6 +1449,7 @@ declared:
           topology: [= "grid", choice grid, choice line, choice total, choice tree2, choice tree3, choice tree4]
           workload: [= "echo", is string]
         .: [is object]
+      silent: [= "", is string]
       title: [is string, required]
       vary:
         '*':
@@ -1364,33 +1459,412 @@ declared:
     scenario:
       .: [is object]
       about: [= "", is string]
-      chaos: *id015
+      chaos:
+        .: [is array]
+        '[]':
+          .: [is object]
+          containers:
+            .: [is array]
+            '[]': [is string]
+          do: *id018
+          every: [is array, required]
+          for: [is array, required]
+          from: [= "0s", is string]
+          nodes:
+            .: [is array]
+            '[]': [is string]
+          until: [is string, required]
       compose: [= "", is string]
-      containers: *id016
+      containers: *id019
+      data:
+        '*':
+          .: [is array, is string]
+          '[]': [is string]
+        .: [is object]
+      format_version: [= 1, is integer]
       invariants:
         .: [is array]
         '[]': [is string]
-      judge: *id017
-      lasts: [is string]
-      networks: *id018
+      judge: *id020
+      lasts: [= "0s", is string]
+      networks: *id021
       nodes: [= 3, is integer]
       place:
-        '*': [is string]
+        '*':
+          .: [is array, is string]
+          '[]': [is string]
         .: [is object]
-      recovery: [is string]
-      services: *id019
+      recovery: [= "15s", is string]
+      services:
+        '*':
+          .: [is object]
+          cap_add:
+            .: [is array]
+            '[]': [is string]
+          command:
+            .: [is array]
+            '[]': [is string]
+          constraints:
+            .: [is array]
+            '[]': [is string]
+          endpoint_mode: [= "vip", choice dnsrr, choice vip]
+          environment:
+            '*': [is string]
+            .: [is object]
+          files: [= "", is string]
+          healthcheck: &id025
+            .: [is null, is object]
+            interval: [= "30s", is string]
+            retries: [= 3, is integer]
+            start_period: [= "0s", is string]
+            test: [is string, required]
+            timeout: [= "30s", is string]
+          image: [= "alpine", is string]
+          max_replicas_per_node: [= 0, is integer]
+          mode: [= "replicated", choice global, choice replicated]
+          network: [= "", is string]
+          networks:
+            .: [is array]
+            '[]': [is string]
+          publish:
+            .: [is array]
+            '[]': [is string]
+          replicas: [is integer, is null]
+          restart_policy: &id026
+            .: [is null, is object]
+            condition: [= "any", choice any, choice none, choice on-failure]
+            delay: [= "5s", is string]
+            max_attempts: [= 0, is integer]
+            window: [= "0s", is string]
+          rollback_config: &id022
+            .: [is null, is object]
+            delay: [= "0s", is string]
+            failure_action: [= "pause", choice continue, choice pause, choice rollback]
+            max_failure_ratio: [= 0.0, is number]
+            monitor: [= "5s", is string]
+            order: [= "stop-first", choice start-first, choice stop-first]
+            parallelism: [= 1, is integer]
+          secrets:
+            '*': [is string]
+            .: [is object]
+          stop_grace_period: [= "10s", is string]
+          update_config: *id022
+          user: [= "", is string]
+        .: [is object]
       settings:
         '*': [is string]
         .: [is object]
-      timeline: *id013
+      timeline:
+        .: [is array]
+        '[]':
+          .: [is object]
+          do backends-kept: *id009
+          do bandwidth: *id023
+          do clock-skew:
+            at: [is string, required]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            direction: [= "both", choice both, choice incoming, choice outgoing]
+            for: [is string, required]
+            id: [= "", is string]
+            networks:
+              .: [is array]
+              '[]': [is string]
+            offset: [= "0s", is string]
+            'on':
+              .: [is array]
+              '[]': [is string]
+            peers:
+              .: [is array]
+              '[]': [is string]
+            planes: *id005
+            ports:
+              .: [is array]
+              '[]': [is integer]
+            protocols:
+              .: [is array]
+              '[]': [choice esp, choice icmp, choice tcp, choice udp]
+            rate: [= 1.0, is number]
+            to:
+              .: [is array]
+              '[]': [is string]
+          do connect: *id007
+          do corrupt: *id008
+          do create-network: *id024
+          do create-service:
+            at: [is string, required]
+            fails: [= "", is string]
+            id: [= "", is string]
+            name: [is string, required]
+            'on': [= "", is string]
+            service:
+              .: [is object, required]
+              cap_add:
+                .: [is array]
+                '[]': [is string]
+              command:
+                .: [is array]
+                '[]': [is string]
+              constraints:
+                .: [is array]
+                '[]': [is string]
+              endpoint_mode: [= "vip", choice dnsrr, choice vip]
+              environment:
+                '*': [is string]
+                .: [is object]
+              files: [= "", is string]
+              healthcheck: *id025
+              image: [= "alpine", is string]
+              max_replicas_per_node: [= 0, is integer]
+              mode: [= "replicated", choice global, choice replicated]
+              network: [= "", is string]
+              networks:
+                .: [is array]
+                '[]': [is string]
+              publish:
+                .: [is array]
+                '[]': [is string]
+              replicas: [is integer, is null]
+              restart_policy: *id026
+              rollback_config: *id022
+              secrets:
+                '*': [is string]
+                .: [is object]
+              stop_grace_period: [= "10s", is string]
+              update_config: *id022
+              user: [= "", is string]
+          do delay:
+            at: [is string, required]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            delay: [is string, required]
+            direction: [= "both", choice both, choice incoming, choice outgoing]
+            for: [is string, required]
+            id: [= "", is string]
+            jitter: [= "0s", is string]
+            networks:
+              .: [is array]
+              '[]': [is string]
+            'on':
+              .: [is array]
+              '[]': [is string]
+            peers:
+              .: [is array]
+              '[]': [is string]
+            planes: *id005
+            ports:
+              .: [is array]
+              '[]': [is integer]
+            protocols:
+              .: [is array]
+              '[]': [choice esp, choice icmp, choice tcp, choice udp]
+            to:
+              .: [is array]
+              '[]': [is string]
+          do disconnect: *id007
+          do disk:
+            at: [is string, required]
+            container: [= "", is string]
+            delay: [= "0s", is string]
+            failing: [= false, is boolean]
+            for: [is string, required]
+            full: [= false, is boolean]
+            id: [= "", is string]
+            node: [= "", is string]
+          do duplicate: *id008
+          do exec:
+            at: [is string, required]
+            code: [= 0, is integer]
+            command:
+              .: [is array, required]
+              '[]': [is string]
+            container: [is string, required]
+            id: [= "", is string]
+            prints: [= "", is string]
+            prints_exactly: [is null, is string]
+            within: [= "0s", is string]
+          do expect:
+            addresses:
+              .: [is array, is null]
+              '[]': [is string]
+            at: [is string, required]
+            converged: [= false, is boolean]
+            drops:
+              .: [is array]
+              '[]': [is string]
+            fetches: [= "", is string]
+            from: [= "", is string]
+            id: [= "", is string]
+            no_drops:
+              .: [is array]
+              '[]': [is string]
+            'on':
+              .: [is array, is null]
+              '[]': [is string]
+            reachable: [is boolean, is null]
+            resolves: [= "", is string]
+            running: [is integer, is null]
+            service: [= "", is string]
+            task_error: [= "", is string]
+            throughput: [= 0.0, is number]
+            to: [= "", is string]
+            update: [choice completed, choice paused, choice rollback_completed, choice rollback_paused, choice updating, is null]
+            within: [= "0s", is string]
+          do flows-kept: *id009
+          do heal:
+            at: [is string, required]
+            id: [= "", is string]
+            ids:
+              .: [is array]
+              '[]': [is string]
+          do kill:
+            at: [is string, required]
+            container: [= "", is string]
+            for: [= "0s", is string]
+            id: [= "", is string]
+            node: [= "", is string]
+            optional: [= false, is boolean]
+          do loss: *id027
+          do mtu: *id028
+          do name-server-silent: *id009
+          do partition:
+            at: [is string, required]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            direction: [= "both", choice both, choice incoming, choice outgoing]
+            flap: [= "0s", is string]
+            flows: [= "all", choice all, choice established, choice new]
+            for: [is string, required]
+            groups:
+              .: [is array]
+              '[]':
+                .: [is array]
+                '[]': [is string]
+            id: [= "", is string]
+            mode: [= "drop", choice drop, choice reject]
+            networks:
+              .: [is array]
+              '[]': [is string]
+            'on':
+              .: [is array]
+              '[]': [is string]
+            one_way: [= false, is boolean]
+            peers:
+              .: [is array]
+              '[]': [is string]
+            planes: *id005
+            ports:
+              .: [is array]
+              '[]': [is integer]
+            protocols:
+              .: [is array]
+              '[]': [choice esp, choice icmp, choice tcp, choice udp]
+            to:
+              .: [is array]
+              '[]': [is string]
+          do pause: *id029
+          do port-dead: *id030
+          do remove:
+            at: [is string, required]
+            container: [is string, required]
+            fails: [= "", is string]
+            id: [= "", is string]
+          do remove-network: *id031
+          do remove-node: *id032
+          do remove-service: *id010
+          do reorder:
+            at: [is string, required]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            direction: [= "both", choice both, choice incoming, choice outgoing]
+            for: [is string, required]
+            hold: [= "10ms", is string]
+            id: [= "", is string]
+            networks:
+              .: [is array]
+              '[]': [is string]
+            'on':
+              .: [is array]
+              '[]': [is string]
+            peers:
+              .: [is array]
+              '[]': [is string]
+            planes: *id005
+            ports:
+              .: [is array]
+              '[]': [is integer]
+            protocols:
+              .: [is array]
+              '[]': [choice esp, choice icmp, choice tcp, choice udp]
+            rate: [is number, required]
+            to:
+              .: [is array]
+              '[]': [is string]
+          do restart: *id033
+          do rollback: *id010
+          do run: *id034
+          do scale: *id035
+          do slow-node: *id011
+          do start: *id036
+          do stop:
+            at: [is string, required]
+            container: [is string, required]
+            id: [= "", is string]
+          do store-member-lost: *id037
+          do store-slow: *id011
+          do store-unavailable: *id009
+          do update-node: *id038
+          do update-service:
+            at: [is string, required]
+            command:
+              .: [is array]
+              '[]': [is string]
+            constraints:
+              .: [is array, is null]
+              '[]': [is string]
+            environment:
+              '*': [is string]
+              .: [is object]
+            fails: [= "", is string]
+            force: [= false, is boolean]
+            healthcheck: *id025
+            id: [= "", is string]
+            image: [= "", is string]
+            'on': [= "", is string]
+            service: [is string, required]
+          do wait:
+            at: [is string, required]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            count: [is integer, is null]
+            id: [= "", is string]
+            until: [is string, required]
+            within: [= "1m", is string]
+          do watch-stalled: *id009
       title: [is string, required]
-      traffic: *id014
-      watch: *id020
+      traffic: *id017
+      watch:
+        '*':
+          .: [is object]
+          command:
+            .: [is array, required]
+            '[]': [is string]
+          containers:
+            .: [is array, required]
+            '[]': [is string]
+          every: [= "1s", is string]
+          pattern: [= "", is string]
+        .: [is object]
     telemetry:
       .: [is object]
       action: [is string, required]
       at: [is null, is string, required]
-      calls: &id021
+      calls: &id039
         .: [is array]
         '[]':
           .: [is object]
@@ -1450,7 +1924,7 @@ declared:
       sequence: [is integer, required]
       started: [is string, required]
       status: [choice offline, choice online, required]
-      store: *id021
+      store: *id039
       store_connected: [= false, is boolean]
       tasks:
         '*':
@@ -1472,19 +1946,19 @@ declared:
       says: [is string, required]
   names:
     console_scripts: [shoal]
-    incident list: [address-exhaustion, blocked-data-port, dead-backend, duplicate-addresses, frozen-host, ghost-endpoints, ingress-overlap, label-without-effect,
-      manager-not-demoted, mtu-black-hole, stale-dns, stale-forwarding, stale-udp-flow, update-without-health-check]
+    incident list: [address-exhaustion, blocked-data-port, blocked-esp, dead-backend, duplicate-addresses, frozen-host, ghost-endpoints, ingress-overlap, keys-out-of-step,
+      label-without-effect, manager-not-demoted, mtu-black-hole, stale-dns, stale-forwarding, stale-udp-flow, update-without-health-check]
     lab list: [01-pieces, 02-bridge, 03-ports, 04-names, 05-overlay, 06-services, 07-macvlan, 08-broken, 09-ids, 10-broadcast, 11-counter, 12-membership, 13-log,
       14-raft]
     pytest11: [shoal]
     scenario list-invariants: [apart, balanced, cuts, frames, given-once, held, leaks, led, linear, members, names, replicas, secrets, tables, views]
     scenario list-steps: [backends-kept, bandwidth, clock-skew, connect, corrupt, create-network, create-service, delay, disconnect, disk, duplicate, exec, expect,
       flows-kept, heal, kill, loss, mtu, name-server-silent, partition, pause, port-dead, remove, remove-network, remove-node, remove-service, reorder, restart, rollback,
-      run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable, update-node, update-service, watch-stalled]
+      run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable, update-node, update-service, wait, watch-stalled]
   pytest_plugin: [--live, --seeds, '@pytest.mark.swarm', swarm, swarm_seed]
   python:
     shoal:
-      .: [Refused]
+      .: [Refused, Undecided]
       Container:
         .: [addresses, host, kill, logs, name, remove, restart, start, status, stop]
         connect:
@@ -1523,10 +1997,16 @@ declared:
       Outcome:
         ():
           code: ['#1', required]
+          is_late: ['#4', = False]
+          is_unsent: ['#3', = False]
           text: ['#2', required]
-        .: [code, text]
+        .: [code, is_late, is_unsent, text]
       Swarm:
-        .: [containers, heal, hosts, is_simulated, logs, now, random, seed, story]
+        .: [containers, faults, finish, heal, hosts, is_simulated, logs, now, random, seed, story, verdict]
+        compose:
+          ():
+            .: ['**']
+            file: ['#1', required]
         create_network:
           ():
             .: ['**']
@@ -1538,6 +2018,12 @@ declared:
             .: ['**']
             action: ['#1', required]
             seconds: [= None]
+        find:
+          ():
+            role: ['#1', required]
+            timeout_s: ['#2', = 0.0]
+        judge:
+          (): ['**']
         kill:
           ():
             host: ['#1', required]
@@ -1570,6 +2056,11 @@ declared:
         start:
           ():
             host: ['#1', required]
+        traffic:
+          ():
+            .: ['**']
+            container: ['#1', required]
+            to: ['#2', required]
         wait_for:
           ():
             work: ['#1', required]
@@ -1577,10 +2068,22 @@ declared:
           ():
             condition: ['#1', required]
             timeout_s: ['#2', = 30.0]
+        watch:
+          ():
+            .: ['**']
+            command: ['#3', required]
+            containers: ['#2', required]
+            name: ['#1', required]
+        workload:
+          ():
+            .: ['**']
+            containers: ['#2', required]
+            model: ['#1', required]
       live:
         ():
           name: ['#1', = '']
           nodes: ['#2', = 3]
+          recovery: [= None]
           seed: ['#3', = 0]
       play:
         ():
@@ -1588,8 +2091,8 @@ declared:
           scenario: ['#1', required]
           seed: ['#2', = 0]
         ->:
-          .: [is object, passed]
-          answers: &id025
+          .: [as_json, is object, verdict]
+          answers: &id045
             .: [is array]
             '[]':
               .: [is object]
@@ -1597,19 +2100,14 @@ declared:
               container: [is string]
               ok: [is boolean]
               said: [is string]
+              until: [is number]
               watch: [is string]
-          broken:
+          broken: &id040
             .: [is array]
             '[]':
               .: [is object]
               at: [is number]
               checker: [is string]
-              text: [is string]
-          failures: &id026
-            .: [is array]
-            '[]':
-              .: [is object]
-              at: [is number]
               exchanges:
                 .: [is array]
                 '[]':
@@ -1633,7 +2131,37 @@ declared:
                   at: [is number]
                   what: [is string]
                   who: [is string]
+              sentence: [is string]
+              subject: [is string]
               text: [is string]
+          errors:
+            .: [is array]
+            '[]': [is string]
+          failures: *id040
+          faults:
+            .: [is array]
+            '[]':
+              .: [is object]
+              at: [is number]
+              dropped_before: [is integer]
+              ended: [is null, is number]
+              ended_by: [choice heal, choice host, choice refusal, choice step, choice time, is null]
+              hits: [is integer]
+              id: [is string]
+              idle: [is string]
+              is_drawn: [is boolean]
+              is_lower_bound: [is boolean]
+              is_over: [is boolean]
+              matched: [is integer]
+              notes:
+                .: [is array]
+                '[]': [is string]
+              step: [is integer]
+              swarm_hits: [is integer]
+              unit: [choice DNS message, choice call, choice clock reading, choice container, choice disk call, choice node, choice packet, choice store member]
+              unreached: [is string]
+              what: [is string]
+          headline: [is string]
           lasted_s: [is number]
           messages:
             .: [is array]
@@ -1646,6 +2174,7 @@ declared:
               times: [is integer]
               what: [is string]
           moments: [is integer]
+          passed: [is boolean]
           printed:
             .: [is array]
             '[]':
@@ -1659,11 +2188,31 @@ declared:
               .: [is object]
               after_s: [is null, is number]
               ended: [is number]
+              has_pinged: [is boolean]
               names_s: [is null, is number]
               reason: [is string]
               step: [is integer]
               tables_s: [is null, is number]
               what: [is string]
+          replay_differs: [is string]
+          rivals:
+            .: [is array]
+            '[]':
+              .: [is object]
+              began: [is number]
+              containers:
+                .: [is array]
+                '[]': [is string]
+              ended: [is number]
+              value: [is string]
+              watch: [is string]
+          run_log:
+            .: [is array]
+            '[]':
+              .: [is object]
+              at: [is number]
+              what: [is string]
+              who: [is string]
           samples:
             .: [is array]
             '[]':
@@ -1687,18 +2236,26 @@ declared:
                   .: [is object]
                   began: [is number]
                   ended: [is null, is number]
+                  later:
+                    .: [is array]
+                    '[]': [is array]
                   why: [is string]
               state: [is string]
           steps:
             .: [is array]
             '[]':
               .: [is object]
+              aimed:
+                '*': [is string]
+                .: [is object]
               began: [is number]
               ended: [is number]
+              is_skipped: [is boolean]
               kind: [is string]
               number: [is integer]
               problem: [is string]
               said: [is string]
+              subject: [is string]
               what: [is string]
           story:
             .: [is array]
@@ -1708,12 +2265,104 @@ declared:
               what: [is string]
               who: [is string]
           title: [is string]
+          undecided:
+            .: [is array]
+            '[]': [is string]
           versions: [is string]
+          workloads:
+            .: [is array]
+            '[]':
+              .: [is object]
+              began: [is number]
+              confirmed: [is integer]
+              ended: [is number]
+              lost: [is integer, is null]
+              model: [is string]
+              name: [is string]
+              notes:
+                .: [is array]
+                '[]': [is string]
+              operations:
+                .: [is array]
+                '[]':
+                  .: [argument, is object, result]
+                  began: [is number]
+                  client: [is string]
+                  container: [is string]
+                  ended: [is number]
+                  function: [is string]
+                  is_lost: [is boolean]
+                  is_unreadable: [is boolean]
+                  kind: [choice read, choice write]
+                  outcome: [choice failed, choice ok, choice unknown]
+                  phase: [choice final, choice first, choice run]
+                  said: [is string]
+              outages:
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  began: [is number]
+                  ended: [is number]
+                  kind: [choice read, choice write]
+              sentence: [is string]
+              verdict:
+                .: [is object]
+                findings:
+                  .: [is array]
+                  '[]':
+                    .: [is object]
+                    at: [is number]
+                    exchanges:
+                      .: [is array]
+                      '[]':
+                        .: [is object]
+                        at: [is number]
+                        what: [is string]
+                        who: [is string]
+                    kind: [choice aborted read, choice backwards, choice broken program, choice check, choice contradicting lists, choice contradiction, choice crash,
+                      choice doubled append, choice doubled id, choice doubled message, choice doubled value, choice doubled write, choice failed write that happened,
+                      choice flood, choice impossible answer, choice impossible sum, choice intermediate read, choice invariant, choice invented value, choice item
+                        dequeued twice, choice judge, choice lost append, choice lost item, choice lost message, choice lost value, choice lost write, choice malformed
+                        answer, choice missing value, choice no answer, choice not available, choice not strict-serializable, choice own write ignored, choice printed,
+                      choice printed too often, choice printed too seldom, choice recovery, choice refused value, choice removed element, choice skipped message,
+                      choice stale value, choice step, choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected
+                        answer, choice value from nowhere, choice wrong echo, choice wrong order, choice wrong sum]
+                    operations:
+                      .: [is array]
+                      '[]':
+                        .: [argument, is object, result]
+                        begin: [is number]
+                        client: [is string]
+                        end: [is number]
+                        function: [is string]
+                        key: [is object]
+                        outcome: [choice failed, choice ok, choice unknown]
+                        server: [is string]
+                    packets:
+                      .: [is array]
+                      '[]':
+                        .: [is object]
+                        at: [is number]
+                        what: [is string]
+                        who: [is string]
+                    printed:
+                      .: [is array]
+                      '[]':
+                        .: [is object]
+                        at: [is number]
+                        what: [is string]
+                        who: [is string]
+                    sentence: [is string]
+                    subject: [is string]
+                undecided:
+                  .: [is array]
+                  '[]': [is string]
           world: [is string]
       simulated:
         ():
           formed: [= True]
           nodes: ['#1', = 3]
+          recovery: [= None]
           seed: ['#2', = 0]
           settings: ['#3', = None]
     shoal.judge:
@@ -1727,7 +2376,7 @@ declared:
           ():
             result: ['#1', = None]
             server: ['#2', = '']
-      CasRegister: &id023
+      CasRegister: &id042
         ():
           initial: ['#1', = None]
         .: [initial, knows_clients, reads]
@@ -1764,14 +2413,19 @@ declared:
       Finding:
         ():
           at: ['#3', required]
+          exchanges: ['#7', = ()]
           kind: ['#1', required]
           operations: ['#4', = ()]
+          packets: ['#6', = ()]
+          printed: ['#8', = ()]
           sentence: ['#2', required]
-        .: [at, kind, operations, sentence]
+          subject: ['#5', = '']
+        .: [at, checker, exchanges, kind, name, operations, packets, printed, sentence, subject, text]
       History:
         ():
           clock: ['#1', required]
           operations_max: [= 1000000]
+        .: [gaps]
         begin:
           ():
             argument: ['#4', = None]
@@ -1792,7 +2446,7 @@ declared:
             function: ['#2', required]
             key: ['#3', = '']
             server: [= '']
-      Lock: &id022
+      Lock: &id041
         .: [initial, knows_clients, reads]
         relevant:
           ():
@@ -1805,7 +2459,7 @@ declared:
         unknown:
           ():
             operation: ['#1', required]
-      Model: *id022
+      Model: *id041
       Operation:
         ():
           argument: ['#4', = None]
@@ -1825,14 +2479,14 @@ declared:
         FAILED: [= 'failed']
         OK: [= 'ok']
         UNKNOWN: [= 'unknown']
-      Queue: *id022
-      Register: *id023
-      Set: *id022
+      Queue: *id041
+      Register: *id042
+      Set: *id041
       Verdict:
         ():
           findings: ['#1', = ()]
           undecided: ['#2', = ()]
-        .: [decision, findings, undecided]
+        .: [as_json, decision, exit_code, findings, require, undecided, word]
       at_least:
         ():
           counted: [= 'containers']
@@ -1854,6 +2508,7 @@ declared:
       linearizable:
         ():
           model: ['#2', required]
+          must_read: [= False]
           operations: ['#1', required]
           steps_max: [= 1000000]
       never:
@@ -1941,6 +2596,7 @@ declared:
         ():
           name: ['#2', required]
           process: ['#1', required]
+          version: ['#3', = 0]
     shoal.node.programs.table: [PROGRAMS]
     shoal.node.stack.streams:
       TcpStream:
@@ -1958,10 +2614,10 @@ declared:
       node.rpc.v1.BackEndRow: [called = 2, connections = 5, service = 1, takes_new = 4, task = 3]
       node.rpc.v1.Bandwidth: [bits_per_s = 1, queue_bytes = 2]
       node.rpc.v1.CaptureInterface: [description = 2, name = 1]
-      node.rpc.v1.CapturePoint: [interface = 1, is_outgoing = 3, outer = 4, stage = 2, verdict = 5, vlan = 6]
-      node.rpc.v1.CaptureRequest: [container = 1, drops_only = 4, expression = 3, frame_bytes_max = 5, network = 2]
-      node.rpc.v1.CaptureResponse: [again = 10, at = 4, faults = 9, frames = 6, interfaces = 1, left_out = 8, lengths = 5, points = 2, told_until = 11, wall_offset_s
-          = 7, where = 3]
+      node.rpc.v1.CapturePoint: [interface = 1, is_esp = 7, is_outgoing = 3, outer = 4, stage = 2, verdict = 5, vlan = 6]
+      node.rpc.v1.CaptureRequest: [container = 1, drops_only = 4, expression = 3, frame_bytes_max = 5, network = 2, passive = 6, sealed = 7, with_keys = 8]
+      node.rpc.v1.CaptureResponse: [again = 10, at = 4, faults = 9, frames = 6, interfaces = 1, keys = 12, left_out = 8, lengths = 5, points = 2, told_until = 11,
+        wall_offset_s = 7, where = 3]
       node.rpc.v1.ChaosService: [Heal, Inject, List]
       node.rpc.v1.CheckerStateResponse: [back_ends = 10, endpoints = 5, published = 7, records = 9, revision = 1, running = 4, store_connected = 2, taken = 6, unaccounted
           = 8, zones = 3]
@@ -1971,9 +2627,11 @@ declared:
       node.rpc.v1.DropCount: [count = 3, name = 1, segment = 2]
       node.rpc.v1.DropsResponse: [drops = 1]
       node.rpc.v1.Duplicate: [rate = 1]
+      node.rpc.v1.EspKey: [destination = 2, key = 4, source = 1, spi = 3]
       node.rpc.v1.Fault: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, fault_id = 1, hits = 4, loss = 11, mtu_limit = 17, partition
           = 10, remaining_s = 2, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.FaultChange: [at = 2, fault = 1, is_over = 3]
+      node.rpc.v1.FaultCount: [fault_id = 1, hits = 2, is_over = 4, matched = 3, number = 5, own_hits = 6, own_matched = 7]
       node.rpc.v1.ForwardingRow: [age_s = 4, mac = 1, port = 2, vtep = 3]
       node.rpc.v1.HealRequest: [all = 2, fault_ids = 1]
       node.rpc.v1.HealResponse: [fault_ids = 1]
@@ -1981,8 +2639,9 @@ declared:
           17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.InjectResponse: [fault_id = 1, warning = 2]
       node.rpc.v1.InspectionService: [Capture, CheckerState, Drops, Overview, Status, Tables]
-      node.rpc.v1.ListResponse: [faults = 1]
-      node.rpc.v1.LogService: [SetLevel]
+      node.rpc.v1.ListRequest: [with_counts = 1]
+      node.rpc.v1.ListResponse: [counts = 2, faults = 1]
+      node.rpc.v1.LogService: [SetLevel, SyncOutput]
       node.rpc.v1.Loss: [burst = 2, rate = 1]
       node.rpc.v1.MemberStatus: [answered_ago_s = 6, control_address = 4, failures = 7, lan_address = 2, name = 1, round_trip_s = 5, underlay_address = 3]
       node.rpc.v1.MtuLimit: [mtu = 1]
@@ -1991,15 +2650,15 @@ declared:
       node.rpc.v1.NodePort: [number = 2, protocol = 1]
       node.rpc.v1.NodeService: [Announce, Probe, ReadLog]
       node.rpc.v1.OpenPort: [address = 3, container = 1, number = 4, protocol = 2]
-      node.rpc.v1.Outer: [destination = 2, source = 1, udp_port = 4, vni = 3]
+      node.rpc.v1.Outer: [destination = 2, is_sealed = 5, source = 1, udp_port = 4, vni = 3]
       node.rpc.v1.OverviewResponse: [faults = 2, now = 3, overview = 1]
       node.rpc.v1.Partition: [flows = 2, mode = 1, period_s = 3]
-      node.rpc.v1.PortRow: [mac = 2, mtu = 3, name = 1]
+      node.rpc.v1.PortRow: [addresses = 4, mac = 2, mtu = 3, name = 1]
       node.rpc.v1.ProbeRequest: [sender = 1]
       node.rpc.v1.ReadLogRequest: [sender = 1, wanted = 2]
       node.rpc.v1.ReadLogResponse: [lines = 1]
       node.rpc.v1.Reorder: [hold_s = 2, rate = 1]
-      node.rpc.v1.Scope: [containers = 6, direction = 3, networks = 5, peers = 1, planes = 4, ports = 9, protocols = 8, to = 7]
+      node.rpc.v1.Scope: [containers = 6, direction = 3, hosts = 10, networks = 5, peers = 1, planes = 4, ports = 9, protocols = 8, to = 7]
       node.rpc.v1.SegmentTables: [back_ends = 6, forwarding = 3, neighbors = 4, ports = 5, segment = 1, vni = 2]
       node.rpc.v1.SetLevelRequest: [level = 1]
       node.rpc.v1.SetLevelResponse: [before = 1]
@@ -2019,18 +2678,19 @@ declared:
       HEAD: [/_ping, /containers/*/archive]
       POST: [/auth, /build, /build/cancel, /build/prune, /commit, /configs/*/update, /configs/create, /containers/*/attach, /containers/*/checkpoints, /containers/*/exec,
         /containers/*/kill, /containers/*/pause, /containers/*/rename, /containers/*/resize, /containers/*/restart, /containers/*/start, /containers/*/stop, /containers/*/unpause,
-        /containers/*/update, /containers/*/wait, /containers/create, /containers/prune, /exec/*/resize, /exec/*/start, /grpc, /images/*/push, /images/*/tag, /images/create,
-        /images/load, /images/prune, /networks/*/connect, /networks/*/disconnect, /networks/create, /networks/prune, /nodes/*/update, /plugins/*/disable, /plugins/*/enable,
-        /plugins/*/push, /plugins/*/set, /plugins/*/upgrade, /plugins/create, /plugins/pull, /secrets/*/update, /secrets/create, /services/*/update, /services/create,
-        /session, /swarm/init, /swarm/join, /swarm/leave, /swarm/unlock, /swarm/update, /volumes/create, /volumes/prune]
+        /containers/*/update, /containers/*/wait, /containers/buildx_buildkit_*/exec, /containers/create, /containers/prune, /exec/*/resize, /exec/*/start, /grpc,
+        /images/*/push, /images/*/tag, /images/create, /images/load, /images/prune, /networks/*/connect, /networks/*/disconnect, /networks/create, /networks/prune,
+        /nodes/*/update, /plugins/*/disable, /plugins/*/enable, /plugins/*/push, /plugins/*/set, /plugins/*/upgrade, /plugins/create, /plugins/pull, /secrets/*/update,
+        /secrets/create, /services/*/update, /services/create, /session, /swarm/init, /swarm/join, /swarm/leave, /swarm/unlock, /swarm/update, /volumes/create, /volumes/prune]
       PUT: [/containers/*/archive, /volumes/*]
   settings:
-    flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --control-port, --data-port, --default-addr-pool, --default-addr-pool-mask-length,
-      --default-address-pool, --directory, --engine-address, --help, --host-ports, --icc, --insecure-registries, --internet, --join, --join-port, --join-token, --lan-address,
-      --lan-gateway, --lan-hairpin, --layer-store, --lease-s, --listen-address, --log-file, --log-format, --log-level, --metrics-password-file, --metrics-port, --name,
-      --node-down-after-s, --plugin-patience-s, --plugins, --python, --registry-mirror, --role, --seed, --socket, --store, --store-starter, --underlay-address, -h]
+    flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --control-port, --cpus, --data-port, --default-addr-pool, --default-addr-pool-mask-length,
+      --default-address-pool, --directory, --engine-address, --generic-resources, --help, --host-ports, --icc, --insecure-registries, --internet, --join, --join-port,
+      --join-token, --key-rotation-s, --lan-address, --lan-gateway, --lan-hairpin, --lan-routes, --layer-store, --lease-s, --listen-address, --log-file, --log-format,
+      --log-level, --memory, --metrics-password-file, --metrics-port, --name, --node-down-after-s, --plugin-patience-s, --plugin-timeout-s, --plugins, --python, --registry-mirror,
+      --role, --seed, --socket, --store, --store-starter, --underlay-address, -h]
     keys:
-      .: [neighbors, static_peers]
+      .: [lan_routes, neighbors, static_peers]
       authority: [= None]
       bridge_macs: [= 'random']
       broker: [= '']
@@ -2038,12 +2698,14 @@ declared:
       certificates: [= None]
       cluster: [= 'default']
       control_port: [= 2377]
+      cpus: [= 1]
       data_port: [= 4789]
       default_addr_pool: ['= (''10.0.0.0/8'',)']
       default_addr_pool_mask_length: [= 24]
       default_address_pools: [= ()]
       directory: [required]
       engine_address: [= '']
+      generic_resources: [= ()]
       host_ports: [= ()]
       icc: [= True]
       insecure_registries: [= ()]
@@ -2051,6 +2713,7 @@ declared:
       join: [= '']
       join_port: [= 2378]
       join_token: [= '']
+      key_rotation_s: [= 43200.0]
       lan_address: [= '192.168.65.2/24']
       lan_gateway: [= '192.168.65.1']
       lan_hairpin: [= False]
@@ -2060,11 +2723,13 @@ declared:
       log_file: [= None]
       log_format: [= 'text']
       log_level: [= 'info']
+      memory: [= '1G']
       metrics_password_file: [= None]
       metrics_port: [= 9323]
       name: [required]
       node_down_after_s: [= 15.0]
       plugin_patience_s: [= 30.0]
+      plugin_timeout_s: [= 30.0]
       plugins: [= None]
       python: [= None]
       registry_mirror: [= '']
@@ -2075,13 +2740,14 @@ declared:
       store_starter: [= None]
       underlay_address: [= '127.0.0.2']
     variables: [SHOAL_NODE_AUTHORITY, SHOAL_NODE_BRIDGE_MACS, SHOAL_NODE_BROKER, SHOAL_NODE_CABLE_PORT, SHOAL_NODE_CERTIFICATES, SHOAL_NODE_CLUSTER, SHOAL_NODE_CONTROL_PORT,
-      SHOAL_NODE_DATA_PORT, SHOAL_NODE_DEFAULT_ADDRESS_POOLS, SHOAL_NODE_DEFAULT_ADDR_POOL, SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH, SHOAL_NODE_DIRECTORY, SHOAL_NODE_ENGINE_ADDRESS,
-      SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_INSECURE_REGISTRIES, SHOAL_NODE_INTERNET, SHOAL_NODE_JOIN, SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_LAN_ADDRESS,
-      SHOAL_NODE_LAN_GATEWAY, SHOAL_NODE_LAN_HAIRPIN, SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT,
-      SHOAL_NODE_LOG_LEVEL, SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_PLUGINS,
-      SHOAL_NODE_PLUGIN_PATIENCE_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED, SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE,
+      SHOAL_NODE_CPUS, SHOAL_NODE_DATA_PORT, SHOAL_NODE_DEFAULT_ADDRESS_POOLS, SHOAL_NODE_DEFAULT_ADDR_POOL, SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH, SHOAL_NODE_DIRECTORY,
+      SHOAL_NODE_ENGINE_ADDRESS, SHOAL_NODE_GENERIC_RESOURCES, SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_INSECURE_REGISTRIES, SHOAL_NODE_INTERNET, SHOAL_NODE_JOIN,
+      SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_KEY_ROTATION_S, SHOAL_NODE_LAN_ADDRESS, SHOAL_NODE_LAN_GATEWAY, SHOAL_NODE_LAN_HAIRPIN, SHOAL_NODE_LAN_ROUTES,
+      SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT, SHOAL_NODE_LOG_LEVEL, SHOAL_NODE_MEMORY,
+      SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S,
+      SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED, SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE,
       SHOAL_NODE_STORE_STARTER, SHOAL_NODE_UNDERLAY_ADDRESS]
-  variables: [SHOAL_CLUSTER, SHOAL_HOME]
+  variables: [SHOAL_CLUSTER, SHOAL_HOME, SHOAL_WEB_PORTS]
 doctor:
   doctor:
     .: [is array]
@@ -2094,14 +2760,14 @@ labs:
   grade:
     .: [is object]
     grades:
-      '*': &id024
+      '*': &id044
         .: [is object]
         answers:
           '*': [is string]
           .: [is object]
         digest: [is string]
         lab: [is string]
-        marks:
+        marks: &id043
           .: [is array]
           '[]':
             .: [is object]
@@ -2111,17 +2777,39 @@ labs:
             replay: [is string]
             seen: [is string]
             state: [is string]
+            undecided: [is boolean]
             why: [is string]
         notes: [is array]
+        passed: [is boolean]
         points: [is number]
         points_max: [is number]
+        remarks: [is array]
         seed: [is number]
         student: [is string]
+        undecided: [is array]
+        verdict: [is string]
       .: [is object]
     remarks: [is array]
-  grade.json: *id024
-  grades.csv: [Color, Echo, folder, of, points, student]
-  lab check: *id024
+  grade.json:
+    .: [is object]
+    answers:
+      '*': [is string]
+      .: [is object]
+    digest: [is string]
+    format_version: [is number]
+    lab: [is string]
+    marks: *id043
+    notes: [is array]
+    passed: [is boolean]
+    points: [is number]
+    points_max: [is number]
+    remarks: [is array]
+    seed: [is number]
+    student: [is string]
+    undecided: [is array]
+    verdict: [is string]
+  grades.csv: [Color, Echo, folder, of, platform_id, points, student]
+  lab check: *id044
   lab hint:
     .: [is object]
     hint: [is string]
@@ -2154,6 +2842,9 @@ labs:
         at_s: [is number]
         kind: [is string]
         sentence: [is string]
+    passed: [is boolean]
+    undecided: [is array]
+    verdict: [is string]
   lab run:
     .: [is object]
     clock: [is string]
@@ -2165,6 +2856,7 @@ labs:
       .: [is object]
       answered: [is number]
       messages: [is number]
+      messages_of_one_node: [is number]
       messages_per_request: [is number]
       requests: [is number]
     mistakes:
@@ -2175,9 +2867,11 @@ labs:
         kind: [is string]
         sentence: [is string]
     passed: [is boolean]
+    replay_differs: [is string]
     seed: [is number]
     title: [is string]
     undecided: [is array]
+    verdict: [is string]
   lab start:
     .: [is object]
     folder: [is string]
@@ -2197,6 +2891,8 @@ labs:
       '[]':
         .: [is object]
         at_s: [is number]
+        kind: [is string]
+        node: [is string]
         text: [is string]
     figures:
       '*': [is string]
@@ -2215,14 +2911,17 @@ labs:
         kind: [is string]
         sentence: [is string]
     passed: [is boolean]
+    replay_differs: [is string]
     seed: [is number]
     title: [is string]
     undecided: [is array]
+    verdict: [is string]
   results.json:
     .: [is object]
     extra_data:
       .: [is object]
       seed: [is number]
+      verdict: [is string]
     output: [is string]
     output_format: [is string]
     score: [is number]
@@ -2273,25 +2972,33 @@ live:
     .: [is object]
     answers: [is array]
     broken: [is array]
+    errors: [is array]
     failures: [is array]
+    faults: [is array]
+    headline: [is string]
     lasted_s: [is number]
     messages: [is array]
     moments: [is number]
     passed: [is boolean]
     printed: [is array]
     recoveries: [is array]
+    replay_differs: [is string]
+    rivals: [is array]
     samples: [is array]
     seed: [is number]
     services: [is array]
     steps: [is array]
     story: [is array]
     title: [is string]
+    undecided: [is array]
+    verdict: [is string]
     versions: [is string]
+    workloads: [is array]
     world: [is string]
   status:
     .: [is object]
     name: [is string]
-    nodes: &id029
+    nodes: &id049
       .: [is array]
       '[]':
         .: [is object]
@@ -2299,6 +3006,7 @@ live:
         current: [is boolean]
         docker_host: [is string]
         lan_address: [is string]
+        lan_address6: [is string]
         name: [is string]
         revision: [is number]
         role: [is string]
@@ -2317,7 +3025,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id030
+    services: &id050
       .: [is array]
       '[]':
         .: [is object]
@@ -2357,6 +3065,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos bandwidth:
     .: [is object]
@@ -2364,6 +3073,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos corrupt:
     .: [is object]
@@ -2371,6 +3081,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos delay:
     .: [is object]
@@ -2378,6 +3089,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos duplicate:
     .: [is object]
@@ -2385,6 +3097,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos flows:
     .: [is object]
@@ -2392,6 +3105,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos heal:
     .: [is object]
@@ -2435,6 +3149,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos mtu:
     .: [is object]
@@ -2442,6 +3157,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos names:
     .: [is object]
@@ -2449,6 +3165,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos partition:
     .: [is object]
@@ -2456,6 +3173,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos ports:
     .: [is object]
@@ -2463,6 +3181,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos reorder:
     .: [is object]
@@ -2470,6 +3189,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos skew:
     .: [is object]
@@ -2477,6 +3197,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos slow:
     .: [is object]
@@ -2484,6 +3205,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos store away:
     .: [is object]
@@ -2491,6 +3213,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos store slow:
     .: [is object]
@@ -2498,6 +3221,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   chaos watch:
     .: [is object]
@@ -2505,6 +3229,7 @@ simulated:
     nodes:
       .: [is array]
       '[]': [is string]
+    warnings: [is array]
     what: [is string]
   drops:
     .: [is array]
@@ -2526,8 +3251,10 @@ simulated:
   incident run:
     .: [is object]
     answers: [is array]
+    as_expected: [is boolean]
     as_told: [is boolean]
     broken: [is array]
+    errors: [is array]
     failures:
       .: [is array]
       '[]':
@@ -2545,36 +3272,66 @@ simulated:
         packets: [is array]
         printed: [is array]
         text: [is string]
+    faults: &id046
+      .: [is array]
+      '[]':
+        .: [is object]
+        at: [is number]
+        dropped_before: [is number]
+        ended: [is number]
+        ended_by: [is string]
+        hits: [is number]
+        id: [is string]
+        idle: [is string]
+        is_drawn: [is boolean]
+        is_lower_bound: [is boolean]
+        is_over: [is boolean]
+        matched: [is number]
+        notes: [is array]
+        step: [is number]
+        swarm_hits: [is number]
+        unit: [is string]
+        unreached: [is string]
+        what: [is string]
+    fixed: [is boolean]
+    headline: [is string]
     incident: [is string]
     lasted_s: [is number]
     mended: [is boolean]
     messages: [is array]
     moments: [is number]
+    passed: [is boolean]
     printed: [is array]
-    recoveries: &id027
+    recoveries: &id047
       .: [is array]
       '[]':
         .: [is object]
         after_s: [is number]
         ended: [is number]
+        has_pinged: [is boolean]
         names_s: [is number]
         reason: [is string]
         step: [is number]
         tables_s: [is number]
         what: [is string]
+    replay_differs: [is string]
+    rivals: [is array]
     samples: [is array]
     seed: [is number]
     services: [is array]
-    steps: &id028
+    steps: &id048
       .: [is array]
       '[]':
         .: [is object]
+        aimed: [is object]
         began: [is number]
         ended: [is number]
+        is_skipped: [is boolean]
         kind: [is string]
         number: [is number]
         problem: [is string]
         said: [is string]
+        subject: [is string]
         what: [is string]
     story:
       .: [is array]
@@ -2584,7 +3341,10 @@ simulated:
         what: [is string]
         who: [is string]
     title: [is string]
+    undecided: [is array]
+    verdict: [is string]
     versions: [is string]
+    workloads: [is array]
     world: [is string]
   logs:
     .: [is object]
@@ -2599,6 +3359,9 @@ simulated:
       addresses:
         '*': [is string]
         .: [is object]
+      addresses6:
+        .: [is object]
+        app: [is string]
       id: [is string]
       image: [is string]
       name: [is string]
@@ -2638,15 +3401,48 @@ simulated:
       sentence: [is string]
   sim:
     .: [is object]
-    answers: *id025
+    answers: *id045
     broken: [is array]
-    failures: *id026
+    errors: [is array]
+    failures:
+      .: [is array]
+      '[]':
+        .: [is object]
+        at: [is number]
+        exchanges:
+          .: [is array]
+          '[]':
+            .: [is object]
+            at: [is number]
+            what: [is string]
+            who: [is string]
+        kind: [is string]
+        name: [is string]
+        packets:
+          .: [is array]
+          '[]':
+            .: [is object]
+            at: [is number]
+            what: [is string]
+            who: [is string]
+        printed:
+          .: [is array]
+          '[]':
+            .: [is object]
+            at: [is number]
+            what: [is string]
+            who: [is string]
+        text: [is string]
+    faults: *id046
+    headline: [is string]
     lasted_s: [is number]
     messages: [is array]
     moments: [is number]
     passed: [is boolean]
     printed: [is array]
-    recoveries: *id027
+    recoveries: *id047
+    replay_differs: [is string]
+    rivals: [is array]
     samples:
       .: [is array]
       '[]':
@@ -2659,7 +3455,7 @@ simulated:
         traffic: [is number]
     seed: [is number]
     services: [is array]
-    steps: *id028
+    steps: *id048
     story:
       .: [is array]
       '[]':
@@ -2668,7 +3464,10 @@ simulated:
         what: [is string]
         who: [is string]
     title: [is string]
+    undecided: [is array]
+    verdict: [is string]
     versions: [is string]
+    workloads: [is array]
     world: [is string]
   sim --reconvergence:
     .: [is array]
@@ -2688,9 +3487,9 @@ simulated:
   status:
     .: [is object]
     name: [is string]
-    nodes: *id029
+    nodes: *id049
     open: [is array]
-    services: *id030
+    services: *id050
   tables:
     .: [is array]
     '[]':
@@ -2722,6 +3521,7 @@ simulated:
         .: [is array]
         '[]':
           .: [is object]
+          addresses: [is array]
           mac: [is string]
           mtu: [is number]
           name: [is string]
@@ -2734,11 +3534,13 @@ simulated:
       at_ns: [is number]
       frame: [is string]
       interface: [is string]
+      is_esp: [is boolean]
       is_outgoing: [is boolean]
       node: [is string]
       outer:
         .: [is object]
         destination: [is string]
+        is_sealed: [is boolean]
         source: [is string]
         udp_port: [is number]
         vni: [is number]
