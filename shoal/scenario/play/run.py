@@ -182,11 +182,14 @@ class Run:
 
     # -- the end ----------------------------------------------------------------------------------
 
-    async def recover(self) -> None:
-        """Fail the run unless the swarm recovers within `recovery`. With a fault in force, do nothing."""
+    async def recover(self) -> bool:
+        """Fail the run unless the swarm recovers within `recovery`. Return whether it was seen to recover.
+
+        With a fault in force, or without a step since the last call, do nothing.
+        """
         is_disturbed = any(model.duration_of(fault.step) for fault in self.faults.in_force())
         if self._has_recovered or is_disturbed or self._lease_s is None:
-            return
+            return False
         self._has_recovered = True
         # A dead host stays a member until its lease ends.
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.nodes()) else 0.0
@@ -194,8 +197,7 @@ class Run:
         if times.everything is None:
             late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
             self.log.fail("recovery", "end", f"{late}: {times.reason}")
-        else:
-            self.log.say("Shoal's swarm has recovered")
+        return times.everything is not None
 
     async def finish(self) -> None:
         """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
@@ -203,10 +205,12 @@ class Run:
             await self._executor.heal(model.HealStep(at=Seconds()))
         except StepFailed as error:
             self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
-        await self.recover()
+        has_recovered = await self.recover()
         self.log.add(await self.traffic.finish(self.watches.unsettled))
-        for name, text in (await self._project.end()).items():
+        for name, text in (missing := await self._project.end()).items():
             self.log.fail("recovery", name, text)
+        if has_recovered and not missing:
+            self.log.say("Shoal's swarm has recovered")
 
     async def effects(self) -> tuple[FaultEffect, ...]:
         """Return when each fault began and ended, and what it has affected so far."""
