@@ -22,9 +22,10 @@ services:
       - sh
       - -ec
       - |
-        master=$$(redis-cli -h redis1 client info | sed 's/.* laddr=\([^:]*\):.*/\1/')
+        info=$$(redis-cli -h redis1 client info)
+        address=$${info##* laddr=}
         cat >sentinel.conf <<END
-        sentinel monitor main $$master 6379 2
+        sentinel monitor main $${address%%:*} 6379 2
         sentinel down-after-milliseconds main 3000
         sentinel failover-timeout main 5000
         END
