@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.play.run import Run
@@ -27,7 +28,8 @@ async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
     Faults stay active after the last step, but timed kills and pauses are undone.
     """
     is_whole = await _play(run := Run(scenario, testbed))
-    return (await run.result(is_cut=not is_whole)).verdict
+    # The student decides where containers and routes are, so a right answer can avoid a lab's fault.
+    return (await run.result(is_cut=not is_whole, leave_out=idle_faults)).verdict
 
 
 async def _play(run: Run) -> bool:

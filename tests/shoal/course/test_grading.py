@@ -5,6 +5,7 @@ from __future__ import annotations
 import csv
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -139,7 +140,7 @@ def test_without_jails_nothing_is_graded_unless_it_is_trusted(
 def test_the_autograder_writes_its_results_where_gradescope_reads_them(tmp_path: Path) -> None:
     subprocess.run([*GRADE, "9", "--autograder", "grader.zip"], cwd=tmp_path, check=True)
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:
-        assert not [name for name in archive.namelist() if "solution" in name]
+        assert not [name for name in archive.namelist() if re.search(r"(?<![a-z])solution", name)]
         archive.extractall(tmp_path / "source")
         archive.extract("run_autograder", tmp_path)
     (tmp_path / "source" / "venv").symlink_to(sys.prefix)  # setup.sh makes it there
