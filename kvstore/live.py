@@ -110,8 +110,8 @@ class LiveMvcc:
         return self._mvcc.revision
 
     @property
-    def leases(self) -> int:
-        """Return how many leases exist."""
+    def leases(self) -> tuple[int, ...]:
+        """Return the ids of the leases."""
         self._expire()
         return self._mvcc.leases
 

@@ -69,9 +69,9 @@ class Mvcc:
     # -- reading ----------------------------------------------------------------------------------
 
     @property
-    def leases(self) -> int:
-        """Return how many leases exist."""
-        return len(self._leases)
+    def leases(self) -> tuple[int, ...]:
+        """Return the ids of the leases."""
+        return tuple(self._leases)
 
     def get(self, key: str) -> KeyValue | None:
         """Return the key with its present value, or None."""

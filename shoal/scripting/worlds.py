@@ -114,8 +114,7 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
     """
     try:
         session.testbed.begin()
-        # With the overlapping faults that scripts draw, `cuts` reports frames of a right swarm.
-        session.wait_for(session.run.begin(closely=False))
+        session.wait_for(session.run.begin())
         yield (swarm := Swarm(session, session.run.seed))
         whole = swarm.finish()
         needed = session.verdict(leave_out=idle_faults) if whole.undecided else whole

@@ -89,6 +89,7 @@ class WorldStateReader:
         return replace(
             node_snapshot(agent.config, state, tuple(self._segments(name, agent)), drops),
             unaccounted=state.unaccounted + unaccounted_by_faults(run),
+            delayed=agent.underlay.held,
             has_secrets_of=tuple(_has_secrets_of(agent)),
             leaked_tasks=tuple(leaked_tasks(agent, state.running)),
             keys=agent.swarm_cache.view.revisions if agent.swarm_cache.is_present else None,

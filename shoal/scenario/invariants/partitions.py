@@ -49,9 +49,11 @@ class Cuts(Invariant):
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
         self._pending = {}
-        self._cuts = {}
+        watched, self._cuts = self._cuts, {}
         for fault in _incoming(snapshot):
-            self._cuts.setdefault(fault.node, []).append(fault)
+            # A delayed frame can have passed the filter before the partition began.
+            if fault in watched.get(fault.node, ()) or not snapshot.nodes[fault.node].delayed:
+                self._cuts.setdefault(fault.node, []).append(fault)
         self._nodes = {node.underlay_address: node.name for node in snapshot.nodes.values()}
         return self.lasting(snapshot.at, problems)
 

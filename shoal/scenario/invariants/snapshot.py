@@ -161,6 +161,8 @@ class NodeSnapshot:
     drops: Mapping[str, int] = field(default_factory=dict)
     unaccounted: int = 0
     """Frames that were neither delivered nor counted as dropped: always 0, if the node has no bug."""
+    delayed: int = 0
+    """Datagrams that a delay holds back. Known only in a simulated world."""
     has_secrets_of: tuple[str, ...] = ()
     """The ids of tasks whose secrets it has in memory. Known only in a simulated world."""
     leaked_tasks: tuple[str, ...] = ()
@@ -204,5 +206,5 @@ class SwarmSnapshot:
     """Datagrams that disappeared between the nodes without a reason: always 0, if there is no bug."""
     lease_s: float = 3.0
     """The lease TTL: a node that does not renew its lease for this long counts as dead."""
-    leases: int | None = None
-    """The number of leases in the swarm's store that have not expired."""
+    leases: tuple[int, ...] = ()
+    """The ids of the leases in the swarm's store that have not expired."""

@@ -30,8 +30,11 @@ class Members(ConvergenceInvariant):
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = self.problems(snapshot, fault_free(snapshot))
-        if snapshot.leases is not None and snapshot.leases > len(snapshot.members):
-            problems["leases"] = f"the store has {snapshot.leases} leases for {len(snapshot.members)} members"
+        if (leases := len(snapshot.leases)) > len(snapshot.members):
+            # Each restart leaves a lease that expires by itself, so only the same leases are one problem.
+            problems[str(snapshot.leases)] = (
+                f"the store has {leases} leases for {len(snapshot.members)} members"
+            )
         return self.lasting(snapshot.at, problems)
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:

@@ -82,12 +82,11 @@ class Run:
         self._lease_s: float | None = None
         """The lease of the swarm's hosts; None if the run does not wait for them to recover."""
 
-    async def begin(self, *, is_guest: bool = False, closely: bool = True) -> None:
+    async def begin(self, *, is_guest: bool = False) -> None:
         """Start to observe the swarm, and start the scenario's traffic and watches.
 
         A guest finds a swarm that others have set up and go on using, so it checks only the invariants that
-        its scenario names, and does not wait for recovery. Without ``closely``, invariants get only
-        snapshots, and no frames or transactions.
+        its scenario names, and does not wait for recovery.
         """
         scenario, testbed = self.scenario, self.testbed
         if is_guest:
@@ -98,12 +97,12 @@ class Run:
         # Hosts that form swarms of their own use other stores, which no snapshot shows.
         if scenario.invariants or (first.members and not is_guest):
             self.invariants.check(create_invariants(scenario.invariants))
-            self.invariants.has_events = testbed.world == "simulated" and closely and not is_guest
+            self.invariants.has_events = testbed.world == "simulated" and not is_guest
             if not is_guest:
                 self._lease_s = first.lease_s
                 # With a judge, users' programs are under test: the swarm itself is only checked regularly.
                 is_judged = scenario.judge or any(one.model for one in scenario.traffic)
-                testbed.watch(self.invariants, closely=closely, each_change=not is_judged)
+                testbed.watch(self.invariants, closely=True, each_change=not is_judged)
             self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.include(scenario)

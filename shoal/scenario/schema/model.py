@@ -304,6 +304,6 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     this."""
     recovery: Seconds = seconds(15.0)
     """The swarm must recover within this time after the last fault: all nodes agree with the store, and
-    containers in the same overlay network reach each other."""
+    containers in the same overlay network reach each other. If a host stays dead, its lease is added."""
     settings: dict[str, str] = {}
     """Settings for every node, such as `lease_s`, as text. `python -m shoal.node --help` lists them."""

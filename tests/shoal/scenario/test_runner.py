@@ -136,9 +136,24 @@ def test_recovery_is_measured_from_the_end_of_a_fault() -> None:
 
 
 def test_what_is_not_right_again_in_time_fails() -> None:
-    result = played("  - {at: 1s, do: kill, node: node-2}\n", HEAD + "recovery: 1s\n")
+    result = played("  - {at: 1s, do: store-unavailable, on: [node-2], for: 6s}\n", HEAD + "recovery: 1ms\n")
     assert [failure.kind for failure in result.failures] == ["recovery"]
-    assert "counts node-2 as alive" in result.failures[0].text
+    assert "node-2" in result.failures[0].text
+
+
+def test_the_lease_of_a_dead_host_does_not_count_as_time_to_recover() -> None:
+    assert played("  - {at: 1s, do: kill, node: node-2}\n", HEAD + "recovery: 1s\n").passed
+
+
+def test_a_frame_that_was_delayed_before_a_partition_does_not_cross_it() -> None:
+    timeline = "  - {at: 1s, do: delay, on: [node-1], delay: 3s, direction: incoming, for: 1s}\n"
+    traffic = "traffic: [{from: probe, to: web, every: 200ms, timeout: 200ms}]\n"
+    assert played(timeline + CUT.replace("1s", "2s"), HEAD + traffic).failures == ()
+
+
+def test_the_leases_of_many_restarts_are_not_one_lease_that_stays() -> None:
+    kills = [f"  - {{at: {at}s, do: kill, node: node-2, for: 200ms}}\n" for at in range(1, 13)]
+    assert played("".join(kills)).failures == ()
 
 
 def test_containers_that_do_not_come_back_are_missed() -> None:

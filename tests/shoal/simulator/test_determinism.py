@@ -19,7 +19,7 @@ EXAMPLE = Path(__file__).parents[3] / "examples" / "one-way.yaml"
 TELL = """
 import sys
 from pathlib import Path
-from shoal.scenario.load import load
+from shoal.scenario.files.load import load
 from shoal.simulator.play import play
 sys.stdout.write(play(load(Path(sys.argv[1])), int(sys.argv[2]), trace=True).trace)
 """

@@ -81,7 +81,7 @@ def moment(at: float = 0.0, **changes: object) -> SwarmSnapshot:
         "addresses": {("n1", "10.0.1.1"): "gateway", ("n1", "10.0.1.2"): "e1", ("n1", "10.0.1.3"): "e2"},
         "nodes": {"node-1": node(FIRST, SECOND), "node-2": node(SECOND, FIRST)},
         "keys": dict(KEYS),
-        "leases": 2,
+        "leases": (1, 2),
     }
     return SwarmSnapshot(**(fields | changes))  # type: ignore[arg-type]
 

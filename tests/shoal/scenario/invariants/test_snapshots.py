@@ -141,7 +141,11 @@ SICK: dict[str, tuple[str, Make, str]] = {
         lambda at: moment(at, members=("node-1",)),
         "the store counts node-2 as dead, but it is alive",
     ),
-    "a lease too many": ("members", lambda at: moment(at, leases=3), "the store has 3 leases for 2 members"),
+    "a lease too many": (
+        "members",
+        lambda at: moment(at, leases=(1, 2, 3)),
+        "the store has 3 leases for 2 members",
+    ),
     "an endpoint that is recorded no more": (
         "held",
         lambda at: moment(at, endpoints=(SECOND,)),
