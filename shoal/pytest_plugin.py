@@ -238,7 +238,13 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
-    yield
+    try:
+        yield
+    except AssertionError as error:
+        swarm = item.stash.get(SWARM, None)
+        if swarm is not None and (blamed := swarm._session.blamed(error)) is not error:
+            raise blamed from error
+        raise
     if (swarm := item.stash.get(SWARM, None)) is not None:
         swarm.finish().require()
         item.stash[HAS_PASSED] = True

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import re
 import struct
+from collections.abc import Collection
 
 from ..model.output import Output
 
@@ -32,14 +33,19 @@ def system_error(text: str, *, tty: bool) -> bytes:
     return data if tty else _HEAD.pack(SYSTEM_ERROR, len(data)) + data
 
 
-def text_of(data: bytes | bytearray) -> str:
-    """Demultiplex a stream: strip the frame headers, and decode the payloads as text."""
-    pieces, at = [], 0
+def text_of(data: bytes | bytearray, streams: Collection[int] = range(SYSTEM_ERROR + 1)) -> str:
+    """Demultiplex some streams, and decode them as text. No line has parts of two streams."""
+    lines, at = bytearray(), 0
+    unfinished: dict[int, bytearray] = {}
     while at + _HEAD.size <= len(data):
-        end = at + _HEAD.size + _HEAD.unpack_from(data, at)[1]
-        pieces.append(data[at + _HEAD.size : end])
-        at = end
-    return b"".join(pieces).decode(errors="replace")
+        stream, size = _HEAD.unpack_from(data, at)
+        at += _HEAD.size + size
+        if stream in streams:
+            whole, newline, rest = data[at - size : at].rpartition(b"\n")
+            if newline:
+                lines += unfinished.pop(stream, b"") + whole + newline
+            unfinished.setdefault(stream, bytearray()).extend(rest)
+    return (lines + b"\n".join(filter(None, unfinished.values()))).decode(errors="replace")
 
 
 class LogLines:

@@ -22,6 +22,7 @@ from shoal.cluster.record import NodeEntry
 from shoal.scenario.worlds import engine_api
 from shoal.scenario.worlds.engine_api import EngineError as EngineError
 from shoal.scenario.worlds.engine_api import body_of
+from shoal.scenario.worlds.testbed import Outcome
 
 TIMEOUT_S = 5.0
 LISTING_S = 2.0
@@ -160,10 +161,15 @@ class Engine:
 
     def logs(self, container: str, **options: int) -> str:
         """Return what `docker logs` shows. ``options`` are query parameters, such as tail."""
-        return _finish(engine_api.logs(self._sender(), container, **options))[1]
+        return _finish(engine_api.logs(self._sender(), container, **options)).text
 
     def execute(self, container: str, command: Sequence[str], timeout_s: float = 60.0) -> tuple[int, str]:
         """Do what `docker exec` does; return the exit code and the output."""
+        outcome = self.outcome(container, command, timeout_s)
+        return outcome.code, outcome.text
+
+    def outcome(self, container: str, command: Sequence[str], timeout_s: float) -> Outcome:
+        """Do what `docker exec` does; the result also has stdout and stderr apart."""
         return _finish(engine_api.execute(self._sender(timeout_s), container, command))
 
     def _sender(self, exec_timeout_s: float | None = None) -> engine_api.Send:
@@ -175,12 +181,12 @@ class Engine:
         return send
 
 
-def _finish(call: Coroutine[None, None, tuple[int, str]]) -> tuple[int, str]:
+def _finish(call: Coroutine[None, None, Outcome]) -> Outcome:
     """Run a coroutine that blocks instead of yielding, and so needs no event loop."""
     try:
         call.send(None)
     except StopIteration as end:
-        return cast("tuple[int, str]", end.value)
+        return cast("Outcome", end.value)
     raise AssertionError("a blocking request has yielded")
 
 

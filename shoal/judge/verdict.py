@@ -69,7 +69,7 @@ _TESTED: deque[tuple[CodeType, int]] = deque(maxlen=1)
 
 def is_undecided(error: BaseException | None) -> bool:
     """Return whether an error is Undecided, or comes from an ``assert`` of an undecided verdict."""
-    if not isinstance(error, AssertionError):
+    if isinstance(error, Undecided) or not isinstance(error, AssertionError):
         return isinstance(error, Undecided)
     *_, (frame, line) = traceback.walk_tb(error.__traceback__)
     return (frame.f_code, line) in _TESTED

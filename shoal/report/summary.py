@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from shoal.node.chaos.durations import span
 from shoal.report import messages
+from shoal.scenario.checks.started import has_programs
 from shoal.scenario.results.fault_effects import fault_lines
 from shoal.scenario.results.result import Line, Result, Sample, ServiceResult
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult
@@ -52,10 +53,13 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         during = f"from {both.began:.1f} to {both.ended:.1f} s"
         yield f"{' and '.join(both.containers)} both had {both.watch}={both.value} {during}"
     yield from result.errors
-    yield from fault_lines(result.faults)
+    yield from fault_lines(result.faults, result.risks)
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm(scenario, result)
+    yield from result.troubles[:OUTAGES_SHOWN]
+    if more := result.troubles[OUTAGES_SHOWN:]:
+        yield f"and {len(more):,} more such delays: --json has all"
     yield f"{result.verdict.word.upper()}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
     reasons = [f"at {one.at:z.3f} s: {one.sentence}" for one in result.verdict.findings]
     for some in (reasons, [f"not decided: {reason}" for reason in result.undecided]):
@@ -88,7 +92,7 @@ def _first_line(text: str) -> str:
 
 def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
     """Yield lines about Shoal's swarm: only problems if a user's system is under test, to avoid mix-ups."""
-    is_subject = not (scenario.judge or scenario.compose or scenario.watch or result.workloads)
+    is_subject = not has_programs(scenario)
     for recovered in result.recoveries:
         after = f"Shoal's swarm, after: {recovered.what}"
         if recovered.after_s is None:

@@ -54,6 +54,7 @@ def _bands(result: Result) -> Iterator[dict[str, Any]]:
         if effect.ended_by == "refusal":
             continue
         notes = [f"{role} was {name}" for role, name in aimed.get(effect.step, {}).items()]
+        notes += result.risks(effect.step)
         if not effect.matched:
             notes.append(
                 "it touched nothing that was counted" if effect.is_lower_bound else "it touched nothing"

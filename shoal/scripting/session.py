@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.judge.verdict import Undecided, Verdict
+from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.errors import NodeError
 from shoal.scenario.checks.evidence import Check
 from shoal.scenario.docker.client import error_message, ok
@@ -47,8 +47,6 @@ MOMENT_S = 1e-9
 STORAGE = re.compile(r"^(/v[\d.]+)?/(volumes|images|secrets|configs)/")
 """Matches the paths of requests that change no container, service or network."""
 MEMBERSHIP = re.compile(r"/swarm/(init|join|leave)|^DELETE (/v[\d.]+)?/nodes/")
-UNSEEN_S = 1.0
-"""After this time between two calls, a problem that is seen again may be a new one."""
 ACTIONS_MAX = 1000
 """How many of a script's latest actions are kept for a failure report."""
 
@@ -90,9 +88,7 @@ class Session:
             if asyncio.iscoroutine(work):
                 work.close()  # or Python warns that nobody awaited it
             raise
-        if self.testbed.now() - self._left_at > UNSEEN_S:
-            for invariant in self.run.invariants.invariants:
-                invariant.start_anew()
+        self.run.stalls.away_s += self.testbed.now() - self._left_at
         try:
             value = self.runner.run(finish())
         finally:
@@ -102,7 +98,7 @@ class Session:
         if self.run.crash is not None:
             raise self.run.crash
         for number in filter(None, self.run.log.found):  # a kill or a pause could not be undone
-            raise Refused(self.run.log.found.pop(number).findings[0].sentence)
+            raise self.blamed(Refused(self.run.log.found.pop(number).findings[0].sentence))
         return value
 
     def sleep(self, seconds: float) -> None:
@@ -114,7 +110,7 @@ class Session:
         deadline = self.testbed.now() + timeout_s
         while (answer := look()) is None:
             if self.testbed.now() >= deadline:
-                raise TimeoutError(f"{problem} after {timeout_s:g} s")
+                raise self.blamed(TimeoutError(f"{problem} after {timeout_s:g} s"))
             self.sleep(POLL_S)
         return answer
 
@@ -176,12 +172,20 @@ class Session:
         except (Unsupported, NodeError) as error:
             raise Refused(str(error)) from None
         if done.problem and isinstance(step, model.WaitStep | model.ExpectStep):
-            raise (TimeoutError if isinstance(step, model.WaitStep) else AssertionError)(
-                f"{done.what}: {done.problem}"
-            )
+            kind = TimeoutError if isinstance(step, model.WaitStep) else AssertionError
+            raise self.blamed(kind(f"{done.what}: {done.problem}"))
         if done.problem:
-            raise Refused(done.problem)
+            raise self.blamed(Refused(done.problem))
         return done.said
+
+    def blamed(self, error: Exception) -> Exception:
+        """Return an error, made also an Undecided if Shoal or the machine may have caused it."""
+        failed = Verdict((Finding("step", str(error), self.testbed.now()),))
+        if isinstance(error, Undecided) or not (reasons := self.run.parties.attributed(failed).undecided):
+            return error
+        kinds = (type(error),) if isinstance(error, Refused | TimeoutError | AssertionError) else ()
+        both: type[Undecided] = type("Undecided", (Undecided, *kinds), {})
+        return both(reasons[0])
 
     def _taken(self, number: int) -> StepResult:
         """Return the result of a step. If it has not passed, that is for the script to judge."""

@@ -29,7 +29,8 @@ class Swarm(SystemCalls):
         super().__init__(session, seed)
         self.random = random.Random(f"{seed}/test")
         """An rng for your script. It depends only on the seed, so a run can be repeated."""
-        self._unused_random = self.random.getstate()
+        unused = self.random.getstate()
+        session.run.is_random = lambda: self.random.getstate() != unused
 
     def __repr__(self) -> str:
         return f"<Swarm of {len(self.hosts)} {self._session.testbed.world} hosts, seed {self.seed}>"
@@ -120,7 +121,6 @@ class Swarm(SystemCalls):
 
         It is undecided if a fault affected nothing. If the script used ``random``, one that did is enough.
         """
-        self._session.run.is_random = self.random.getstate() != self._unused_random
         return self._session.verdict()
 
     def finish(self) -> Verdict:

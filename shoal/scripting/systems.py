@@ -10,6 +10,7 @@ from typing import Any
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
+from shoal.scenario.checks.at_risk import with_risks
 from shoal.scenario.compose.project import Project
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.results.workload_result import WorkloadResult
@@ -44,12 +45,14 @@ class Workload:
         The result has passed or failed: ``assert result.verdict``, or ``assert result.lost``. Raises
         Undecided otherwise, so that no such assertion holds without evidence.
         """
-        session = self._session
+        session, run = self._session, self._session.run
         if self._result is None:
             session.play(HealStep(at=Seconds()), is_listed=False)
-            session.wait_for(self._clients.finish(session.run.watches.unsettled))
-            self._result = self._clients.result()
-            session.run.traffic.workloads.remove(self._clients)
+            session.wait_for(self._clients.finish(run.watches.unsettled, run.log.say))
+            result, faults = self._clients.result(), run.judged(session.wait_for(run.effects()))
+            faults = [one for one in faults if one.ended is None or one.ended > result.began]
+            self._result = run.parties.of_workload(with_risks(result, faults))
+            run.traffic.workloads.remove(self._clients)
             session.note(f"{self._result.name}: {self._result.sentence}")
         if not self._result.verdict.findings:
             self._result.verdict.require()
@@ -103,7 +106,8 @@ class SystemCalls:
     ) -> None:
         """Run a command repeatedly in some containers, as `watch` in a scenario does. Raises ValueError.
 
-        Then ``find`` and the steps of ``do`` take roles such as "NAME=master". ``options``: pattern, every.
+        Then ``find`` and the steps of ``do`` take roles such as "NAME=master". ``options``: pattern, every,
+        timeout.
         """
         session = self._session
         fields = {"containers": self._names(containers), "command": command, **options}

@@ -30,9 +30,9 @@ class EngineClients:
         self._waiting: dict[str, dict[asyncio.Task[Any], None]] = {}
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        async def ask() -> tuple[int, str]:
+        async def ask() -> Outcome:
             status, data = await self._send(node, method, path, body, reads_streams=False)
-            return status, text_of(data) if status == HIJACKED else data.decode(errors="replace")
+            return Outcome(status, text_of(data) if status == HIJACKED else data.decode(errors="replace"))
 
         return await self._as_client(node, ask())
 
@@ -65,7 +65,7 @@ class EngineClients:
             return 200, b"".join([piece async for piece in answer.pieces] if reads_streams else ())
 
     async def _as_client(
-        self, node: str, work: Coroutine[Any, Any, tuple[int, str]], timeout_s: float = TIMEOUT_S
+        self, node: str, work: Coroutine[Any, Any, Outcome], timeout_s: float = TIMEOUT_S
     ) -> Outcome:
         """Run a request as a task of the node, which can be frozen or killed meanwhile."""
         agent = self._world.hosts[node].agent
@@ -87,7 +87,7 @@ class EngineClients:
             return Outcome(-1, f"{node} does not answer")
         if isinstance(error := task.exception(), engine_api.EngineError):
             return Outcome(-1, str(error), is_unsent=isinstance(error, engine_api.NotStarted))
-        return Outcome(*task.result()) if error is None else self._bug(node, error)
+        return task.result() if error is None else self._bug(node, error)
 
     def _bug(self, node: str, error: BaseException) -> Outcome:
         """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""

@@ -173,7 +173,8 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         printed = tuple(testbed.printed())
     finally:
         await world.end()
-    result = _with_story(result, world, start)
+    crashes = timeline.parties.attributed(world.log.crashes.take(start))  # during the shutdown
+    result = msgspec.structs.replace(result, story=_story(world, start), verdict=result.verdict + crashes)
     if result.verdict.findings or options.is_replay:
         # At equal times, program output sorts first: it is the cause, and the story's event the effect.
         run_log = sorted((*printed, *result.story), key=lambda line: line.at)
@@ -202,8 +203,8 @@ def _with_messages(result: Result, messages: tuple[Message, ...], printed: Seque
     return msgspec.structs.replace(result, messages=messages, printed=lines)
 
 
-def _with_story(result: Result, world: World, start: float) -> Result:
-    """Add the nodes' events to the result's story, and any crashes during shutdown to its verdict."""
+def _story(world: World, start: float) -> tuple[Line, ...]:
+    """Return the scenario's progress lines and the nodes' events."""
     lines = []
     for event in world.log.events:
         fields = dict(event.fields)
@@ -211,6 +212,4 @@ def _with_story(result: Result, world: World, start: float) -> Result:
         what = str(fields.get("what", "")) if event.node == "scenario" else event.words()
         if not event.is_detail:
             lines.append(Line(at=at, who=event.node, what=what))
-    return msgspec.structs.replace(
-        result, story=tuple(lines), verdict=result.verdict + world.log.crashes.take(start)
-    )
+    return tuple(lines)

@@ -59,7 +59,7 @@ async def open_world(
 class SimulatedTestbed(WorldListener):
     """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
 
-    world = "simulated"
+    world, can_stall = "simulated", False
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -164,6 +164,9 @@ class SimulatedTestbed(WorldListener):
 
     async def snapshot(self) -> SwarmSnapshot:
         return self._state.read(self._world.clock.now() - self._start)
+
+    def load(self) -> float:
+        return 0.0
 
     def take_crashes(self) -> Verdict:
         return self._world.log.crashes.take(self._start)

@@ -15,6 +15,7 @@ from functools import partial
 from types import TracebackType
 from typing import TypeVar
 
+from shoal import timeouts
 from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_node, connect_store
 from shoal.cluster.engine_client import Engine, EngineError
@@ -63,7 +64,8 @@ class LiveTestbed:
     Raises ClusterError.
     """
 
-    world = "live"
+    world, can_stall = "live", True
+    load = staticmethod(timeouts.load)
 
     def __init__(
         self,
@@ -278,12 +280,16 @@ class LiveTestbed:
         return await self._changes.send(node, method, path, body)
 
     async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
-        return await self._answer(lambda: self._engines[node].request(method, path, body))
+        def ask() -> Outcome:
+            status, data = self._engines[node].request(method, path, body)
+            return Outcome(status, data.decode(errors="replace"))
+
+        return await self._answer(ask)
 
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
-        return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
+        return await self._answer(lambda: self._engines[node].outcome(container, command, timeout_s))
 
     async def output(self, *, others: bool = False) -> Printed:
         if not self._follows:
@@ -295,13 +301,12 @@ class LiveTestbed:
 
         return await self._output.read(self._start, is_own, others=others, project=self.project)
 
-    async def _answer(self, ask: Callable[[], tuple[int, bytes | str]]) -> Outcome:
+    async def _answer(self, ask: Callable[[], Outcome]) -> Outcome:
         """Run a blocking Engine API call in a thread. An EngineError becomes code -1 and its message."""
         try:
-            code, said = await asyncio.get_running_loop().run_in_executor(self._threads, ask)
+            return await asyncio.get_running_loop().run_in_executor(self._threads, ask)
         except EngineError as error:
             return Outcome(-1, str(error), is_unsent=isinstance(error, NotStarted))
-        return Outcome(code, said if isinstance(said, str) else said.decode(errors="replace"))
 
     # -- observing --------------------------------------------------------------------------------
 

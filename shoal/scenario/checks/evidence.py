@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.parties import Parties
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.observers.expectations import Expectations
 from shoal.scenario.observers.invariant_runner import InvariantRunner
@@ -36,6 +37,7 @@ class Evidence:
     """What the containers have printed, and how their programs have ended."""
     seen_exits: Collection[str]
     """The containers whose exit a script has seen, and judges itself."""
+    parties: Parties
     docker: DockerClient
     traffic: Traffic
     watches: WatchRecorder

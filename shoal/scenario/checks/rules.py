@@ -8,11 +8,13 @@ from shoal.judge import (
     Finding,
     History,
     HistoryFull,
+    Operation,
     Outcome,
     Verdict,
     linearizable,
     read_history,
 )
+from shoal.scenario.checks.at_risk import with_risks
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
@@ -42,9 +44,12 @@ def rules(run: Evidence) -> Verdict:
     whole = Verdict()
     for rule in run.scenario.judge:
         verdict, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
-        whole += verdict
         if history:
-            run.histories.append(_shown(describe_rule(rule), MODELS[rule.model], history, verdict))
+            model = MODELS[rule.model]
+            ends = [one.end for one in history if one.outcome is Outcome.OK and not _reads(model, one)]
+            shown = _shown(describe_rule(rule), model, history, verdict)
+            run.histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
+        whole += shown.verdict if history else run.parties.attributed(verdict)
     return whole
 
 
@@ -120,14 +125,17 @@ def _modelled(rule: ScenarioRule, history: History) -> Verdict:
     return linearizable(history, MODELS[rule.model].checker(), must_read=True)
 
 
+def _reads(model: type[WorkloadModel], operation: Operation) -> bool:
+    return operation.function in (model.read, "contains")
+
+
 def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Verdict) -> WorkloadResult:
     """Return the result for a history that clients have printed, and that a rule has judged."""
-    reads = (model.read, "contains")
     operations = tuple(
         OperationResult(
             client=one.client,
             function=one.function,
-            kind="read" if one.function in reads else "write",
+            kind="read" if _reads(model, one) else "write",
             argument=one.argument,
             result=len(one.result)
             if model.functions.get(one.function) == "values" and isinstance(one.result, list)
@@ -138,7 +146,7 @@ def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Ver
         )
         for one in itertools.islice(history, PRINTED_MAX)
     )
-    answered = [one.function for one in history if one.outcome is Outcome.OK]
+    answered = [one for one in history if one.outcome is Outcome.OK]
     if verdict:
         sentence = f"all {len(answered):,} confirmed operations are linearizable as a {model.name}"
     else:
@@ -153,7 +161,7 @@ def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Ver
         verdict=verdict,
         began=operations[0].began,
         ended=max(one.ended for one in operations),
-        confirmed=sum(function not in reads for function in answered),
+        confirmed=sum(not _reads(model, one) for one in answered),
         lost=None,
         operations=operations,
         outages=outages,

@@ -56,6 +56,14 @@ def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, 
     )[:ERRORS_MAX]
 
 
+def has_programs(scenario: model.Scenario) -> bool:
+    """Return whether a scenario tests programs of the user, and not only Shoal's swarm."""
+    is_judged = (
+        scenario.compose or scenario.judge or scenario.watch or any(one.model for one in scenario.traffic)
+    )
+    return bool(is_judged) or any(spec.files for _, spec in _specs(scenario))
+
+
 def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
     """Return the containers and services with the user's own programs, and all that a rule applies to."""
     specs = dict(_specs(scenario))

@@ -16,8 +16,6 @@ from shoal.scenario.results.result import Outage, ServiceResult
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 POLL_S = 0.25
-ANSWER_S = 3.0
-"""The timeout of a poll. A host that takes longer counts as down."""
 STATES_MAX = 100
 """How many states of one outage are kept. The last one is always the newest."""
 NO_HOST = "without its host"
@@ -58,9 +56,15 @@ def left_behind(service: ServiceResult, restart: str) -> str:
 class ProjectHistory:
     """Polls the state of a project's containers. ``say`` gets a line of text for each change."""
 
-    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        testbed: Testbed,
+        docker: DockerClient,
+        say: Callable[[str], None],
+        is_away: Callable[[str], bool],
+    ) -> None:
         self.services: dict[str, ServiceResult] = {}
-        self._testbed, self._docker, self._say = testbed, docker, say
+        self._testbed, self._docker, self._say, self._is_away = testbed, docker, say, is_away
         self._following: dict[str, asyncio.Task[None]] = {}
 
     async def begin(self, tasks: TaskScope) -> None:
@@ -89,14 +93,14 @@ class ProjectHistory:
             await self._look(node)
 
     async def _look(self, node: str) -> None:
-        asked = self._testbed.now()
         asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))
         try:
             # A frozen host gets no second request, for each one holds a thread.
-            await asyncio.wait([asking], timeout=ANSWER_S)
-            if not asking.done():
-                self._record(node, Outcome(-1, ""), asked)
-            self._record(node, await asking, self._testbed.now())
+            while (await asyncio.wait([asking], timeout=POLL_S))[1]:
+                if self._is_away(node):  # else it is only slow
+                    self._record(node, Outcome(-1, ""), self._testbed.now())
+            if not (answer := asking.result()).is_late:
+                self._record(node, answer, self._testbed.now())
         finally:
             asking.cancel()
 

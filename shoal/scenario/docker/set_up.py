@@ -5,18 +5,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 
+from shoal import timeouts
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Testbed
 
-KNOWN_S = 10.0
-"""How long it may take until all nodes know a new network."""
 POLL_S = 0.02
 INGRESS = "ingress"
-RUNNING_S = 60.0
-"""How long it may take until all tasks of a new service run."""
 SERVICE_POLL_S = 0.2
 """The polling interval while waiting for a new service."""
 
@@ -47,8 +44,12 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
                 return f"network {name} cannot be created on {node}: {error_message(outcome)}"
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
-    if shared and (node := await _node_without(testbed, docker, shared[-1])):
-        return f"{node} does not know network {shared[-1]} after {KNOWN_S:g} s"
+    deadline = timeouts.Deadline()
+    for node in testbed.nodes() if shared else ():
+        while not await docker.knows_network(node, shared[-1]):
+            if deadline.is_over():
+                return f"{node} does not know network {shared[-1]} after {timeouts.HANG_S:g} s"
+            await testbed.sleep_until(testbed.now() + POLL_S)
     return ""
 
 
@@ -68,11 +69,11 @@ async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
         outcome = await swarm.create_service(name, service)
         if not ok(outcome):
             return f"service {name} cannot be created: {error_message(outcome)}"
-    deadline = testbed.now() + RUNNING_S
+    deadline = timeouts.Deadline()
     for name in scenario.services:
         while problem := await swarm.why_not_running(name):
-            if testbed.now() > deadline:
-                return f"service {name} does not run after {RUNNING_S:g} s: {problem}"
+            if deadline.is_over():
+                return f"service {name} does not run after {timeouts.HANG_S:g} s: {problem}"
             await testbed.sleep_until(testbed.now() + SERVICE_POLL_S)
     return ""
 
@@ -93,14 +94,3 @@ def _independent(containers: Mapping[str, ScenarioContainer]) -> Iterator[dict[s
         some[name] = container
         used |= needed
     yield some
-
-
-async def _node_without(testbed: Testbed, docker: DockerClient, network: str) -> str:
-    """Wait until all nodes know a network. Return the first that does not within KNOWN_S, or ""."""
-    deadline = testbed.now() + KNOWN_S
-    for node in testbed.nodes():
-        while not await docker.knows_network(node, network):
-            if testbed.now() > deadline:
-                return node
-            await testbed.sleep_until(testbed.now() + POLL_S)
-    return ""

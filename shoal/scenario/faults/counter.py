@@ -132,6 +132,7 @@ def _effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultEffect:
         step=fault.number,
         what=describe(fault.step),
         id=fault.step.id,
+        kind=str(fault.step.__struct_config__.tag),
         at=fault.began,
         ended=fault.ended,
         ended_by=fault.why,

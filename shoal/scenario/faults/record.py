@@ -15,7 +15,7 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultCount
 from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.results.fault_effects import Ending
-from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.schema.model import AnyStep, LifecycleStep
 from shoal.scenario.worlds.testbed import DataLoss
 
 FAULTS_MAX = 100_000
@@ -86,6 +86,14 @@ class FaultRecord:
         for fault in [one for one in self._open if one.expires <= self._now() + ROUNDING_S]:
             self.close(fault, "time")
         return list(self._open)
+
+    def was_disturbed(self, since: float) -> bool:
+        """Return whether a fault was in force after this time."""
+        return bool(self.in_force()) or any((one.ended or 0.0) >= since for one in self.faults.values())
+
+    def is_away(self, node: str) -> bool:
+        """Return whether a node is killed, paused or restarting."""
+        return any(isinstance(one.step, LifecycleStep) and one.step.node == node for one in self.in_force())
 
     def close(self, fault: Fault, why: Ending) -> None:
         """Record that a fault has ended now, or when it expired. Only the first call counts."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import islice
 
@@ -17,6 +18,8 @@ INTERVAL_S = 0.5
 """The interval between periodic snapshots."""
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
+UNSEEN_S = 2.0
+"""If a snapshot is this late, a problem that is seen again may be a new one."""
 BROKEN_MAX = 20
 REASONS_MAX = 3
 """How many reasons one invariant may give for being undecided."""
@@ -44,6 +47,9 @@ class InvariantRunner:
         """How many snapshots were checked."""
         self.has_events = True
         """Whether it gets hops and operations, and not only snapshots."""
+        self.is_troubled: Callable[[float], bool] = lambda _since: False
+        """Whether the machine has kept the nodes from working. That starts the grace periods again."""
+        self._seen_at, self._interval_s = 0.0, math.inf
         self._report = report
         self._look = look
         self._now = now
@@ -55,14 +61,18 @@ class InvariantRunner:
 
     async def run_regularly(self, testbed: Testbed) -> None:
         """Take and check a snapshot at every interval, until cancelled."""
-        interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
+        self._interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
         while True:
-            await testbed.sleep_until(testbed.now() + interval_s)
+            await testbed.sleep_until(testbed.now() + self._interval_s)
             self.snapshot(await testbed.snapshot())
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
         """Check a snapshot against all invariants, unless it is inconsistent."""
         self._look(snapshot)
+        before, self._seen_at = self._seen_at, snapshot.at
+        if snapshot.at - before > self._interval_s + UNSEEN_S or self.is_troubled(before):
+            for invariant in self.invariants:
+                invariant.start_anew()
         if not snapshot.is_consistent:
             return
         self.snapshots += 1

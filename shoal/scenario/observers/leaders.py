@@ -16,7 +16,7 @@ RIVALS_MAX = 1000
 def rivals(answers: Sequence[Answer], roles: Iterable[str] = ()) -> tuple[Rivals, ...]:
     """Return when two containers both had one of these roles, or both said that they lead."""
     found: list[Rivals] = []
-    sole = {*roles, *_leading(answers)}
+    sole = {*roles, *_leading(answers, ())}
     holding: dict[str, list[Answer]] = {}
     for answer in sorted(answers, key=lambda one: one.at):
         if answer.ok and (role := f"{answer.watch}={answer.said}") in sole:
@@ -36,19 +36,19 @@ def rivals(answers: Sequence[Answer], roles: Iterable[str] = ()) -> tuple[Rivals
     return tuple(found)
 
 
-def two_leaders(answers: Sequence[Answer]) -> str:
-    """Return a message if several containers said that they lead in their last answers; else ""."""
+def two_leaders(answers: Sequence[Answer], roles: Iterable[str] = ()) -> str:
+    """Return a message if several containers last said that they lead, or have one of ``roles``; else ""."""
     last = {(one.watch, one.container): one for one in answers}.values()
-    for role in _leading(answers):
+    for role in _leading(answers, roles):
         names = [one.container for one in last if one.ok and f"{one.watch}={one.said}" == role]
         if len(names) > 1:
             return f"{' and '.join(names)} still have {role}"
     return ""
 
 
-def _leading(answers: Sequence[Answer]) -> list[str]:
+def _leading(answers: Sequence[Answer], aimed: Iterable[str]) -> list[str]:
     """Return the roles of leaders. One that several containers have from the start is one of shards."""
     first = {(one.watch, one.container): one for one in reversed(answers) if one.ok}.values()
     at_first = [f"{one.watch}={one.said}" for one in first]
     roles = (f"{one.watch}={one.said}" for one in answers if one.container and one.said.lower() in LEADERS)
-    return [role for role in dict.fromkeys(roles) if at_first.count(role) <= 1]
+    return [role for role in dict.fromkeys((*aimed, *roles)) if at_first.count(role) <= 1]

@@ -11,6 +11,7 @@ import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 
+from shoal import timeouts
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.invariants.invariant import ConvergenceInvariant
 from shoal.scenario.invariants.names import Names
@@ -83,8 +84,9 @@ class Recovery:
         self._user = user
         self._convergence = Convergence()
 
-    async def wait(self, deadline: float, may_ping: Callable[[], bool] = lambda: True) -> RecoveryTimes:
-        """Poll until the swarm has recovered, or until the deadline. ``may_ping`` is called in each round."""
+    async def wait(self, within_s: float, may_ping: Callable[[], bool] = lambda: True) -> RecoveryTimes:
+        """Poll until the swarm has recovered, or for ``within_s``; longer on a slow machine."""
+        deadline = timeouts.now() + within_s
         tables = names = None
         pause_s = PAUSE_S
         while True:
@@ -99,7 +101,7 @@ class Recovery:
                 return RecoveryTimes(begun, tables, names, NOT_PINGED, has_pinged=False)
             if not (reason := reason or await self._unreachable(snapshot)):
                 return RecoveryTimes(begun, tables, names)
-            if self._testbed.now() + pause_s > deadline:
+            if timeouts.now() + pause_s > deadline:
                 return RecoveryTimes(None, tables, names, reason)
             await self._testbed.sleep_until(self._testbed.now() + pause_s)
             pause_s = min(PAUSE_S_MAX, 1.5 * pause_s)

@@ -67,7 +67,7 @@ class RecoveryMeter:
         if fault := self._record.faults.get(done.number):
             await self._record.wait(fault)
         ended = self._testbed.now()
-        recovery_times = await self._recovery.wait(ended + self._scenario.recovery, self._may_ping)
+        recovery_times = await self._recovery.wait(self._scenario.recovery, self._may_ping)
 
         def after(moment: float | None) -> float | None:
             return None if moment is None else round(moment - ended, 9)

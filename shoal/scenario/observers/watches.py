@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from shoal.judge.printed import compiled
-from shoal.judge.verdict import Verdict
+from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
@@ -20,14 +20,13 @@ from shoal.scenario.schema.model import WaitStep
 from shoal.scenario.schema.roles import AnyStep, NotAimed, aimed, roles_of
 from shoal.scenario.worlds.testbed import Testbed
 
-ANSWER_S = 5.0
-"""The timeout of a watched command."""
 NOT_STARTED = (126, 127)
 """The exit codes of a command that cannot be executed, or is not found."""
 ANSWERS_MAX = 10_000
 """How many changes of one watch are kept. It then stops, and the run is undecided."""
 ANSWER_LENGTH_MAX = 100
 """How many characters of an answer are kept."""
+LONGER = "give the watch a longer `timeout`"
 RETRY_S = 0.25
 """The pause between two lookups of a role that a step waits for."""
 
@@ -39,6 +38,10 @@ class WatchRecorder:
         self.answers: list[Answer] = []
         """An answer is recorded when it differs from the one before it in this container."""
         self.specs: dict[str, ScenarioWatch] = {}
+        self.sole_roles: dict[str, None] = {}
+        """The roles that the user's steps expect of only one container."""
+        self._late: set[str] = set()
+        """The keys of watches and containers whose last command has timed out."""
         self._testbed = testbed
         self._docker = docker
         self._say = say
@@ -65,7 +68,7 @@ class WatchRecorder:
 
     def unsettled(self) -> str:
         """Return a message while several containers say that they lead; else ""."""
-        return two_leaders(self.answers)
+        return two_leaders(self.answers, self.sole_roles)
 
     async def _run(self, name: str, container: str) -> None:
         place, key = None, _never(name, container)
@@ -85,17 +88,20 @@ class WatchRecorder:
 
     async def _ask(self, name: str, container: str) -> Answer:
         spec, at, key = self.specs[name], self._testbed.now(), _never(name, container)
-        outcome = await self._docker.execute(container, spec.command, ANSWER_S)
-        said, is_ok = last_line(outcome.text), outcome.code == 0
+        outcome = await self._docker.execute(container, spec.command, spec.timeout)
+        (self._late.add if outcome.is_late else self._late.discard)(key)
+        is_ok = outcome.code == 0
+        streams = [one for one in outcome.streams if one.strip() and is_ok] or [outcome.text]
+        said = last_line(streams[0])
         if not is_ok and not said.strip("^~"):  # it only points into the statement, as in psql's errors
             said = outcome.text.strip().partition("\n")[0]
         if outcome.code >= 0 and outcome.code not in NOT_STARTED:
             self._unanswered.pop(key, None)
         elif key in self._unanswered:
-            self._unanswered[key] = said[: 2 * ANSWER_LENGTH_MAX]
+            self._unanswered[key] = said[: 2 * ANSWER_LENGTH_MAX] + (f": {LONGER}" if outcome.is_late else "")
         if spec.pattern and is_ok:
             pattern = compiled(spec.pattern, by_line=True)
-            found = pattern.search(outcome.text)
+            found = next(filter(None, map(pattern.search, streams)), None)
             said, is_ok = (found.group(pattern.groups) or "").strip() if found else said, bool(found)
         return Answer(
             watch=name, container=container, at=at, until=at, said=said[:ANSWER_LENGTH_MAX], ok=is_ok
@@ -117,6 +123,7 @@ class WatchRecorder:
     async def holder(self, role: str, within_s: float = 0.0) -> str:
         """Return the one container that has a role now, or within ``within_s``. Raises NotAimed."""
         deadline = self._testbed.now() + within_s
+        self.sole_roles[role] = None
         while True:
             holders, answers = await self._look_up(role)
             if len(holders) == 1 and holders[0] in self._docker.containers:
@@ -135,13 +142,23 @@ class WatchRecorder:
         return aimed(step, holders) if holders else step, {role: one[0] for role, one in holders.items()}
 
     async def wait(self, step: WaitStep) -> str:
-        """Wait until containers have a role. Return an error message after `within`, else ""."""
-        deadline = self._testbed.now() + step.within
+        """Wait until containers have a role. Return an error message after `within`, else "".
+
+        Raises Undecided if those that did not answer in time could have made up the number.
+        """
+        deadline, name = self._testbed.now() + step.within, step.until.partition("=")[0]
+        if step.count == 1 and not step.containers:
+            self.sole_roles[step.until] = None
         while True:
             holders, answers = await self._look_up(step.until, step.containers)
             if bool(holders) if step.count is None else len(holders) == step.count:
                 return ""
             if self._testbed.now() >= deadline:
+                late = sum(
+                    _never(name, one) in self._late for one in step.containers or self.specs[name].containers
+                )
+                if len(holders) < (1 if step.count is None else step.count) <= len(holders) + late:
+                    raise Undecided(f"{_having(holders)} it ({answers})")
                 return f"{_having(holders)} it ({answers})"
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable
 
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
+from shoal.scenario.checks.parties import Parties
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema.model import AnyStep
@@ -23,8 +24,10 @@ def ignore(at: float, what: str) -> None:
 class RunLog:
     """The log of one run. A failure gets the last packets and exchanges that ``observer`` has seen."""
 
-    def __init__(self, now: Callable[[], float], emit: Emit, observer: InvariantRunner) -> None:
-        self._now, self._emit, self._observer = now, emit, observer
+    def __init__(
+        self, now: Callable[[], float], emit: Emit, observer: InvariantRunner, parties: Parties
+    ) -> None:
+        self._now, self._emit, self._observer, self._parties = now, emit, observer, parties
         self.story: deque[Line] = deque(maxlen=KEPT_MAX)
         self.steps: dict[int, tuple[AnyStep, StepResult]] = {}
         self.outputs: deque[Line] = deque(maxlen=KEPT_MAX)
@@ -53,7 +56,7 @@ class RunLog:
 
     def add(self, verdict: Verdict, step: int | None = None) -> None:
         """Make something that has just happened part of the run's verdict."""
-        self._announce(verdict)
+        self._announce(self._parties.attributed(verdict))
         self.found[step] = self.found.get(step, Verdict()) + verdict
 
     def fail(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
@@ -67,7 +70,7 @@ class RunLog:
         if checked != self._checked:
             self._announce(checked)
         self._checked = checked
-        return sum((*self.found.values(), checked), Verdict())
+        return self._parties.attributed(sum(self.found.values(), Verdict())) + checked
 
     def _announce(self, verdict: Verdict) -> None:
         for finding in verdict.findings:

@@ -10,26 +10,32 @@ A front end calls ``begin``, then ``do`` for each step that it chooses, then ``f
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Iterable
 from functools import partial
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Finding, Verdict
+from shoal import timeouts
+from shoal.judge.verdict import Finding, Undecided, Verdict
+from shoal.node.errors import TimedOut
 from shoal.node.tasks import TaskScope
 from shoal.scenario.checks.evidence import Check, Evidence
-from shoal.scenario.checks.started import ended_with_errors
+from shoal.scenario.checks.parties import SWARM, Parties, Trouble
+from shoal.scenario.checks.started import ended_with_errors, has_programs
 from shoal.scenario.checks.table import CHECKS
 from shoal.scenario.compose.outages import ProjectHistory
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import Subject
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.invariants.catalogue import create_invariants
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.observers.expectations import dropped
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.leaders import rivals
 from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
-from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.observers.stalls import StallWatch
+from shoal.scenario.observers.watches import LONGER, WatchRecorder
 from shoal.scenario.play.log import Emit, RunLog, ignore
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -56,8 +62,11 @@ class Run:
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self._services = ServiceHistory(self._say)
-        self.invariants = InvariantRunner((), self._broke, testbed.now, self._services.look)
-        self.log: RunLog = RunLog(testbed.now, emit, self.invariants)
+        self.parties = Parties(scenario.invariants)
+        self.parties.tests_programs = has_programs(scenario)
+        self.invariants = InvariantRunner((), self._broke, testbed.now, self._look)
+        self.invariants.is_troubled = self.parties.is_troubled
+        self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker = DockerClient(testbed)
         self.tasks = TaskScope(self._crashed)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say)
@@ -67,13 +76,14 @@ class Run:
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
         self.recovery = Recovery(testbed, self.docker)
-        self._project = ProjectHistory(testbed, self.docker, self.log.say)
+        self._project = ProjectHistory(testbed, self.docker, self.log.say, self.faults.is_away)
+        self.stalls = StallWatch(testbed, self.docker, self.faults, self.parties, self.log.say)
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, or a task of the run has crashed."""
         self.crash: BaseException | None = None
         self.tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self.is_random = False
+        self.is_random: Callable[[], bool] = lambda: False
         """Whether a script draws its steps. Then one fault that acts is enough, as with `chaos`."""
         self.seen_exits: set[str] = set()
         self._roles: set[str] = set()
@@ -104,6 +114,8 @@ class Run:
                 is_judged = scenario.judge or any(one.model for one in scenario.traffic)
                 testbed.watch(self.invariants, closely=True, each_change=not is_judged)
             self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
+        if testbed.can_stall and not is_guest:  # others may pause the hosts of a guest
+            self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.include(scenario)
 
@@ -118,6 +130,7 @@ class Run:
             judge=old.judge + part.judge,
         )
         self.tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
+        self.parties.tests_programs |= has_programs(part)
         if part.compose:
             await self._project.begin(self.tasks)
         for number, spec in enumerate(part.traffic, len(old.traffic)):
@@ -155,12 +168,17 @@ class Run:
         problem = said = skipped = ""
         self._has_recovered = False
         self.tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
+        self.parties.tests_programs |= has_programs(model.Scenario(title="", timeline=(step,)))
         if not isinstance(step, model.ExpectStep):
             self.log.say(describe(step))
         try:
             said = await self._executor.do(number, step)
         except StepFailed as error:
             problem, said = str(error), error.output
+        except (Undecided, TimedOut) as error:
+            problem, is_shoals = str(error), isinstance(error, TimedOut)
+            what, remedy = f'"{describe(step)}" got no answer', timeouts.REMEDY if is_shoals else LONGER
+            self.parties.add(Trouble(began, self.testbed.now(), what, remedy, is_fault=is_shoals))
         except Skipped as error:
             skipped = str(error)
         done = _result(number, step, began, self.testbed.now(), skipped=skipped)
@@ -193,20 +211,20 @@ class Run:
         self._has_recovered = True
         # A dead host stays a member until its lease ends.
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.nodes()) else 0.0
-        times = await self.recovery.wait(self.testbed.now() + lease_s + self.scenario.recovery)
+        times = await self.recovery.wait(lease_s + self.scenario.recovery)
         if times.everything is None:
             late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
-            self.log.fail("recovery", "end", f"{late}: {times.reason}")
+            self.log.fail("recovery", SWARM, f"{late}: {times.reason}")
         return times.everything is not None
 
     async def finish(self) -> None:
         """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
         try:
             await self._executor.heal(model.HealStep(at=Seconds()))
-        except StepFailed as error:
+        except (StepFailed, TimedOut) as error:
             self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
         has_recovered = await self.recover()
-        self.log.add(await self.traffic.finish(self.watches.unsettled))
+        self.log.add(await self.traffic.finish(self.watches.unsettled, self.log.say))
         for name, text in (missing := await self._project.end()).items():
             self.log.fail("recovery", name, text)
         if has_recovered and not missing:
@@ -219,15 +237,18 @@ class Run:
         drawn = self.scenario.drawn or () if isinstance(self.scenario, Variant) else ()
         return tuple(replace(one, is_drawn=one.id in drawn) for one in effects)
 
+    def judged(self, effects: Iterable[FaultEffect]) -> list[FaultEffect]:
+        """Return the faults that count for the verdict. All of a script with random steps count as drawn."""
+        faults = [one for one in effects if one.step not in self.log.excused]
+        is_drawn = self.is_random() and any(one.matched for one in faults)
+        return [replace(one, is_drawn=True) for one in faults] if is_drawn else faults
+
     async def result(self, *, is_cut: bool = False, leave_out: Check | None = None) -> Result:
         """Run all checks on what has happened so far. ``is_cut``: not all steps were done."""
         testbed, log = self.testbed, self.log
         if not is_cut:
             self.invariants.snapshot(await testbed.snapshot())
         now, effects = testbed.now(), await self.effects()
-        faults = [one for one in effects if one.step not in log.excused]
-        if self.is_random and any(one.matched for one in faults):
-            faults = [replace(one, is_drawn=True) for one in faults]
         done = [pair for number, pair in sorted(log.steps.items()) if number not in log.excused]
         evidence = Evidence(
             scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
@@ -235,9 +256,10 @@ class Run:
             now=now,
             is_cut=is_cut,
             steps=tuple(result for _, result in done),
-            faults=faults,
+            faults=self.judged(effects),
             output=await testbed.output(),
             seen_exits=self.seen_exits,
+            parties=self.parties,
             docker=self.docker,
             traffic=self.traffic,
             watches=self.watches,
@@ -245,7 +267,9 @@ class Run:
             expectations=self._executor.expectations,
         )
         log.add(testbed.take_crashes())
-        verdict = log.verdict(sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict()))
+        checked = sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict())
+        lapses = tuple(f"{one}: {one.remedy}" for one in self.stalls.lapses.values())
+        verdict = log.verdict(checked + Verdict(undecided=lapses))
         printed = [*evidence.output.lines, *log.outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
         findings = (with_printed(one, printed) for one in sorted(verdict.findings, key=lambda one: one.at))
@@ -264,9 +288,15 @@ class Run:
             errors=ended_with_errors(evidence.scenario, evidence.output),
             broken=tuple(self.invariants.broken),
             verdict=Verdict(tuple(findings), verdict.undecided),
+            troubles=tuple(map(str, self.parties.troubles)),
             story=tuple(log.story),
             moments=self.invariants.snapshots,
         )
+
+    def _look(self, snapshot: SwarmSnapshot) -> None:
+        self._services.look(snapshot)
+        if self.testbed.can_stall and self._lease_s is not None:
+            self.stalls.look(snapshot)
 
     def _say(self, what: str) -> None:
         self.log.say(what)

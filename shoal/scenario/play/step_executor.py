@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from shoal.node.errors import InvalidParameter, NodeError
+from shoal.node.errors import InvalidParameter, NodeError, TimedOut
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, error_message, is_done
 from shoal.scenario.docker.commands import COMMAND_S, TIMEOUT_S, last_line
@@ -65,7 +65,7 @@ class StepExecutor:
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Execute a step. Return its command's output, or a fault's warnings.
 
-        Raises StepFailed, Skipped and Unsupported.
+        Raises StepFailed, Skipped and Unsupported; Undecided or TimedOut if nobody knows its result.
         """
         problem = ""
         match step:
@@ -104,7 +104,7 @@ class StepExecutor:
         except (NodeError, Unsupported) as error:
             if not fault.shares:
                 self.record.discard(fault)
-            if isinstance(error, Unsupported):
+            if isinstance(error, Unsupported | TimedOut):
                 raise
             raise StepFailed(str(error)) from None
         finally:
@@ -149,6 +149,8 @@ class StepExecutor:
                     self.record.close(fault, "heal")
             for fault in sorted(away, key=lambda one: not getattr(one.step, "node", "")):
                 await self.record.undo(fault, "heal")
+        except TimedOut:
+            raise
         except NodeError as error:
             raise StepFailed(str(error)) from None
 

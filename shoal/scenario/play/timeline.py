@@ -42,6 +42,7 @@ class Timeline:
     ) -> None:
         self._scenario, self._testbed, self._late = scenario, testbed, late
         self._run = run = Run(scenario, testbed, seed, emit)
+        self.parties = run.parties
         self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
 
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
@@ -51,6 +52,7 @@ class Timeline:
             problem = await set_up(self._scenario, self._testbed, run.docker, project)
             self._testbed.begin()
             if problem:
+                run.stalls.look_at_load()
                 run.log.fail("step", SET_UP, problem)
             else:
                 is_whole = await self._play_until(until)
@@ -97,6 +99,7 @@ class Timeline:
         for number, written in enumerate(scenario.timeline):
             due = written.at + self._late(written)
             await self._testbed.sleep_until(due + shift_s)
+            shift_s += await self._until_back(written)
             step: model.AnyStep | None = written
             if isinstance(written, model.WaitStep):
                 step = None
@@ -118,6 +121,24 @@ class Timeline:
                 await self._do(number, step)
         await _all_done(running)
         return shift_s
+
+    async def _until_back(self, step: model.AnyStep) -> float:
+        """Wait for the containers of a step that should be back by its time. Return the seconds waited.
+
+        How long a kill or a restart takes to undo depends on the machine, and must fail no step.
+        """
+        run, began = self._run, self._testbed.now()
+        used = getattr(step, "container", ""), getattr(step, "source", "")
+        names = [name for name in run.docker.containers if name in used]
+        nodes = [getattr(step, "node", ""), *(run.docker.containers[name].node for name in names)]
+        for fault in run.faults.in_force():
+            away = fault.step
+            if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (*nodes, *names):
+                # A kill can be meant to hit a restart.
+                restarts = isinstance(away, model.RestartStep) and not isinstance(step, model.LifecycleStep)
+                if restarts or 0 < model.duration_of(away) <= step.at - away.at:
+                    await run.faults.wait(fault)
+        return self._testbed.now() - began
 
     async def _do(self, number: int, step: model.AnyStep) -> None:
         self._meter.step_over(await self._run.do(number, step))

@@ -6,7 +6,7 @@ idle, and neither is an `mtu` that all packets fit through.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Literal, TypeAlias
 
 import msgspec
@@ -31,6 +31,8 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """Its position in the timeline, from 0."""
     what: str
     id: str = ""
+    kind: str = ""
+    """The `do` of its step."""
     at: float
     ended: float | None = None
     """None if it is still in force. A kill or a pause ends when its node or container is back."""
@@ -77,10 +79,13 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
         return text if self.is_over else f"{text} so far"
 
 
-def fault_lines(effects: Sequence[FaultEffect]) -> Iterator[str]:
-    """Yield a line of the summary for each fault."""
+def fault_lines(
+    effects: Sequence[FaultEffect], risks: Callable[[int], Iterable[str]] = lambda _: ()
+) -> Iterator[str]:
+    """Yield a line of the summary for each fault, and below it the ``risks`` of its step."""
     for effect in effects[:LINES_MAX]:
         yield f"fault at {effect.at:.1f} s: {effect}"
+        yield from (f"  {line}" for line in risks(effect.step))
     if rest := effects[LINES_MAX:]:
         idle = sum(not effect.matched for effect in rest)
         yield f"and {counted(len(rest), 'more fault')}, {idle} of which touched nothing: --json lists all"

@@ -157,6 +157,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""
     verdict: Verdict = Verdict()
+    troubles: tuple[str, ...] = ()
+    """When the machine was busy, a host stalled, or Shoal got no answer."""
     story: tuple[Line, ...] = ()
     messages: tuple[Message, ...] = ()
     """The last messages between containers, if they were recorded."""
@@ -201,6 +203,15 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         if worst.verdict.word == self.verdict.word:
             return worst.sentence
         return f"{self.failures[0].sentence.splitlines()[0]}; {worst.sentence}"
+
+    def risks(self, step: int) -> list[str]:
+        """Return a line for each workload: what the fault of a step has put at risk."""
+        return [
+            f"{one.name}, {risk}" if self.workloads[1:] else str(risk)
+            for one in self.workloads
+            for risk in one.risks
+            if risk.step == step
+        ]
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields of `--json`."""

@@ -61,6 +61,18 @@ class Silence(msgspec.Struct, frozen=True, kw_only=True):
     ended: float
 
 
+class Risk(msgspec.Struct, frozen=True, kw_only=True):
+    """How many writes were confirmed before, during and after the fault of one step."""
+
+    step: int
+    before: int
+    during: int
+    after: int
+
+    def __str__(self) -> str:
+        return f"confirmed writes: {self.before:,} before, {self.during:,} during, {self.after:,} after"
+
+
 class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     """What the clients of one workload did, and what that says about the system."""
 
@@ -76,8 +88,11 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     """The number of confirmed writes."""
     lost: int | None
     """How many of them the final reads lack; None if that is not known."""
+    doubled: int = 0
+    """How many values a read of a set has returned more than once."""
     operations: tuple[OperationResult, ...] = ()
     outages: tuple[Silence, ...] = ()
+    risks: tuple[Risk, ...] = ()
     notes: tuple[str, ...] = ()
     """What limits the figures, without changing the verdict."""
 

@@ -60,7 +60,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     reads: float | None = None
     """The share of reads among the operations; by default 0.5, and for a set only the final read."""
     settle: Seconds | None = None
-    """How long the final read may be repeated; by default 30s."""
+    """Writes are lost once the final reads have gained none of them for this long; by default 30s."""
 
     @property
     def sources(self) -> tuple[str, ...]:
@@ -116,3 +116,5 @@ class ScenarioWatch(Struct, frozen=True, kw_only=True):
     """A regular expression. With it, the answer is its first match in the output, or that match's group."""
     every: Seconds = seconds(1.0)
     """The time from one run of the command to the next."""
+    timeout: Seconds = seconds(5.0)
+    """After this time, the container counts as having given no answer."""

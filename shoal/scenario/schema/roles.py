@@ -97,6 +97,8 @@ def wrong_watch(watch: ScenarioWatch) -> Iterator[tuple[str, str]]:
     """Yield (key, message) for each error of a watch."""
     if not 0.1 <= watch.every <= 3600:
         yield "every", "a watched command runs every 100ms to 1h"
+    if not 0.1 <= watch.timeout <= 3600:
+        yield "timeout", "the timeout of a watched command is 100ms to 1h"
     try:
         compiled(watch.pattern, by_line=True)
     except ValueError as error:

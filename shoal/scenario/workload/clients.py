@@ -38,12 +38,8 @@ ELEMENTS_MAX = 10_000_000
 OPEN_MAX = 96
 """For the commands of all clients of a run. Docker cannot end a command, so one outlives its timeout."""
 SAID_MAX = 200
-FINAL_READ_S = 10.0
-"""The least timeout of a final read, which can be large."""
 ROUND_S = 0.5
 """The pause between two rounds of final reads."""
-STEADY_S = 10.0
-"""Writes are lost once all final reads have lacked the same ones for this long."""
 BLOCK, BLOCKS = 1_000_000, 2_000
 """A run that needs values of its own draws one of these blocks. They fit into a signed 32-bit column."""
 NEW_KEY = "use a new key or table"
@@ -97,8 +93,8 @@ class Workload:
             self._recording.ended = self._testbed.now()
             self._has_stopped.set()
 
-    async def finish(self, unsettled: Callable[[], str]) -> None:
-        """Stop the clients, and read until the result is certain, for at most `settle`.
+    async def finish(self, unsettled: Callable[[], str], say: Callable[[str], None]) -> None:
+        """Stop the clients, and read until all is there, or the reads have gained nothing for `settle`.
 
         ``unsettled`` returns why the system is not in its final state yet, or "".
         """
@@ -106,33 +102,27 @@ class Workload:
         await self._has_stopped.wait()
         if not self._model.read or self._model.latest is None or self._recording.has_leftovers:
             return
-        since = self._testbed.now()
-        deadline, before = since + self.spec.settle_s, None
-        fewest, gained_at = None, -math.inf
+        deadline, fewest, has_said = self._testbed.now() + self.spec.settle_s, math.inf, False
         while True:
-            final = await self._final_reads(unsettled)
+            began, final = self._testbed.now(), await self._final_reads(unsettled)
             if self._recording.has_leftovers:
                 return
-            missing = [self._model.missing(self._operations, read) for read in final.answers.values()]
-            now, agree = self._testbed.now(), final.is_whole and all(one == missing[0] for one in missing)
-            if not agree or missing != before:
-                since, before = now, missing
-            if missing:
-                number = min(one.number for one in missing)
-                gained_at = now if fewest is not None and 0 < number < fewest else gained_at
-                fewest = number
-            is_done = agree and (now - since >= STEADY_S if fewest else not final.differing)
-            if now >= deadline or is_done:
-                if fewest and now - gained_at < STEADY_S and not final.unsettled:
-                    final = replace(final, unsettled="the final reads still catch up")
+            now = self._testbed.now()
+            lacking = sum(self._model.missing(self._operations, one).number for one in final.answers.values())
+            if final.is_whole and lacking < fewest:
+                deadline, fewest = now + self.spec.settle_s, lacking
+            if began >= deadline or (final.is_whole and not lacking and not final.differing):
                 self._recording.final = final
                 return
+            if final.is_whole and lacking and not has_said:
+                say(f"the final reads lack writes: they have {self.spec.settle_s:g} s to catch up (`settle`)")
+                has_said = True
             await self._testbed.sleep_until(now + ROUND_S)
 
     def result(self) -> WorkloadResult:
         """Judge what has been recorded."""
         faults = (one for one in self._faults.faults.values() if one.began >= self._recording.began)
-        failures = [(one.began, bool(one.losses)) for one in faults if one.losses is not None]
+        failures = [bool(one.losses) for one in faults if one.losses is not None]
         return judge_workload(replace(self._recording, power_failures=failures))
 
     # -- the clients ------------------------------------------------------------------------------
@@ -226,9 +216,9 @@ class Workload:
             word.replace("{value}", value).replace("{old}", old).replace("{client}", client)
             for word in command.command
         )
-        timeout_s = max(self.spec.timeout_s, FINAL_READ_S if phase == "final" else 0.0)
+        timeout_s = max(self.spec.timeout_s, self.spec.settle_s if phase == "final" else 0.0)
         ended = await self._execute(client, container, words, timeout_s)
-        reply = counts.checked(reply_of(self._model.functions[function], command, ended.code, ended.text))
+        reply = counts.checked(reply_of(self._model.functions[function], command, ended.code, *ended.streams))
         reply = Reply(Known.FAILED) if ended.is_unsent else reply
         said = (
             " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX] or f"nothing, with exit code {ended.code}"

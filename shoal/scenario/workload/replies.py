@@ -25,6 +25,8 @@ _ACKNOWLEDGEMENT = re.compile(
 _REFUSAL = re.compile(r"FAILURE|false|f|\(nil\)|(\(integer\) |INSERT 0 |UPDATE |DELETE )?0")
 _ERROR = re.compile(r"^[A-Z]{3,}:? +[A-Za-z]|(?i:\b(error|fatal|refused|timeout|timed out)\b)", re.MULTILINE)
 """Matches an error message. Those of Redis and PostgreSQL begin with a word in capitals."""
+_COMPLAINT = re.compile(r"(?i)\b(warn|fail|cannot|can't|could not|unable|partial|truncat|incomplete)")
+"""Matches a message that may or may not make an answer void. The user's `ok` decides."""
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 _SEPARATORS = re.compile(r'[\s,\[\]"]+')
 _NOTHING = ("(nil)", "null", "(empty array)")
@@ -76,15 +78,22 @@ class Counts:
         return reply
 
 
-def reply_of(shape: Shape, command: ScenarioCommand, code: int, text: str) -> Reply:
-    """Interpret the end of a command. ``code`` is negative if it has no exit code."""
+def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, stderr: str = "") -> Reply:
+    """Interpret the end of a command. ``code`` is negative if it has no exit code.
+
+    The answer is on stdout, or on stderr if stdout is empty. Beside it, only a complaint on stderr counts.
+    """
     if not 0 <= code < INTERRUPTED:
         return Reply(Outcome.UNKNOWN)
-    is_ok = bool(command.ok and _matches(command.ok, text))
-    if command.failed and _matches(command.failed, text):
+    text, is_ok = stdout or stderr, bool(command.ok and _matches(command.ok, stdout, stderr))
+    if command.failed and _matches(command.failed, stdout, stderr):
         return Reply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
     if code or (command.ok and not is_ok):
         return Reply(Outcome.UNKNOWN)
+    if stdout and not is_ok and _ERROR.search(stderr):
+        return Reply(Outcome.UNKNOWN)
+    if stdout and not is_ok and _COMPLAINT.search(stderr):
+        return Reply(Outcome.UNKNOWN, is_unreadable=True)
     if shape in ("value", "values"):
         reply = _read(shape, command, text)
     else:
@@ -92,8 +101,9 @@ def reply_of(shape: Shape, command: ScenarioCommand, code: int, text: str) -> Re
     return reply or Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))
 
 
-def _matches(pattern: str, text: str) -> bool:
-    return compiled(pattern, by_line=True, groups_max=None).search(text) is not None
+def _matches(pattern: str, stdout: str, stderr: str) -> bool:
+    texts = (stdout, stderr) if stdout and stderr else (stdout or stderr,)
+    return any(map(compiled(pattern, by_line=True, groups_max=None).search, texts))
 
 
 def _written(shape: Shape, text: str) -> Reply | None:

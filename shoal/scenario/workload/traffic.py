@@ -90,13 +90,15 @@ class Traffic:
             count += 1
             await self._testbed.sleep_until(begun + count * spec.every_s)
 
-    async def finish(self, unsettled: Callable[[], str] = lambda: "") -> Verdict:
+    async def finish(
+        self, unsettled: Callable[[], str] = lambda: "", say: Callable[[str], None] = lambda _: None
+    ) -> Verdict:
         """Stop sending, and await the requests that `may_lose` counts. Skipped ones may make it undecided.
 
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
         self._sending.clear()
-        await asyncio.gather(*(one.finish(unsettled) for one in self.workloads if not one.is_scripted))
+        await asyncio.gather(*(one.finish(unsettled, say) for one in self.workloads if not one.is_scripted))
         undecided = []
         for number, spec in self._limited.items():
             while self._open[number]:

@@ -60,8 +60,8 @@ class Recording:
     """Why the clients stopped early, or never started."""
     has_leftovers: bool = False
     """The system has, or may have, data of an earlier run, so nothing is judged."""
-    power_failures: Sequence[tuple[float, bool]] = ()
-    """The time of each, and whether it hit a data folder."""
+    power_failures: Sequence[bool] = ()
+    """For each, whether it hit a data folder."""
     notes: dict[str, None] = field(default_factory=dict)
 
 
@@ -77,17 +77,17 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         lost, reasons = None, [f"{keepers} down, and may still have {lacking}: let the run start it again"]
     else:
         reasons = [*_reasons(recording, confirmed, missing, lost)]
-    if lost and not lost.number:
-        if doubt := model.doubt(recording.operations):
-            lost, reasons = None, [*reasons, doubt]
-        reasons += _untested(recording)
+    if lost and not lost.number and (doubt := model.doubt(recording.operations)):
+        lost, reasons = None, [*reasons, doubt]
+    doubled, doubles = _doubles(recording)
+    reasons += doubles.undecided
     judged = linearizable(_history(recording, missing), model.checker(), must_read=True)
     others = [
         one for one in judged.findings if not (lacks_writes and one.kind in ("lost write", "lost item"))
     ]
     findings = [
         Finding("traffic", one.sentence, one.at, one.operations, recording.name) for one in others[:1]
-    ]
+    ] + [*doubles.findings]
     undecided = reasons if reasons or (lost and lost.number) else list(judged.undecided)
     if lost and lost.number:
         are = "was" if lost.number == 1 else "were"
@@ -100,7 +100,7 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         sentence = findings[0].sentence if findings else f"not decided: {undecided[0]}"
     else:
         sentence = model.passed(recording.operations)
-        if recording.power_failures and not any(has_data for _, has_data in recording.power_failures):
+        if recording.power_failures and not any(recording.power_failures):
             sentence += "; no unsynced data were at risk, because the power failure hit no `data` folder"
     operations = tuple(_shown(recording, lost))
     outages = tuple(silences(operations, spec.every_s))
@@ -113,6 +113,7 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         ended=recording.ended,
         confirmed=confirmed,
         lost=None if lost is None else lost.number,
+        doubled=doubled,
         operations=operations,
         outages=outages,
         notes=(*recording.notes, *(f"{name} was down, and did no final read" for name in final.down)),
@@ -137,12 +138,23 @@ def _may_keep(recording: Recording, lost: Missing) -> str:
     return f"{' and '.join(names)} {'are' if names[1:] else 'is'}"
 
 
-def _untested(recording: Recording) -> Iterator[str]:
-    """Yield a reason if the power failures came too early to lose a write."""
-    first = min(one.ended for one in confirmed_writes(recording.operations))
-    last = max((at for at, has_data in recording.power_failures if has_data), default=first)
-    if last < first:
-        yield f"no write was confirmed before the last power failure, at {last:.1f} s: cut the power later"
+def _doubles(recording: Recording) -> tuple[int, Verdict]:
+    """Count the values that one read has returned more than once, and judge the read with the most."""
+    reads = [one for one in recording.operations if isinstance(one.result, tuple) and one.phase != "first"]
+    read = max(reads, key=lambda one: len(one.result) - len({*one.result}), default=None)
+    times = Counter(read.result if read and not recording.has_leftovers else ())
+    doubled = [value for value, number in times.items() if number > 1]
+    if read is None or not doubled:
+        return 0, Verdict()
+    sentence = (
+        f"{len(doubled):,} of {counted(len(times), 'value')} came more than once in the read of "
+        f"{read.client} at {read.began:.2f} s, though each was written once"
+    )
+    if len({*times.values()}) == 1:
+        why = "either each write is doubled, or the read prints each value twice: then correct its `values`"
+        return len(doubled), Verdict(undecided=(f"{sentence}; {why}",))
+    finding = Finding("traffic", f"{sentence}: the first is {doubled[0]}", read.ended, (), recording.name)
+    return len(doubled), Verdict((finding,))
 
 
 def _which(lost: Missing) -> str:

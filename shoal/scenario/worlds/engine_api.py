@@ -6,7 +6,9 @@ import json
 from collections.abc import Awaitable, Callable, Sequence
 from urllib.parse import quote, urlencode
 
-from shoal.node.api.frames import text_of
+from shoal.node.api.frames import SYSTEM_ERROR, text_of
+from shoal.node.model.output import STDERR, STDOUT
+from shoal.scenario.worlds.testbed import Outcome
 
 Send = Callable[[str, str, object], Awaitable[tuple[int, bytes]]]
 """Sends a method, path and JSON body. Returns the status and body of the response, or raises EngineError."""
@@ -35,7 +37,7 @@ def body_of(status: int, data: bytes) -> bytes:
     raise EngineError(message, status)
 
 
-async def execute(send: Send, container: str, command: Sequence[str]) -> tuple[int, str]:
+async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome:
     """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineError."""
     spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
     try:
@@ -46,10 +48,13 @@ async def execute(send: Send, container: str, command: Sequence[str]) -> tuple[i
     output = body_of(*await send("POST", f"/exec/{identity}/start", {}))
     status, ended = await send("GET", f"/exec/{identity}/json", None)
     code = json.loads(ended)["ExitCode"] if status == 200 else None  # its container can be gone by now
-    return -1 if code is None else code, text_of(output)
+    apart = text_of(output, [STDOUT]), text_of(output, [STDERR, SYSTEM_ERROR])
+    return Outcome(-1 if code is None else code, text_of(output), apart=apart)
 
 
-async def logs(send: Send, container: str, **options: int) -> tuple[int, str]:
+async def logs(send: Send, container: str, **options: int) -> Outcome:
     """Return 0 and the log of a container. ``options`` are query parameters. Raises EngineError."""
     query = urlencode({"stdout": 1, "stderr": 1, **options})
-    return 0, text_of(body_of(*await send("GET", f"/containers/{quote(container)}/logs?{query}", None)))
+    return Outcome(
+        0, text_of(body_of(*await send("GET", f"/containers/{quote(container)}/logs?{query}", None)))
+    )

@@ -35,6 +35,13 @@ class Outcome:
     """The command has certainly not started."""
     is_late: bool = field(default=False, compare=False)
     """The caller stopped waiting for it."""
+    apart: tuple[str, str] | None = field(default=None, compare=False)
+    """The stdout and the stderr of a command. ``text`` has the lines of both."""
+
+    @property
+    def streams(self) -> tuple[str, str]:
+        """Its stdout and its stderr."""
+        return self.apart or (self.text, "")
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +138,8 @@ class Testbed(Hosts, Protocol):
 
     world: str
     """"simulated" or "live"."""
+    can_stall: bool
+    """Whether hosts can stop running without a fault, as on a busy machine."""
 
     def begin(self) -> None:
         """Set the clock to 0. The networks and containers of the scenario exist by now."""
@@ -161,6 +170,9 @@ class Testbed(Hosts, Protocol):
 
     async def snapshot(self) -> SwarmSnapshot:
         """Return the state of the whole swarm at this moment."""
+
+    def load(self) -> float:
+        """Return the number of runnable threads for each core of the machine; 0 on virtual time."""
 
     def take_crashes(self) -> Verdict:
         """Return the crashes in tasks and callbacks of nodes since the last call."""

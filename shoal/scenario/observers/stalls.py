@@ -1,0 +1,109 @@
+"""Notices when the machine is busy, when a host or Shoal itself does not run, and when a lease lapses."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+
+from shoal import timeouts
+from shoal.node.tasks import TaskScope
+from shoal.scenario.checks.parties import Parties, Trouble
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.faults.record import FaultRecord
+from shoal.scenario.invariants.invariant import SETTLE_S
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+TICK_S = 0.25
+STALL_TICKS = 3
+"""A host that has not answered for so many ticks stalls. That finds each stall of one second."""
+FAULT_S = 3.0
+"""A stall of this length is a fault: it is the default lease, and other failure detectors are as fast."""
+NODES_PER_TICK = 8
+"""With more hosts, the ticks are longer."""
+BUSY = 2 * timeouts.LOAD_MAX
+"""From this mean number of runnable threads for each core, the machine is busy."""
+LOAD_TICKS = 8
+BUSY_TEXT = "this machine was busy"
+LESS_LOAD = "run it again, with less load on this machine"
+
+
+class StallWatch:
+    """Asks each host for a sign of life at every tick, and tells ``parties`` of the troubles that it sees."""
+
+    def __init__(
+        self,
+        testbed: Testbed,
+        docker: DockerClient,
+        faults: FaultRecord,
+        parties: Parties,
+        say: Callable[[str], None],
+    ) -> None:
+        self._testbed, self._docker, self._faults = testbed, docker, faults
+        self._parties, self._say = parties, say
+        self.away_s = 0.0
+        """The time that a script has spent in its own code since the last tick."""
+        self.lapses: dict[str, Trouble] = {}
+        self._tick_s = TICK_S * max(1, len(testbed.nodes()) // NODES_PER_TICK)
+        self._pings: dict[str, asyncio.Task[Outcome]] = {}
+        self._silent: dict[str, int] = {}
+        """For how many ticks each host has not answered. A stall of Shoal itself is only one tick."""
+        self._open: dict[str, Trouble] = {}
+        self._members: set[str] = set()
+        self._loads: deque[float] = deque([0.0] * LOAD_TICKS, LOAD_TICKS)
+
+    async def run(self, tasks: TaskScope) -> None:
+        """Tick until cancelled."""
+        while True:
+            for node in self._docker.living:
+                if node not in self._pings:
+                    ping = self._testbed.request(node, "GET", "/_ping")
+                    self._pings[node] = tasks.start(ping, f"ping of {node}")
+            due, self.away_s = self._testbed.now() + self._tick_s, 0.0
+            await self._testbed.sleep_until(due)
+            self._tick(self._testbed.now() - due - self.away_s)
+
+    def look_at_load(self) -> None:
+        """Note whether the machine is busy at this moment. Before the start, nothing ticks."""
+        self._note(BUSY_TEXT, TICK_S if self._testbed.load() >= BUSY else 0.0)
+
+    def _tick(self, late_s: float) -> None:
+        self._loads.append(self._testbed.load())
+        is_busy = sum(self._loads) >= BUSY * LOAD_TICKS
+        self._note(BUSY_TEXT, LOAD_TICKS * self._tick_s if is_busy else 0.0)
+        self._note("Shoal itself did not run", late_s if late_s >= STALL_TICKS * TICK_S else 0.0)
+        for node, ping in list(self._pings.items()):
+            has_answered = ping.done() and ok(self._pings.pop(node).result())
+            is_excused = has_answered or self._faults.is_away(node) or node not in self._docker.living
+            self._silent[node] = ticks = 0 if is_excused else self._silent.get(node, 0) + 1
+            silent_s = ticks * self._tick_s
+            if trouble := self._note(f"{node} stalled without a fault", silent_s * (ticks >= STALL_TICKS)):
+                trouble.is_fault |= silent_s >= FAULT_S
+
+    def _note(self, what: str, for_s: float) -> Trouble | None:
+        """Begin or extend a trouble that has lasted for ``for_s``. With 0, end it."""
+        now = self._testbed.now()
+        if not for_s:
+            self._open.pop(what, None)
+            return None
+        if what not in self._open:
+            if not any(one.what == what for one in self._parties.troubles):
+                self._say(what)
+            began = now - for_s - self._tick_s
+            self._open[what] = self._parties.add(Trouble(began, now, what, LESS_LOAD))
+        self._open[what].ended = now
+        return self._open[what]
+
+    def look(self, snapshot: SwarmSnapshot) -> None:
+        """Note the hosts that have lost their lease, though no fault was near."""
+        if not snapshot.is_consistent:
+            return
+        gone, self._members = self._members - {*snapshot.members}, {*snapshot.members}
+        since = snapshot.at - snapshot.lease_s - SETTLE_S
+        if not gone or snapshot.faults or self._faults.was_disturbed(since):
+            return
+        for node in sorted(gone.intersection(self._docker.living).difference(self.lapses)):
+            what, began = f"{node} lost its lease without a fault", snapshot.at - snapshot.lease_s
+            self.lapses[node] = self._parties.add(Trouble(began, snapshot.at, what, LESS_LOAD, is_fault=True))
+            self._say(what)

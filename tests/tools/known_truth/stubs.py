@@ -1,0 +1,117 @@
+"""Runs the store on virtual time, as stub programs, and notes what its clients have really seen."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from dataclasses import dataclass
+from unittest.mock import patch
+
+from shoal.node.programs.resolve import address_of
+from shoal.node.programs.table import PROGRAMS
+from shoal.simulator.play import play_watched
+from tests.tools.known_truth.program.store import PORT, Store, printed, right
+
+PATIENCE_S = 3.0
+SPLIT_AT = 6
+"""After this many requests, the second server takes over a copy of the data, and leads, too."""
+
+
+@dataclass
+class Call:
+    """One run of the client."""
+
+    client: str
+    request: tuple[str, ...]
+    began: float
+    ended: float = math.inf
+    reply: object = "error"
+
+
+class Simulation:
+    """One run of a case."""
+
+    def __init__(self, case):
+        self.case, self.calls = case, []
+        self.stores = {"db": Store(case.model, case.mistake)}
+        self._states = [(-math.inf, ())]
+        self._servers = set()
+
+    def play(self):
+        """Return Shoal's result."""
+        with patch.dict(PROGRAMS, store=self._main):
+            return play_watched(self.case.scenario(), self.case.seed, self._stall)
+
+    async def _stall(self, world, testbed):
+        testbed.can_stall = True
+        if self.case.stall:
+            node, at, seconds = self.case.stall
+            while not self.calls:
+                await asyncio.sleep(0.01)
+            await asyncio.sleep(at)
+            if world.hosts[node].run is not None and not world.is_frozen(node):
+                world.freeze(node)
+                await asyncio.sleep(seconds)
+                world.thaw(node)
+
+    async def _main(self, process):
+        work = {"serve": self._serve, "ask": self._ask, "role": self._role}[process.arguments[1]]
+        return await work(process, *process.arguments[2:])
+
+    def _name(self, process):
+        return "db" if process.userland.hostname == self._first else "db2"
+
+    async def _serve(self, process, *_):
+        if not self._servers:
+            self._first = process.userland.hostname
+        name = self._name(process)
+        if name not in self._servers:
+            self._servers.add(name)
+            await process.clock.sleep(self.case.start_s)
+        if name in self.stores:
+            self.stores[name].start()
+        port = process.sandbox.udp_socket()
+        port.bind("0.0.0.0", PORT)
+        while True:
+            process.start(self._answer, process, port, self.stores, name, *await port.receive())
+
+    async def _answer(self, process, port, stores, name, request, client):
+        await process.clock.sleep(self.case.answer_s / 2)
+        now, (function, *arguments) = asyncio.get_running_loop().time(), json.loads(request)
+        reply = stores[name].handle(function, *arguments)
+        self._states.append((now, stores[name].state))
+        if self.case.lag_s and function == "read":
+            state = next(state for at, state in reversed(self._states) if at <= now - self.case.lag_s)
+            reply = right(self.case.model, state, function)[1]
+        if self.case.has_two and "db2" not in stores and len(self._states) > SPLIT_AT:
+            stores["db2"] = Store(self.case.model, "none")
+            stores["db2"].state = stores["db"].state
+        await process.clock.sleep(self.case.answer_s / 2)
+        port.send(json.dumps(reply).encode(), client)
+
+    async def _role(self, process):
+        await process.clock.sleep(self.case.role_s)
+        process.stdout.write(f"{self.case.leader if self._name(process) in self.stores else 'follower'}\n")
+        return 0
+
+    async def _ask(self, process, style, client, *request):
+        now = asyncio.get_running_loop().time
+        self.calls.append(call := Call(client, request, now()))
+        is_split = self.case.mistake == "two leaders" and "db2" in self.stores and client.startswith("c2")
+        port, reply = process.sandbox.udp_socket(), "error"
+        try:
+            async with asyncio.timeout(PATIENCE_S):
+                port.connect(await address_of(process, "db2" if is_split else "db"), PORT)
+                port.send(json.dumps(request).encode())
+                reply = json.loads((await port.receive())[0])
+        except OSError:
+            pass  # also a timeout
+        finally:
+            port.close()
+        code, pieces = printed(style, reply)
+        for descriptor, text in pieces:
+            (process.stdout if descriptor == 1 else process.stderr).write(text)
+            await process.clock.sleep(0.001)
+        call.ended, call.reply = now(), reply
+        return code

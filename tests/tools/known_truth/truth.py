@@ -1,0 +1,70 @@
+"""Decides whether a client could see a mistake. It shares no code with Shoal's judge."""
+
+from __future__ import annotations
+
+import math
+from functools import cache
+
+from tests.tools.known_truth.cases import TIMEOUT_S, WIPES
+from tests.tools.known_truth.program.store import right
+
+MARGIN_S = 0.02
+"""Shoal sees a call begin earlier and end later than the client does, by `docker exec`."""
+STEPS_MAX = 20_000
+
+
+def must_not_pass(simulation, result):
+    """Return why a pass would be wrong, or ""."""
+    case = simulation.case
+    if case.is_right:
+        return ""
+    if case.has_two and "db2" in simulation.stores:
+        return "two servers lead at the end"
+    if case.mistake == "forgets" and case.model in ("set", "counter"):
+        assert any(fault["do"] in WIPES for fault in case.faults)
+        return "the store forgets all in a restart, and the scenario is to test that"
+    return "" if is_explained(case.model, _seen(simulation, result)) else "no order explains the replies"
+
+
+def _seen(simulation, result):
+    """Yield (begin, end, request, reply) of each call that counts. An unknown call has no end or reply."""
+    model, calls = simulation.case.model, simulation.calls
+    # Only the last final read of a container counts, because a store may take time to settle.
+    last = {call.client: call for call in calls if "/" not in call.client}
+    # A frozen host delays what Shoal sees by any time.
+    is_exact = not result.troubles and not any(one.kind == "pause" for one in result.faults)
+    operations = [one for one in result.workloads[0].operations if one.outcome != "unknown"]
+    slack_s = 0.0 if is_exact else max((one.ended - one.began for one in operations), default=0.0)
+    for call in calls:
+        is_final = "/" not in call.client
+        is_read = call.request[0] == "read"
+        is_late = not is_final and call.ended - call.began + slack_s > TIMEOUT_S - 2 * MARGIN_S
+        if call.reply == "error" or is_late:
+            if not is_read:
+                yield call.began - MARGIN_S - slack_s, math.inf, call.request, None
+        elif call.reply not in ("no", "refused") and not (
+            is_read and is_final and call is not last[call.client]
+        ):
+            reply = sorted(call.reply) if model == "set" and is_read else call.reply
+            yield call.began - MARGIN_S - slack_s, call.ended + MARGIN_S + slack_s, call.request, reply
+
+
+def is_explained(model, calls):
+    """Return whether a right store could give these replies (Wing and Gong, 1993). True if that is too hard."""
+    calls, steps = list(calls), iter(range(STEPS_MAX))
+
+    @cache
+    def goes_on(state, left):
+        first_end = min((calls[number][1] for number in left), default=math.inf)
+        if first_end == math.inf or next(steps, None) is None:
+            return True
+        for number in sorted(left, key=lambda one: calls[one][1]):
+            began, _, request, seen = calls[number]
+            if began <= first_end:
+                after, reply = right(model, state, *request)
+                after = tuple(sorted(after)) if model == "set" else after
+                if seen in (None, reply) and goes_on(after, left - {number}):
+                    return True
+        return False
+
+    return goes_on((), frozenset(range(len(calls))))
