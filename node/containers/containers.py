@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import random
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
@@ -56,33 +57,26 @@ STOP_TIMEOUT_S = 10
 KILL_TIMEOUT_S = 10.0
 
 
+@dataclass(eq=False, repr=False)
 class Containers:
     """Implements the container commands: each validates the request, applies it, and emits an event.
 
     ``find_network`` finds a network by name or id, or raises NotFound.
     """
 
-    def __init__(
-        self,
-        records: ContainerRecords,
-        instances: Instances,
-        supervisor: ContainerSupervisor,
-        sandboxes: SandboxBuilder,
-        volumes: Volumes,
-        images: Images,
-        find_network: Callable[[str], NetworkRecord],
-        clock: Clock,
-        rng: random.Random,
-    ) -> None:
-        self._records = records
-        self._instances = instances
-        self._supervisor = supervisor
-        self._sandboxes = sandboxes
-        self._volumes, self._images = volumes, images
-        self._find_network = find_network
-        self._clock, self._rng = clock, rng
+    _records: ContainerRecords
+    _instances: Instances
+    _supervisor: ContainerSupervisor
+    _sandboxes: SandboxBuilder
+    _volumes: Volumes
+    _images: Images
+    _find_network: Callable[[str], NetworkRecord]
+    _clock: Clock
+    _rng: random.Random
+
+    def __post_init__(self) -> None:
         self.check_spec, self.check_resources, self.arguments_of = check_spec, check_resources, arguments_of
-        self.access = AccessRules(records, volumes)
+        self.access = AccessRules(self._records, self._volumes)
         """Holds containers that have an access limit to it. The node adds what it knows of services."""
         self._shown_notices: set[str] = set()
         """The notices already returned to users; each is shown only once."""

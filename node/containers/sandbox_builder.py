@@ -17,6 +17,7 @@ from __future__ import annotations
 import contextlib
 import random
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from ..dns import files
@@ -37,6 +38,7 @@ from .links import links_of
 JOINED_PREFIX = "container:"
 
 
+@dataclass(eq=False, repr=False)
 class SandboxBuilder:
     """Builds and removes the sandboxes of containers, and changes them while the containers run.
 
@@ -44,23 +46,15 @@ class SandboxBuilder:
     the DNS queries of containers.
     """
 
-    def __init__(
-        self,
-        host: Sandbox,
-        find_network: Callable[[str], NetworkRecord],
-        instances: Instances,
-        endpoints: EndpointLifecycle,
-        port_mapper: PortMapper,
-        name_failpoint: Failpoint,
-        rng: random.Random,
-    ) -> None:
-        self._host = host
-        self._find_network = find_network
-        self._instances = instances
-        self._endpoints = endpoints
-        self._port_mapper = port_mapper
-        self._name_failpoint = name_failpoint
-        self._rng = rng
+    _host: Sandbox
+    _find_network: Callable[[str], NetworkRecord]
+    _instances: Instances
+    _endpoints: EndpointLifecycle
+    _port_mapper: PortMapper
+    _name_failpoint: Failpoint
+    _rng: random.Random
+
+    def __post_init__(self) -> None:
         self.host_names = HostNames()
 
     # -- when the container starts and ends -------------------------------------------------------

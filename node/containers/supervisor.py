@@ -16,6 +16,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from ..errors import NodeError, Unavailable
 from ..interfaces import Clock
@@ -38,29 +39,22 @@ from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
 
 
+@dataclass(eq=False, repr=False)
 class ContainerSupervisor:
     """Runs each container's main program, waits for its exit, and applies the restart policy."""
 
-    def __init__(
-        self,
-        records: ContainerRecords,
-        instances: Instances,
-        sandboxes: SandboxBuilder,
-        volumes: Volumes,
-        events: Events,
-        clock: Clock,
-        rng: random.Random,
-        tasks: TaskScope,
-    ) -> None:
-        self._records = records
-        self._instances = instances
-        self._sandboxes = sandboxes
-        self._volumes = volumes
-        self._events = events
-        self._clock = clock
-        self._tasks = tasks
-        self._exit_records = ExitRecords(records, self.remove, clock, tasks)
-        self._health_monitor = HealthMonitor(clock, rng, self.emit)
+    _records: ContainerRecords
+    _instances: Instances
+    _sandboxes: SandboxBuilder
+    _volumes: Volumes
+    _events: Events
+    _clock: Clock
+    _rng: random.Random
+    _tasks: TaskScope
+
+    def __post_init__(self) -> None:
+        self._exit_records = ExitRecords(self._records, self.remove, self._clock, self._tasks)
+        self._health_monitor = HealthMonitor(self._clock, self._rng, self.emit)
         self._shutting_down = False
         self.before_start: list[Callable[[str], None]] = []  # callbacks that take the container's id
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 
 from msgspec import structs
 
@@ -33,25 +34,19 @@ from .runtimes import Runtimes
 from .volume_records import adding, new_volume, removing, users_of
 
 
+@dataclass(eq=False, repr=False)
 class Volumes:
     """Creates, finds and removes volumes."""
 
-    def __init__(
-        self,
-        cache: StoreCache,
-        runtimes: Runtimes,
-        events: Events,
-        clock: Clock,
-        rng: random.Random,
-        config: NodeConfig,
-    ) -> None:
-        self._cache = cache
-        self._runtimes = runtimes
-        self._events = events
-        self._clock = clock
-        self._rng = rng
-        self._config = config
-        self._directory = config.directory / "volumes"
+    _cache: StoreCache
+    _runtimes: Runtimes
+    _events: Events
+    _clock: Clock
+    _rng: random.Random
+    _config: NodeConfig
+
+    def __post_init__(self) -> None:
+        self._directory = self._config.directory / "volumes"
 
     # -- `docker volume` ---------------------------------------------------------------------------------
 

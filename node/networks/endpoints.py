@@ -20,7 +20,7 @@ import contextlib
 import random
 from collections import ChainMap
 from collections.abc import Iterable, KeysView, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -64,32 +64,25 @@ RELEASE_S = 15.0
 """How long a replay waits for a recorded address: longer than a container takes to stop."""
 
 
+@dataclass(eq=False, repr=False)
 class EndpointLifecycle:
     """Creates the endpoint of a sandbox in a network, and removes it.
 
     ``caches`` has "local", and "swarm" if the node belongs to one.
     """
 
-    def __init__(
-        self,
-        node: str,
-        caches: Mapping[str, StoreCache],
-        drivers: Mapping[str, Driver],
-        ipam_drivers: IpamDrivers,
-        compensations: Compensations,
-        zones: Zones,
-        events: Events,
-        rng: random.Random,
-        node_networks: NodeNetworks,
-    ) -> None:
-        self.node_networks = node_networks
-        self._node = node
-        self._caches = caches
-        self._drivers = drivers
-        self._ipam_drivers = ipam_drivers
-        self._compensations = compensations
-        self._zones, self._events, self._rng = zones, events, rng
-        self._reservations = AddressReservations(node)
+    _node: str
+    _caches: Mapping[str, StoreCache]
+    _drivers: Mapping[str, Driver]
+    _ipam_drivers: IpamDrivers
+    _compensations: Compensations
+    _zones: Zones
+    _events: Events
+    _rng: random.Random
+    node_networks: NodeNetworks
+
+    def __post_init__(self) -> None:
+        self._reservations = AddressReservations(self._node)
 
     @property
     def in_use(self) -> KeysView[str]:

@@ -13,6 +13,7 @@ It runs synchronously as the view applies watch events, so waiting for a revisio
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 
 from ..dns.zones import Zones
 from ..drivers.base import Driver, Peer
@@ -32,28 +33,23 @@ from .service_directory import ServiceDirectory
 SWEEP_INTERVAL_S = 1.0
 
 
+@dataclass(eq=False, repr=False)
 class Reconciler:
     """Applies changes of both stores to drivers and zones."""
 
-    def __init__(
-        self,
-        node: str,
-        caches: Mapping[str, StoreCache],
-        drivers: Mapping[str, Driver],
-        endpoints: EndpointLifecycle,
-        zones: Zones,
-        machine: Machine,
-    ) -> None:
-        self._node = node
-        self._own = caches["local"]
-        self._swarm = caches["swarm"]
-        self._drivers = drivers
-        self._endpoints = endpoints
-        self._zones = zones
-        self._machine = machine
+    _node: str
+    _caches: Mapping[str, StoreCache]
+    _drivers: Mapping[str, Driver]
+    _endpoints: EndpointLifecycle
+    _zones: Zones
+    _machine: Machine
+
+    def __post_init__(self) -> None:
+        self._own = self._caches["local"]
+        self._swarm = self._caches["swarm"]
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
-        self.services = ServiceDirectory(caches.get("swarm", self._own), zones)
+        self.services = ServiceDirectory(self._caches.get("swarm", self._own), self._zones)
         self._own.listeners.append(self._own_changed)
         self._swarm.listeners.append(self._swarm_changed)
 

@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass
 from ipaddress import ip_address
 from itertools import compress
 from operator import is_, not_
@@ -47,26 +48,22 @@ TAKEN_MIN = 32
 CLOCK_READINGS = 5
 
 
+@dataclass(eq=False, repr=False)
 class Captures:
-    """Starts packet captures on a node, and resolves the container and network names that they need."""
+    """Starts packet captures on a node, and resolves the container and network names that they need.
 
-    def __init__(
-        self,
-        config: NodeConfig,
-        switchboard: Switchboard,
-        container_records: ContainerRecords,
-        caches: Iterable[StoreCache],
-        clock: Clock,
-        lead: Callable[[], float] = lambda: 0.0,
-    ) -> None:
-        """``lead()`` returns the clock's skew in seconds, which is subtracted from frames' timestamps."""
-        self.config = config
-        self.clock = clock
-        self.lead = lead
-        self.observers = switchboard.observers
-        self._switchboard = switchboard
-        self._container_records = container_records
-        self._caches = tuple(caches)
+    ``lead()`` returns the clock's skew in seconds, which is subtracted from frames' timestamps.
+    """
+
+    config: NodeConfig
+    _switchboard: Switchboard
+    _container_records: ContainerRecords
+    _caches: Collection[StoreCache]
+    clock: Clock
+    lead: Callable[[], float] = lambda: 0.0
+
+    def __post_init__(self) -> None:
+        self.observers = self._switchboard.observers
 
     @property
     def data_port(self) -> int:

@@ -13,6 +13,7 @@ import asyncio
 import posixpath
 import random
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 
 from ..datapath.counters import Counters
 from ..errors import Failed, InvalidParameter
@@ -52,30 +53,26 @@ WITHOUT_EFFECT = {
 """HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
 
 
+@dataclass(eq=False, repr=False)
 class SimulatedTask:
     """Controls one running program. ``bug`` receives exceptions that the program should not raise."""
 
     out_of_memory = False
 
-    def __init__(
-        self,
-        userland: Userland,
-        process: Process,
-        console: Console,
-        bug: Callable[[Exception], None],
-    ) -> None:
-        self.userland = userland
-        self.process = process
-        self.console = console
-        self.working_directory = process.working_directory
-        self.environment = dict(process.environment)
+    userland: Userland
+    process: Process
+    console: Console
+    _bug: Callable[[Exception], None]
+
+    def __post_init__(self) -> None:
+        self.working_directory = self.process.working_directory
+        self.environment = dict(self.process.environment)
         """The environment at the start; `docker exec` begins with it."""
         self.others: dict[SimulatedTask, None] = {}
         """Programs that `docker exec` started; they end with this one."""
-        self._bug = bug
-        self._discipline = LineDiscipline() if process.tty else None
+        self._discipline = LineDiscipline() if self.process.tty else None
         self._killed_by = 0
-        self._work = start_task(self._main(), process.arguments[0])
+        self._work = start_task(self._main(), self.process.arguments[0])
 
     @property
     def pid(self) -> int:

@@ -45,26 +45,21 @@ class Path:
     source: bytes
 
 
+@dataclass(eq=False, repr=False)
 class IpOutput:
     """Sends all packets of one stack, except those that it forwards."""
 
-    def __init__(
-        self,
-        interfaces: dict[str, Interface],
-        own: OwnAddresses,
-        routes: RouteTable,
-        resolution: AddressResolution,
-        loopback: Loopback,
-        rng: random.Random,
-    ) -> None:
+    _interfaces: dict[str, Interface]
+    _own: OwnAddresses
+    _routes: RouteTable
+    _resolution: AddressResolution
+    _loopback: Loopback
+    _rng: random.Random
+
+    def __post_init__(self) -> None:
         self.path_mtu = PathMtu()
         self.zones = Zones()
-        self._interfaces = interfaces
-        self._own = own
-        self._routes = routes
-        self._resolution = resolution
-        self._loopback = loopback
-        self._identification = rng.randrange(0x10000)
+        self._identification = self._rng.randrange(0x10000)
         self.redirect: Callable[[Packet, float], Packet | None] = lambda packet, now: packet
         """DNAT hook for packets to a local address. Returns the packet to route, or None if it dropped it."""
         self.unroutable: Callable[[Packet], None] = lambda packet: None

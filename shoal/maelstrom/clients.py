@@ -34,22 +34,17 @@ class Seat:
     client: Client
 
 
+@dataclass(eq=False, repr=False)
 class Clients:
     """The client pool of a run. ``failed`` gets an error message if a response violates the protocol."""
 
-    def __init__(
-        self,
-        network: Network,
-        clock: Clock,
-        history: History,
-        rng: random.Random,
-        failed: Callable[[str], None],
-    ) -> None:
-        self._network = network
-        self._clock = clock
-        self._history = history
-        self._rng = rng
-        self._failed = failed
+    _network: Network
+    _clock: Clock
+    _history: History
+    _rng: random.Random
+    _failed: Callable[[str], None]
+
+    def __post_init__(self) -> None:
         self._count = 0
         self._free: list[Seat] = []
         self._freed = asyncio.Event()

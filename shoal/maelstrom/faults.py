@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.network import Link
@@ -16,22 +17,17 @@ RATE = 0.2
 """The fraction of the messages that "loss" drops, and that "duplicate" delivers twice."""
 
 
+@dataclass(eq=False, repr=False)
 class RandomFaults:
     """The random faults of one run. All are healed by ``until_s``; ``interval_s`` is the mean wait."""
 
-    def __init__(
-        self,
-        nodes: Sequence[str],
-        rng: random.Random,
-        now: Callable[[], float],
-        interval_s: float,
-        until_s: float,
-    ) -> None:
-        self._nodes = nodes
-        self._rng = rng
-        self._now = now
-        self._interval_s = interval_s
-        self._until_s = until_s
+    _nodes: Sequence[str]
+    _rng: random.Random
+    _now: Callable[[], float]
+    _interval_s: float
+    _until_s: float
+
+    def __post_init__(self) -> None:
         self._down: set[str] = set()
 
     def draw(self, kind: str) -> Iterator[steps.DrawnStep]:

@@ -65,26 +65,21 @@ def flood_limit(nodes: int, rate: float) -> int:
     return max(MESSAGES_PER_S_MIN, int(MESSAGES_PER_REQUEST * nodes * nodes * rate))
 
 
+@dataclass(eq=False, repr=False)
 class Network:
     """The simulated network of one run. It implements Wires.
 
     If the nodes exceed a flood limit, it calls ``flooded`` with an error message and drops all later sends.
     """
 
-    def __init__(
-        self,
-        clock: Clock,
-        rng: random.Random,
-        latency: Latency,
-        flooded: Callable[[str], None],
-        per_second_max: int = MESSAGES_PER_S_MIN,
-    ) -> None:
-        self._clock = clock
-        self._rng = rng
-        self._latency = latency
-        self._flooded = flooded
+    _clock: Clock
+    _rng: random.Random
+    _latency: Latency
+    _flooded: Callable[[str], None]
+    _per_second_max: int = MESSAGES_PER_S_MIN
+
+    def __post_init__(self) -> None:
         self._is_flooded = False
-        self._per_second_max = per_second_max
         self._receivers: dict[str, Callable[[Message], None]] = {}
         self.nodes: frozenset[str] = frozenset()
         """The names of the nodes. Faults affect only messages between them."""

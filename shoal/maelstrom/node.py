@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Body, Malformed, Message, parse, shown, written
@@ -24,23 +25,20 @@ class Failure(Exception):
     """A program has violated the protocol, so the run cannot continue. The message is for the user."""
 
 
+@dataclass(eq=False, repr=False)
 class Node:
-    """Connects a program to the network. ``failed`` is called if it exits or violates the protocol."""
+    """Connects a program to the network. ``failed`` is called if it exits or violates the protocol.
 
-    def __init__(
-        self,
-        name: str,
-        network: Network,
-        launcher: Launcher,
-        failed: Callable[[str], None],
-        log: Callable[[str, bytes], None],
-    ) -> None:
-        """``log`` is called with the node's name and each chunk of the program's stderr."""
-        self.name = name
-        self._network = network
-        self._launcher = launcher
-        self._failed = failed
-        self._log = log
+    ``_log`` is called with the node's name and each chunk of the program's stderr.
+    """
+
+    name: str
+    _network: Network
+    _launcher: Launcher
+    _failed: Callable[[str], None]
+    _log: Callable[[str, bytes], None]
+
+    def __post_init__(self) -> None:
         self._program: Program | None = None
         self._errors: deque[str] = deque(maxlen=ERROR_LINES)
         self._error_rest = b""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import msgspec
 
@@ -22,25 +22,20 @@ def step_name(number: int) -> str:
     return f"step {number}"
 
 
+@dataclass(eq=False, repr=False)
 class Script:
     """Executes steps, and logs faults to ``changes``. ``new_client`` takes a client name, or ""."""
 
-    def __init__(
-        self,
-        network: Network,
-        wires: Wires,
-        cluster: Cluster,
-        clock: Clock,
-        new_client: Callable[[str], Client],
-        changes: list[Change],
-    ) -> None:
-        self._network = network
-        self._wires = wires
-        self._cluster = cluster
-        self._clock = clock
-        self._questions = Questions(clock, new_client)
-        self._changes = changes
-        self._names = {name: [name] for name in cluster.names}
+    _network: Network
+    _wires: Wires
+    _cluster: Cluster
+    _clock: Clock
+    _new_client: Callable[[str], Client]
+    _changes: list[Change]
+
+    def __post_init__(self) -> None:
+        self._questions = Questions(self._clock, self._new_client)
+        self._names = {name: [name] for name in self._cluster.names}
         self._killed: dict[str, None] = {}
         self._frozen: dict[str, None] = {}
         self._cuts: dict[str, frozenset[Link]] = {}

@@ -29,10 +29,6 @@ PARAMETERS_MAX = 6
 ALLOWED: dict[str, str] = {
     "node/agent.py: file has lines": "all parts of a node meet here, and nowhere else",
     "node/agent.py: Agent has lines": "likewise",
-    "node/containers/containers.py: Containers.__init__ has parameters": "each command needs most of them",
-    "node/containers/sandbox_builder.py: SandboxBuilder.__init__ has parameters": "one for each step",
-    "node/networks/endpoints.py: EndpointLifecycle.__init__ has parameters": "a connect asks all of them",
-    "node/containers/supervisor.py: ContainerSupervisor.__init__ has parameters": "it runs all steps",
     "node/edge/grpc/client.py: NodeClient has methods": "one for each call in proto/",
     "node/edge/netns/host_network.py: HostNetwork has methods": "a KernelSandbox, which it specializes",
     "node/programs/archive.py: SimulatedFiles has methods": "those of Files, and those of `docker cp`",

@@ -68,22 +68,17 @@ class CaptureListener(Protocol):
         """Show the progress; called after every round."""
 
 
+@dataclass(eq=False, repr=False)
 class Capture:
     """Reads packets from nodes, sorts them, and writes them to a sink. ``describe`` formats a fault."""
 
-    def __init__(
-        self,
-        cluster: str,
-        sink: Sink,
-        listener: CaptureListener,
-        describe: Callable[[ActiveFault], str],
-        keys: KeyFile | None = None,
-    ) -> None:
-        self._cluster = cluster
-        self._sink = sink
-        self._listener = listener
-        self._describe = describe
-        self._keys = keys
+    _cluster: str
+    _sink: Sink
+    _listener: CaptureListener
+    _describe: Callable[[ActiveFault], str]
+    _keys: KeyFile | None = None
+
+    def __post_init__(self) -> None:
         self._order = PacketSorter()
         self._recording = Recording()
         self._waiting = b""

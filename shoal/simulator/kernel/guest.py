@@ -12,6 +12,7 @@ import errno
 import marshal
 import os
 from collections.abc import Callable, Coroutine
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -38,28 +39,27 @@ EAI_NONAME, EAI_AGAIN = -2, -3
 """Error codes of getaddrinfo(3)."""
 
 
+@dataclass(eq=False, repr=False)
 class Guest:
-    """Serves the calls of one run of a program. ``process`` is its interface to its container."""
+    """Serves the calls of one run of a program. ``process`` is its interface to its container.
 
-    def __init__(
-        self,
-        process: Process,
-        running: ProgramProcess,
-        inodes: Inodes,
-        disk_fault: Callable[[], DiskFault] = lambda: HEALTHY,
-    ) -> None:
-        """``disk_fault`` returns the disk fault that currently affects the container."""
+    ``_disk_fault`` returns the disk fault that currently affects the container.
+    """
+
+    _process: Process
+    _running: ProgramProcess
+    _inodes: Inodes
+    _disk_fault: Callable[[], DiskFault] = lambda: HEALTHY
+
+    def __post_init__(self) -> None:
         self.aborted = ""
         """Why the program was aborted; "" if it exited normally or was stopped."""
-        self._disk_fault = disk_fault
-        self._process = process
-        self._running = running
         self._channels = ChannelTable(self._wake)
         self._signals: list[int] = []
         self._waiting: asyncio.Future[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
-        self._streams = GuestOutput(process, running)
+        self._streams = GuestOutput(self._process, self._running)
         self._handlers: dict[type[Any], CallHandler] = {
             calls.Nothing: lambda call: None,
             calls.Output: self._output,
@@ -69,11 +69,11 @@ class Guest:
             calls.Emptied: self._on_file(container_files.emptied),
             calls.Unlinked: self._on_file(container_files.unlinked),
             calls.SyncsItself: self._on_file(container_files.syncs_itself),
-            calls.Inode: lambda call: inodes.number(call.number),
+            calls.Inode: lambda call: self._inodes.number(call.number),
             calls.WritesRefused: lambda call: self._disk_fault().count(call.count),
             calls.Resolve: lambda call: self._look_up(call, addresses_of, call.name),
             calls.NameOf: lambda call: self._look_up(call, name_of, call.address),
-            **SocketCalls(self._channels, process.sandbox).table(),
+            **SocketCalls(self._channels, self._process.sandbox).table(),
         }
 
     async def run(self) -> int:
