@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import os
 import re
 import textwrap
 from collections.abc import AsyncIterator, Iterator, Mapping
@@ -42,7 +44,6 @@ TOOLS_S = 60
 """The tools container exits by itself after this long, in case it is not removed."""
 PLACE_COLUMN = 15
 """The output column where the node and interface start, after the time."""
-REFUSED = "Connection refused"
 FAULT_DROPS = {Drop.CONTAINER_FAULT, Drop.UNDERLAY_FAULT, Drop.PORT_CLOSED}
 FRAME_PLANES = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
 STAGES = {
@@ -73,6 +74,8 @@ class Walk:
     """The containers, nodes and links that it passed, starting with the sender."""
     missed: tuple[str, ...] = ()
     """Nodes whose capture is incomplete, so that steps may be missing."""
+    refused: bool = False
+    """Whether the connection failed with ECONNREFUSED."""
 
 
 def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) -> Walk:
@@ -239,6 +242,7 @@ async def _watch(cluster: Cluster, node: str, probe: Probe) -> Walk:
         output=_last_line(probe, output) if code else "",
         places=tuple(places_of(walk, probe.container, parse_ip(probe.address))),
         missed=missed,
+        refused=code != 0 and os.strerror(errno.ECONNREFUSED) in output,  # nc exits with 1 on any error
     )
 
 
@@ -276,9 +280,9 @@ def story(walk: Walk) -> list[str]:
         lines.append(_unseen(walk))
     if walk.arp_error:
         lines.append(f"LOST: {walk.arp_error}")
-    if REFUSED in walk.output and any(step.verdict in FAULT_DROPS for step in walk.steps):
+    if walk.refused and any(step.verdict in FAULT_DROPS for step in walk.steps):
         lines.append("The connection was refused by a fault.")
-    elif REFUSED in walk.output:
+    elif walk.refused:
         lines.append("The connection was refused: no program listens there.")
     else:
         lines.append("There was an answer." if walk.answered else "There was NO answer.")
@@ -288,10 +292,9 @@ def story(walk: Walk) -> list[str]:
 def headline(walk: Walk) -> str:
     """Return a summary such as "probe > node-1 > tunnel > node-2 > far: answered, 1.2 ms"."""
     places = [*walk.places, *["..."] * bool(walk.missed)]
-    unanswered = "refused" if REFUSED in walk.output else "no answer"
-    what = "answered" if walk.answered else unanswered
+    what = "answered" if walk.answered else "refused" if walk.refused else "no answer"
     took_ms = (walk.steps[-1].at_ns - walk.steps[0].at_ns) / 1e6 if walk.steps else 0.0
-    is_timed = took_ms and not walk.missed and what != "no answer"
+    is_timed = took_ms and not walk.missed and (walk.answered or walk.refused)
     return f"{' > '.join(places)}: {what}" + (f", {took_ms:.1f} ms" if is_timed else "")
 
 

@@ -17,7 +17,6 @@ from pathlib import Path
 
 from shoal.cluster.simulated.driver import Driver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngine
-from shoal.cluster.simulated.simulation import NO_BROWSER
 from shoal.course.lab import LabError
 from shoal.course.students import SCRIPT
 from shoal.course.submissions import write_files
@@ -34,8 +33,8 @@ VIRTUAL_S_MAX = 600.0
 OUTPUT_BYTES_MAX = 1 << 20
 ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
 LIMITS = {"memory_bytes": 512 << 20, "processes": 128, "file_bytes": 64 << 20, "counts_addresses": False}
-NO_ERRORS = ("WARNING: ", "Run 'docker", NO_BROWSER)
-"""Prefixes of stderr lines that are not errors. `docker service` prints some warnings without "WARNING"."""
+NO_ERRORS = ("WARNING: ", "Run 'docker")
+"""Prefixes that the docker command gives to stderr lines that are not errors."""
 _TIME = re.compile(rb"(\d{0,9}\.?\d{1,9}(?:ms|s|m|h|))\n")
 
 
@@ -57,6 +56,9 @@ class AnswerScript:
         self._errors = b""
         self._stopped_because = ""
         self._over = asyncio.Event()
+        self._warnings: set[str] = set()
+        """The cluster's warnings, which `docker service` prints without a prefix."""
+        driver.simulation.on_warning = self._warnings.add
 
     async def run(self, time_limit_s: float) -> list[str]:
         """Run the script, with a timeout in real seconds. Return notes for the student. Raises LabError."""
@@ -160,7 +162,9 @@ class AnswerScript:
 
     def _notes(self) -> list[str]:
         lines = dict.fromkeys(self._errors.decode(errors="replace").splitlines())
-        errors = [line for line in lines if line and not line.startswith(NO_ERRORS)]
+        errors = [
+            line for line in lines if line and line not in self._warnings and not line.startswith(NO_ERRORS)
+        ]
         notes = [f"{SCRIPT} printed: {line[:ERROR_LINE_CHARACTERS]}" for line in errors[:ERROR_LINES]]
         if self._stopped_because:
             notes.append(f"{SCRIPT} was stopped, because {self._stopped_because}. What it had built counts.")

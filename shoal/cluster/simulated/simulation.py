@@ -45,23 +45,25 @@ from shoal.simulator.world import World
 HURRY_S_MAX = 120.0
 """After this many virtual seconds, stop fast-forwarding for a request: it may never get a response."""
 Result = TypeVar("Result")
-NO_BROWSER = "this cluster is simulated, so your browser does not reach"
-"""The prefix of the warning about a published port. Grading filters that warning out."""
 
 
 class Unpublished(NoOutside):
     """An Outside (node/interfaces.py) that warns that published ports exist only inside the simulation."""
 
-    def __init__(self, lan_address: str) -> None:
+    def __init__(self, lan_address: str, on_warning: Callable[[str], None]) -> None:
+        self._on_warning = on_warning
         self._wildcards = {ANY_IPV4: lan_address.partition("/")[0], ANY_IPV6: lan_address6(lan_address)}
 
     def unavailable_reason(self, port: HostPort) -> str:
         address = self._wildcards.get(port.address, port.address)
         url = shlex.quote(with_port(address, port.number))
         ask = f"wget -qO- {url}" if port.protocol == "tcp" else f"nc -u {address} {port.number}"
-        return (
-            f"{NO_BROWSER} port {port.number}. Ask from a host: docker run --rm --network host alpine {ask}"
+        warning = (
+            f"this cluster is simulated, so your browser does not reach port {port.number}. "
+            f"Ask from a host: docker run --rm --network host alpine {ask}"
         )
+        self._on_warning(warning)
+        return warning
 
 
 class Simulation:
@@ -76,6 +78,8 @@ class Simulation:
         self.exchanges: dict[int, tuple[ClientExchange, asyncio.Task[float], float]] = {}
         """By client number: the conversation, its task, and its virtual start time."""
         self.last_client = 0
+        self.on_warning: Callable[[str], None] = lambda text: None
+        """Called with each warning about a published port."""
         self._loop = SteppedLoop()
         self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
         self._settled_at = 0.0
@@ -92,7 +96,7 @@ class Simulation:
         def configure(world: World) -> None:
             for number, host in enumerate(world.hosts.values()):
                 host.config = replace(host.config, role="manager" if number < initial.managers else "worker")
-                host.outside = Unpublished(host.config.lan_address)
+                host.outside = Unpublished(host.config.lan_address, lambda text: self.on_warning(text))  # noqa: PLW0108
                 host.has_python = not initial.is_sealed
             world.new_rng = lambda node, part: RecordedRng(f"{world.seed}/{part}", self.choices, node)
             if initial.is_migrated:
