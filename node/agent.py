@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Sequence
+from functools import partial
 
 from shoal.kvstore.optional import OptionalStore
 
@@ -18,7 +19,7 @@ from .builder.builder import Builder
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaults
 from .chaos.control import FaultyControl
-from .chaos.failpoints import NameServerFailpoint, PublishedPortFailpoint, UpdateFailpoint
+from .chaos.failpoints import at_name_server, at_published_port, at_update
 from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
 from .chaos.lan_link import LanLink
@@ -165,8 +166,8 @@ class Agent:
         firewall = Firewall(
             self.host,
             LAN_INTERFACE,
-            PublishedPortFailpoint(self.faults, deps.clock, self.address_book.node_on_lan),
-            UpdateFailpoint(self.faults, deps.clock, Plane.TRACKING),
+            partial(at_published_port, self.faults, deps.clock, self.address_book.node_on_lan),
+            partial(at_update, self.faults, deps.clock, Plane.TRACKING),
         )
         self.machine = Machine(config, self.switchboard, self.host, firewall, self.rng)
         self.container_faults = ContainerFaults(
@@ -224,7 +225,7 @@ class Agent:
         self.reconciler = Reconciler(
             config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
         )
-        self.reconciler.services.failpoint = UpdateFailpoint(self.faults, self.deps.clock, Plane.BALANCERS)
+        self.reconciler.services.failpoint = partial(at_update, self.faults, self.deps.clock, Plane.BALANCERS)
         self.balancers = Balancers(
             config.name,
             self.swarm_cache,
@@ -254,7 +255,7 @@ class Agent:
             instances,
             self.endpoints,
             self.port_mapper,
-            NameServerFailpoint(self.faults, deps.clock, lambda: self.counters.drop(Drop.QUESTION_LOST)),
+            partial(at_name_server, self.faults, deps.clock, lambda: self.counters.drop(Drop.QUESTION_LOST)),
             rng,
         )
         find = self.controller.find

@@ -10,6 +10,8 @@ import re
 from ipaddress import ip_address
 from typing import Any
 
+from msgspec.structs import replace
+
 from ..errors import InvalidParameter
 from ..model.container import ContainerSpec, ExecSpec, RestartPolicy
 from ..model.network import EndpointSpec
@@ -119,8 +121,7 @@ def _endpoints(body: Fields, mode: str) -> dict[str, EndpointSpec]:
             "the container-wide MAC address must match the endpoint-specific MAC address for the main "
             "network, or be left empty"
         )
-    settings = {field: getattr(main, field) for field in main.__struct_fields__}
-    return {**endpoints, mode: EndpointSpec(**{**settings, "mac": mac})}
+    return {**endpoints, mode: replace(main, mac=mac)}
 
 
 def _port(text: str) -> str:

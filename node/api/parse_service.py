@@ -10,6 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter
+from ..model.image import Healthcheck
 from ..model.service_spec import NetworkAttachment, ServiceSpec, TaskContainerSpec, docker_name
 from .http import Request
 from .read_struct import read_struct
@@ -55,15 +56,6 @@ class _Mount(_Part, frozen=True):
     bind_options: _BindOptions | None = None
     volume_options: _VolumeOptions | None = None
     tmpfs_options: _TmpfsOptions | None = None
-
-
-class _HealthCheck(_Part, frozen=True):
-    test: tuple[str, ...] = ()
-    interval: int = 0
-    timeout: int = 0
-    start_period: int = 0
-    start_interval: int = 0
-    retries: int = 0
 
 
 class _Limit(_Part, frozen=True):
@@ -118,12 +110,12 @@ def _container(container: TaskContainerSpec) -> TaskContainerSpec:
     return replace(
         container,
         mounts=tuple(_shown(mount, _Mount) for mount in container.mounts),
-        healthcheck=None if check is None else _shown(check, _HealthCheck),
+        healthcheck=None if check is None else _shown(check, Healthcheck),
         ulimits=tuple(_shown(limit, _Limit) for limit in container.ulimits),
     )
 
 
-def _shown(raw: dict[str, Any], kind: type[_Part]) -> dict[str, Any]:
+def _shown(raw: dict[str, Any], kind: type[msgspec.Struct]) -> dict[str, Any]:
     """Normalize a JSON object through ``kind``: canonical key spelling, no unknown or empty fields."""
     shown: dict[str, Any] = msgspec.to_builtins(read_struct(raw, kind))
     return shown

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import get_args
 
 from ..errors import Failed, InvalidParameter, NotFound
@@ -56,13 +57,8 @@ def containers(
 ) -> list[ContainerDetails]:
     """Select containers. ``found`` holds all of them, the newest first. Raises NodeError."""
     parsed = _ParsedFilters.of(listing.filters, image_id)
-    chosen: list[ContainerDetails] = []
-    for shown in _between(found, listing.filters):
-        if 0 < listing.limit <= len(chosen):
-            break
-        if _wanted(shown, listing, parsed):
-            chosen.append(shown)
-    return chosen
+    chosen = (shown for shown in _between(found, listing.filters) if _wanted(shown, listing, parsed))
+    return list(islice(chosen, listing.limit if listing.limit > 0 else None))
 
 
 def _between(found: Sequence[ContainerDetails], filters: Filters) -> Iterator[ContainerDetails]:
@@ -103,18 +99,13 @@ class _ParsedFilters:
 
     @classmethod
     def of(cls, filters: Filters, image_id: ImageId) -> _ParsedFilters:
-        for value in filters.get("status", ()):
-            if value not in STATES:
-                raise InvalidParameter(
-                    f"invalid filter 'status={value}': invalid value for state ({value}): "
-                    f"must be one of {', '.join(STATES)}"
-                )
-        for value in filters.get("health", ()):
-            if value not in HEALTHS:
-                raise InvalidParameter(
-                    f"invalid filter 'health={value}': invalid value for health ({value}): "
-                    f"must be one of {', '.join(HEALTHS)}"
-                )
+        for name, what, known in (("status", "state", STATES), ("health", "health", HEALTHS)):
+            for value in filters.get(name, ()):
+                if value not in known:
+                    raise InvalidParameter(
+                        f"invalid filter '{name}={value}': invalid value for {what} ({value}): "
+                        f"must be one of {', '.join(known)}"
+                    )
         ancestors = filters.get("ancestor")
         return cls(
             exit_codes=tuple(_exit_code(value) for value in filters.get("exited", ())),

@@ -50,8 +50,6 @@ class Port:
     sends: ObservationPoint = NOWHERE
     """The observation points of frames from this port (``sends``) and to it (``takes``)."""
     takes: ObservationPoint = NOWHERE
-    frames_out: int = 0
-    """Frames to the sandbox."""
 
 
 class Bridge:

@@ -285,7 +285,6 @@ class Switchboard:
         if self.observers.emit is not None:
             self.observers.hand_over(now, port.takes, frame)
         self.counters.delivered += count
-        port.frames_out += count
         port.deliver(frame, now)
         self.observers.current = None
 

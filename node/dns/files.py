@@ -64,8 +64,6 @@ class ResolverFile:
     text: str
     upstream_servers: tuple[str, ...]
     """The servers that the container's name server forwards queries to; empty without a name server."""
-    ndots_given: bool
-    """The user or the host's file has set ``ndots``."""
 
 
 @dataclass(slots=True)
@@ -138,7 +136,6 @@ def resolver_file(host_file: str, mode: ResolverMode, settings: DnsSettings) -> 
     """Build /etc/resolv.conf from the host's file and the user's settings. Raises InvalidParameter."""
     draft = _read(host_file)
     _override(draft, settings)
-    ndots_given = _has_option(draft.options, "ndots")
     upstream: tuple[str, ...] = ()
     notes = []
     if mode is ResolverMode.LEGACY and not settings.servers:
@@ -146,7 +143,7 @@ def resolver_file(host_file: str, mode: ResolverMode, settings: DnsSettings) -> 
     elif mode is ResolverMode.INTERNAL:
         upstream = tuple(draft.servers)
         notes = _put_internal_server_first(draft, from_host=not settings.servers)
-    return ResolverFile(_write(draft, mode, settings, notes), upstream, ndots_given)
+    return ResolverFile(_write(draft, mode, settings, notes), upstream)
 
 
 def _read(text: str) -> _Settings:

@@ -41,8 +41,6 @@ class IpvlanDriver(ParentDriverBase):
 
     def __init__(self, machine: Machine, parents: Parents) -> None:
         super().__init__(machine, parents)
-        self._ports: dict[str, Port] = {}
-        """By endpoint."""
         self._device_ids = itertools.cycle(range(0x100, 0xFFFE))
         """They tell the link-local IPv6 addresses of one MAC address apart (Linux: ipvlan_link_new)."""
 

@@ -12,15 +12,14 @@ interfaces. Source: moby libnetwork/drivers/macvlan.
 from __future__ import annotations
 
 from ..datapath.macvlan import Role
-from ..datapath.segment import Port
 from ..errors import Failed
 from ..model.address import parse_mac
 from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
 from ..stack.sandbox import Sandbox
 from .base import JoinInfo
-from .machine import LAN_MTU, Machine
+from .machine import LAN_MTU
 from .options import announcement_schedule
-from .parents import ParentDriverBase, Parents
+from .parents import ParentDriverBase
 
 MODE_OPTION = "macvlan_mode"
 MODES = (Role.BRIDGE, Role.PRIVATE, Role.VEPA, Role.PASSTHRU)
@@ -32,11 +31,6 @@ class MacvlanDriver(ParentDriverBase):
     name = "macvlan"
     dummy_prefix = "dm-"
     kind = "a macvlan"
-
-    def __init__(self, machine: Machine, parents: Parents) -> None:
-        super().__init__(machine, parents)
-        self._ports: dict[str, Port] = {}
-        """By endpoint."""
 
     def check(self, spec: NetworkSpec) -> None:
         """Reject an unknown mode, or the loopback interface as the parent. Raises Failed."""

@@ -111,6 +111,8 @@ class ParentDriverBase(Driver):
     def __init__(self, machine: Machine, parents: Parents) -> None:
         self._machine = machine
         self._parents = parents
+        self._ports: dict[str, Port] = {}
+        """By endpoint."""
         self._open: dict[str, Parent] = {}
         """By the id of the network."""
 

@@ -14,7 +14,6 @@ own gateway.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 
@@ -111,7 +110,8 @@ class RemoteSegments:
         """Remember a remote endpoint, and add its node as a VXLAN peer if the segment exists here."""
         self.remove_peer(network_id, peer.endpoint)
         self._peers.setdefault(network_id, {})[peer.endpoint] = peer.underlay_address
-        self._with_vtep(network_id, lambda vtep: vtep.add_peer(peer.underlay_address))
+        if (remote := self._open.get(network_id)) and remote.segment.vtep is not None:
+            remote.segment.vtep.add_peer(peer.underlay_address)
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
         """Undo ``add_peer``. Unknown endpoints are ignored."""
@@ -119,10 +119,6 @@ class RemoteSegments:
         underlay_address = peers.pop(endpoint, None)
         if not peers:
             self._peers.pop(network_id, None)
-        if underlay_address is not None:
-            self._with_vtep(network_id, lambda vtep: vtep.remove_peer(underlay_address))
-
-    def _with_vtep(self, network_id: str, change: Callable[[Vtep], None]) -> None:
         remote = self._open.get(network_id)
-        if remote is not None and remote.segment.vtep is not None:
-            change(remote.segment.vtep)
+        if underlay_address is not None and remote and remote.segment.vtep is not None:
+            remote.segment.vtep.remove_peer(underlay_address)

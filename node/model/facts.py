@@ -70,7 +70,6 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     spec: SwarmSpec = SwarmSpec()
     authority: str = ""
     """The swarm's CA certificate (PEM)."""
-    unlock_key: str = ""
     address_pools: tuple[str, ...] = ("10.0.0.0/8",)
     """The pools for overlay networks."""
     subnet_size: int = 24

@@ -11,6 +11,7 @@ network stack, the host's servers from the host's (moby: libnetwork/resolver.go)
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 
 from ..dns.resolver import Forward, Resolver, failure, is_final, refusal
 from ..model.failpoint import Disruption, Failpoint
@@ -140,12 +141,9 @@ class NameServer:
         return failure(forward.query)
 
     async def _ask_by_stream(self, server: str, forward: Forward) -> bytes:
-        stream, query = await self._sockets_for(forward).connect(server), forward.query
-        try:
-            await stream.write(len(query).to_bytes(2, "big") + query)
+        with closing(await self._sockets_for(forward).connect(server)) as stream:
+            await stream.write(len(forward.query).to_bytes(2, "big") + forward.query)
             return await _read_message(stream)
-        finally:
-            stream.close()
 
 
 async def _read_message(stream: ByteStream) -> bytes:

@@ -13,7 +13,6 @@ import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
-from ipaddress import ip_address
 from itertools import compress
 from operator import is_, not_
 
@@ -31,6 +30,7 @@ from ..interfaces import Channel, Clock
 from ..model.address import parse_ip, parse_mac
 from ..model.capture import CapturedFrames, CaptureFilter, CaptureInterface, CapturePoint, EspKey, Outer
 from ..model.ids import short
+from ..model.network import EndpointRecord
 from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
 from .capture_expression import ExpressionError, Test, parse, subject
@@ -85,20 +85,13 @@ class Captures:
     def macs_of(self, container: str) -> frozenset[bytes]:
         """Return the MAC addresses of a container on any node, given its name or an id prefix."""
         return frozenset(
-            parse_mac(endpoint.mac)
-            for cache in self._caches
-            for endpoint in cache.view.all_endpoints()
-            if endpoint.mac and _is_called(container, endpoint.name, endpoint.container)
+            parse_mac(endpoint.mac) for endpoint in self._endpoints_of(container) if endpoint.mac
         )
 
     def ips_of(self, container: str) -> frozenset[bytes]:
         """Return a container's IP addresses on ipvlan networks, where it has no MAC address of its own."""
         return frozenset(
-            ip_address(ip).packed
-            for cache in self._caches
-            for endpoint in cache.view.all_endpoints()
-            if not endpoint.mac and _is_called(container, endpoint.name, endpoint.container)
-            for ip in endpoint.ips
+            parse_ip(ip) for one in self._endpoints_of(container) if not one.mac for ip in one.ips
         )
 
     def segments_of(self, network: str) -> frozenset[str]:
@@ -140,6 +133,10 @@ class Captures:
                 description = "the cable between the host and the switch that joins all hosts"
             yield CaptureInterface(name=interface_name(tunnel, names), description=description)
 
+    def _endpoints_of(self, term: str) -> list[EndpointRecord]:
+        endpoints = (one for cache in self._caches for one in cache.view.all_endpoints())
+        return [one for one in endpoints if _is_called(term, one.name, one.container)]
+
     def _knows(self, network: str) -> bool:
         return network == LAN or any(cache.view.index.named.get(network) for cache in self._caches)
 
@@ -148,10 +145,9 @@ class Captures:
         try:
             parse_ip(host)
         except ValueError:
-            for cache in self._caches:
-                for endpoint in cache.view.all_endpoints():
-                    if endpoint.ips and _is_called(host, endpoint.name, endpoint.container):
-                        return " ".join(endpoint.ips)
+            for endpoint in self._endpoints_of(host):
+                if endpoint.ips:
+                    return " ".join(endpoint.ips)
             raise ExpressionError(f"unknown host '{host}'") from None
         return host
 

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ..model.address import format_ip, parse_ip
+from ..model.network import family_of
 from ..stack.inspect import InterfaceView, NeighborView, RouteView
 from ..stack.translation.flow import Flow
 from ..wire import ipv4
@@ -52,7 +53,7 @@ async def ip(process: Process) -> int:
         lines = [
             (each.interface, _neighbor(each))
             for each in view.neighbors
-            if version in (0, _version(each.address))
+            if version in (0, family_of(each.address))
         ]
     elif is_brief:
         lines = [(one.name, _brief(one)) for one in interfaces]
@@ -65,14 +66,10 @@ async def ip(process: Process) -> int:
     return 0
 
 
-def _version(address: str) -> int:
-    return 6 if ":" in address else 4
-
-
 def _of_version(interfaces: Sequence[InterfaceView], version: int) -> list[InterfaceView]:
     """Return the interfaces that have addresses of one IP version, with only those."""
     chosen = [
-        replace(one, addresses=tuple(own for own in one.addresses if _version(own.cidr) == version))
+        replace(one, addresses=tuple(own for own in one.addresses if family_of(own.cidr) == version))
         for one in interfaces
     ]
     return [one for one in chosen if one.addresses]
@@ -100,7 +97,7 @@ def _interface(one: InterfaceView, master: str, *, with_addresses: bool) -> str:
         f"    link/{one.link} {one.mac} brd {one.broadcast_mac}\n"
     )
     for address in one.addresses if with_addresses else ():
-        if _version(address.cidr) == 6:
+        if family_of(address.cidr) == 6:
             text += f"    inet6 {address.cidr} scope {address.scope} \n{_LIFETIME}"
             continue
         broadcast = f" brd {address.broadcast}" if address.broadcast else ""

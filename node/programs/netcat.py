@@ -32,14 +32,11 @@ async def netcat(process: Process) -> int:
         raise MissingArgument
     to = await address_of(process, options.words[0]), whole(options.words[1], PORT_MAX, "the port")
     if "-u" in options:
-        socket = process.sandbox.udp_socket()
-        try:
+        with contextlib.closing(process.sandbox.udp_socket()) as socket:
             if own:
                 socket.bind(BOTH, own)
             socket.connect(*to)
             return await _datagrams(process, socket, idle_s)
-        finally:
-            socket.close()
     return await _call(process, to, options, idle_s)
 
 
@@ -63,8 +60,7 @@ async def _call(process: Process, to: tuple[str, int], options: Options, idle_s:
 
 
 async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_for_all: bool) -> int:
-    listener = process.sandbox.listen_tcp(BOTH, own)
-    try:
+    with contextlib.closing(process.sandbox.listen_tcp(BOTH, own)) as listener:
         while True:
             stream = await listener.accept()
             if not is_for_all:
@@ -72,8 +68,6 @@ async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_fo
             code = await _relay(process, stream, idle_s)
             if not is_for_all:
                 return code
-    finally:
-        listener.close()
 
 
 async def _relay(process: Process, stream: TcpStream, idle_s: float | None) -> int:
@@ -103,8 +97,7 @@ async def _pump(process: Process, stream: TcpStream) -> None:
 
 async def _listen_udp(process: Process, own: int, idle_s: float | None, *, is_for_all: bool) -> int:
     """Print datagrams from all senders if ``is_for_all``; otherwise connect to the first sender."""
-    socket = process.sandbox.udp_socket()
-    try:
+    with contextlib.closing(process.sandbox.udp_socket()) as socket:
         socket.bind(BOTH, own)
         while True:
             data, sender = await socket.receive()
@@ -113,8 +106,6 @@ async def _listen_udp(process: Process, own: int, idle_s: float | None, *, is_fo
             if not is_for_all:
                 socket.connect(*sender)
                 return await _datagrams(process, socket, idle_s)
-    finally:
-        socket.close()
 
 
 async def _datagrams(process: Process, socket: UdpSocket, idle_s: float | None) -> int:

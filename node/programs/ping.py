@@ -6,6 +6,7 @@ traceroute finds the routers on the path to a host, by pings with increasing TTL
 from __future__ import annotations
 
 import asyncio
+from contextlib import closing
 
 from ..model.address import parse_ip
 from ..runtime.signals import SIGINT
@@ -118,8 +119,7 @@ async def traceroute(process: Process) -> int:
     out = process.stdout.write
     size = ip.header_bytes(parse_ip(address)) + icmp.HEADER_BYTES + PROBE_BYTES
     out(f"traceroute to {options.words[0]} ({address}), {hops} hops max, {size} byte packets\n")
-    socket = process.sandbox.echo_socket()
-    try:
+    with closing(process.sandbox.echo_socket()) as socket:
         for hop in range(1, hops + 1):
             out(f"{hop:2d}")
             source, is_end = "", False
@@ -138,8 +138,6 @@ async def traceroute(process: Process) -> int:
             out("\n")
             if is_end:
                 break
-    finally:
-        socket.close()
     return 0
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import posixpath
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, MutableMapping
 from dataclasses import dataclass, field, replace
@@ -178,13 +179,7 @@ class Process:
     def path(self, name: str) -> str:
         """Return the normalized absolute path of ``name``, relative to the working directory."""
         full = name if name.startswith("/") else f"{self.working_directory.rstrip('/')}/{name}"
-        parts: list[str] = []
-        for part in full.split("/"):
-            if part == "..":
-                parts = parts[:-1]
-            elif part not in ("", "."):
-                parts.append(part)
-        return "/" + "/".join(parts)
+        return "/" + posixpath.normpath(f"/{full}").lstrip("/")
 
     def with_arguments(self, arguments: tuple[str, ...]) -> Process:
         """Return a copy of this process with other arguments, as for exec."""

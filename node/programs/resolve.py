@@ -19,6 +19,7 @@ import dns.rdatatype
 import dns.reversename
 
 from ..model.address import LOOPBACK_IPV6, format_ip, parse_ip, with_port
+from ..model.network import family_of
 from ..stack.sockets import BOTH, UdpSocket
 from .options import Options, Refusal, read
 from .process import Process
@@ -79,7 +80,7 @@ async def addresses_of(process: Process, name: str, version: int = 4) -> list[st
     An address is returned as it is. Within a version, the order is that of the name server.
     """
     if is_address(name):
-        if version not in (0, _version(name)):
+        if version not in (0, family_of(name)):
             raise NoAddress(name)
         return [format_ip(parse_ip(name))]
     if found := _in_hosts_file(process, name, version):
@@ -105,16 +106,12 @@ def wanted_version(process: Process, options: Options) -> int:
     return 6 if "-6" in options or process.arguments[0].endswith("6") else 4 if "-4" in options else 0
 
 
-def _version(address: str) -> int:
-    return 6 if ":" in address else 4
-
-
 def _preferred_first(process: Process, addresses: list[str]) -> list[str]:
     """Sort the addresses of both versions as musl does: by route, then by precedence (RFC 6724 section 6).
 
     So ::1 and global IPv6 addresses come before IPv4, and unique local ones (fc00::/7) after it.
     """
-    if len({_version(address) for address in addresses}) == 1:
+    if len({family_of(address) for address in addresses}) == 1:
         return addresses
     stack = process.sandbox.stack
 
@@ -218,7 +215,7 @@ def _in_hosts_file(process: Process, name: str, version: int) -> list[str]:
         words = line.partition("#")[0].split()
         if len(words) > 1 and name.lower() in (word.lower() for word in words[1:]) and is_address(words[0]):
             found.append(words[0])
-    return [address for address in found if version in (0, _version(address))]
+    return [address for address in found if version in (0, family_of(address))]
 
 
 def _candidates(name: str, asked: Settings) -> list[str]:

@@ -9,7 +9,7 @@ A task has a log as long as its record and its container exist.
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from dataclasses import dataclass
 
 import msgspec
@@ -113,12 +113,9 @@ class TaskLogs:
             return
         if spec.follow and container.state.status == "created":
             await instance.started()
-        reader = instance.console.read(spec, running=instance.running)
-        try:
+        with closing(instance.console.read(spec, running=instance.running)) as reader:
             async for lines in reader.batches(BATCH_BYTES):
                 yield lines
-        finally:
-            reader.close()
 
 
 @dataclass(frozen=True, slots=True)

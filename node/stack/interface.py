@@ -57,10 +57,6 @@ class InterfaceAddress:
             return None
         return (int.from_bytes(self.address, "big") | 0xFFFFFFFF >> self.prefix).to_bytes(4, "big")
 
-    def covers(self, address: bytes) -> bool:
-        """Whether another address is in the same network."""
-        return is_within(address, self.address, self.prefix)
-
 
 @dataclass(slots=True)
 class TrafficCounter:

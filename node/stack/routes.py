@@ -58,16 +58,6 @@ class RouteTable:
             raise os_error(errno.EEXIST)
         self.insert(Route(network, prefix, next_hop, interface))
 
-    def remove(self, destination: str, gateway: str | None = None, interface: str | None = None) -> None:
-        """Remove the first route that matches. Raises ValueError, and OSError ESRCH."""
-        network, prefix = _parse_destination(destination, gateway)
-        next_hop = None if gateway is None else parse_ip(gateway)
-        for route in self._rows(network, prefix):
-            if (gateway is None or route.gateway == next_hop) and interface in (None, route.interface):
-                self.delete(route)
-                return
-        raise os_error(errno.ESRCH)
-
     def listing(self) -> tuple[Route, ...]:
         """All routes, sorted by destination as in `ip route`, IPv4 first."""
         rows = [route for table in self._by_prefix.values() for rows in table.values() for route in rows]

@@ -74,7 +74,6 @@ class Swarm:
             updated=swarm.updated,
             spec=swarm.spec,
             authority=swarm.authority,
-            unlock_key=swarm.unlock_key,
             version=self.settings.version,
             join_tokens=self.settings.tokens if me.role == "manager" else None,
         )

@@ -19,7 +19,15 @@ import click
 from msgspec.structs import fields
 
 from shoal.cli.node_calls import call_node, call_nodes
-from shoal.cli.output import Command, json_option, name_option, next_step, print_json, warn_of_slow_path
+from shoal.cli.output import (
+    Command,
+    json_option,
+    name_option,
+    next_step,
+    print_json,
+    warn_of_slow_path,
+    with_options,
+)
 from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE, SPAN, TIME
 from shoal.cluster.engine_client import Engine, EngineError, containers_of, name_of, task_names
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
@@ -120,12 +128,7 @@ def scope_options(kind: type[Kind], *, on: bool = True, wire: bool = True) -> Ca
             click.option("--direction", type=ways, default="both", show_default=True, help=only),
         ]
 
-    def wrap(command: Command) -> Command:
-        for option in options:
-            command = option(command)
-        return command
-
-    return wrap
+    return with_options(*options)
 
 
 def lasts_option(command: Command) -> Command:

@@ -6,6 +6,7 @@ import json
 import shutil
 import sys
 from collections.abc import Callable, Sequence
+from functools import reduce
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -33,16 +34,25 @@ class CommandGroup(click.Group):
         super().add_command(cmd, name)
 
 
-def name_option(command: Command) -> Command:
-    """Add --name, which is also read from SHOAL_CLUSTER."""
-    return click.option(
-        "--name",
-        type=CLUSTER,
-        default=DEFAULT_CLUSTER,
-        envvar=CLUSTER_VARIABLE,
-        show_default=True,
-        help="Name of the cluster.",
-    )(command)
+name_option = click.option(
+    "--name",
+    type=CLUSTER,
+    default=DEFAULT_CLUSTER,
+    envvar=CLUSTER_VARIABLE,
+    show_default=True,
+    help="Name of the cluster.",
+)
+"""Adds --name, which is also read from SHOAL_CLUSTER."""
+
+
+def seed_option(text: str) -> Callable[[Command], Command]:
+    """Return the option --seed, with ``text`` as its help."""
+    return click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True, help=text)
+
+
+def with_options(*options: Callable[[Any], Any]) -> Callable[[Command], Command]:
+    """Return one decorator for several options. The help lists them in reverse order."""
+    return lambda command: reduce(lambda decorated, option: option(decorated), options, command)
 
 
 def python_option(command: Command) -> Command:
@@ -66,9 +76,8 @@ def machines_options(command: Command) -> Command:
     return on(insecure(command))
 
 
-def json_option(command: Command) -> Command:
-    """Add --json."""
-    return click.option("--json", "as_json", is_flag=True, help="Print JSON.")(command)
+json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+"""Adds --json."""
 
 
 def print_json(value: object) -> None:

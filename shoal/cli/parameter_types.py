@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import click
@@ -52,36 +53,19 @@ def _fraction(text: str) -> float:
     return value
 
 
-def _bits(text: str) -> float:
-    match = _RATE.fullmatch(text)
+def _with_prefix(pattern: re.Pattern[str], prefixes: dict[str, int], text: str) -> float:
+    match = pattern.fullmatch(text)
     if match is None:
         raise ValueError
-    return float(match[1]) * _DECIMAL[match[2].lower()]
-
-
-def _bytes(text: str) -> float:
-    match = _BYTES.fullmatch(text)
-    if match is None:
-        raise ValueError
-    return int(match[1]) * _BINARY[match[2].lower()]
+    return float(match[1]) * prefixes[match[2].lower()]
 
 
 TIME = Amount("time", _seconds, "write 250ms, 10s, 2m or 1h")
 SPAN = Amount("time", parse_duration, "write a number and a unit, as in 50ms or 2s")
 """A time that needs a unit: without one, people often mean milliseconds."""
 FRACTION = Amount("fraction", _fraction, "write 10% or 0.1, above 0 and at most 100%")
-BANDWIDTH = Amount("bandwidth", _bits, "write 512kbit, 10mbit or 1gbit")
-BYTES = Amount("number of bytes", _bytes, "write 1400 or 256k")
-
-
-class _ClusterName(click.ParamType[str]):
-    name = "text"
-
-    def shell_complete(
-        self, ctx: click.Context, param: click.Parameter, incomplete: str
-    ) -> list[CompletionItem]:
-        """Return the clusters whose names begin with this text."""
-        return [CompletionItem(name) for name in cluster_names() if name.startswith(incomplete)]
+BANDWIDTH = Amount("bandwidth", partial(_with_prefix, _RATE, _DECIMAL), "write 512kbit, 10mbit or 1gbit")
+BYTES = Amount("number of bytes", partial(_with_prefix, _BYTES, _BINARY), "write 1400 or 256k")
 
 
 class _Names(click.ParamType[str]):
@@ -117,6 +101,6 @@ def _containers(ctx: click.Context) -> list[str]:
     return sorted(set(found))
 
 
-CLUSTER = _ClusterName()
+CLUSTER = _Names(lambda _: cluster_names())
 NODE = _Names(lambda ctx: [entry.config.name for entry in _nodes(ctx)])
 CONTAINER = _Names(_containers)

@@ -16,9 +16,8 @@ from shoal.node.model.visible import visible
 class RichConsole(Console):
     """A rich Console that escapes control characters in text, but keeps rich's own escape sequences."""
 
-    def __init__(self, *, stderr: bool = False, width: int | None = None) -> None:
-        stream = sys.stderr if stderr else sys.stdout
-        file = _Rendered(stream) if isinstance(stream, Terminal) else stream
+    def __init__(self, *, width: int | None = None) -> None:
+        file = _Rendered(sys.stdout) if isinstance(sys.stdout, Terminal) else sys.stdout
         # rich would make emoji of ":cd:" and ":ab:" in MAC and IPv6 addresses.
         super().__init__(file=file, width=width, highlight=False, markup=False, emoji=False)  # type: ignore[arg-type]
 

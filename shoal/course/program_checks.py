@@ -72,7 +72,6 @@ def play_run(
     nodes = tuple(f"n{number}" for number in range(1, run.nodes + 1))
     settings = Settings(
         workload=run.workload,
-        command=choice.command,
         options=Options(nodes, len(nodes), run.topology, run.latency),
         time_limit_s=run.time_limit,
         rate=run.rate,

@@ -80,11 +80,6 @@ def read_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None = None)
     return Work(dict(sorted(files.items())), tuple(search.remarks))
 
 
-def read_files(paths: Mapping[str, Path]) -> dict[str, bytes]:
-    """Return the files of the work in a submission, for whichever lab it is. Raises Unreadable."""
-    return read_work(paths).files
-
-
 def with_library(files: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the files, and the starter's node.py or node.js if the program lacks it."""
     needed = (one for one in STARTERS.glob("*/node.*") if f"main{one.suffix}" in files)

@@ -24,45 +24,33 @@ class Cluster:
         seed: int,
     ) -> None:
         """Each node gets a working directory under ``root``. ``seed`` is the run's seed."""
-        self._nodes = {node.name: node for node in nodes}
-        self.names = tuple(self._nodes)
+        self.nodes = {node.name: node for node in nodes}
+        self.names = tuple(self.nodes)
         self._new_client = new_client
         self._command = command
         self._root = root
         self._seed = seed
-        self._starts = dict.fromkeys(self._nodes, 0)
+        self._starts = dict.fromkeys(self.nodes, 0)
         """How often each node has started."""
         self.preparation: Body | None = None
         """The workload's setup request, sent to each node after ``init``."""
 
     async def start(self) -> None:
         """Start all nodes, and send them ``init`` and the setup request. Raises NoStart, Failure."""
-        await asyncio.gather(*(self._start(node) for node in self._nodes.values()))
-        await asyncio.gather(*(self._initialize(node) for node in self._nodes.values()))
-        await asyncio.gather(*(self._prepare(node) for node in self._nodes.values()))
-
-    async def crash(self, name: str) -> None:
-        """Kill the program of a node."""
-        await self._nodes[name].crash()
+        await asyncio.gather(*(self._start(node) for node in self.nodes.values()))
+        await asyncio.gather(*(self._initialize(node) for node in self.nodes.values()))
+        await asyncio.gather(*(self._prepare(node) for node in self.nodes.values()))
 
     async def restart(self, name: str) -> None:
         """Restart and initialize a crashed node. Raises NoStart, Failure."""
-        node = self._nodes[name]
+        node = self.nodes[name]
         await self._start(node)
         await self._initialize(node)
         await self._prepare(node)
 
-    async def pause(self, name: str) -> None:
-        """Pause the program of a node."""
-        await self._nodes[name].pause()
-
-    async def resume(self, name: str) -> None:
-        """Resume the program of a paused node."""
-        await self._nodes[name].resume()
-
     async def close(self) -> None:
         """Kill the programs of all nodes."""
-        for node in self._nodes.values():
+        for node in self.nodes.values():
             await node.crash()
 
     async def _start(self, node: Node) -> None:
@@ -74,7 +62,7 @@ class Cluster:
 
     async def _initialize(self, node: Node) -> None:
         client = self._new_client()
-        await node.initialize(client, list(self._nodes))
+        await node.initialize(client, list(self.nodes))
         client.close()
 
     async def _prepare(self, node: Node) -> None:

@@ -91,24 +91,17 @@ class Place:
     """The fault injector for messages between nodes, if they bypass the simulated network."""
 
 
-class ClockFromZero:
+class ClockFromZero(SystemClock):
     """The system clock, shifted so that now() starts at 0."""
 
     def __init__(self) -> None:
-        self._clock = SystemClock()
-        self._start = self._clock.now()
+        self._start = super().now()
 
     def now(self) -> float:
-        return self._clock.now() - self._start
-
-    def wall(self) -> float:
-        return self._clock.wall()
-
-    async def sleep(self, seconds: float) -> None:
-        await self._clock.sleep(seconds)
+        return super().now() - self._start
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        return self._clock.call_at(when + self._start, callback)
+        return super().call_at(when + self._start, callback)
 
 
 def play(settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) -> Result:

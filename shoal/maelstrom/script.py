@@ -129,15 +129,15 @@ class Script:
                 self._log(f"{node} crashes", "crash", node)
                 self._killed[node] = None
                 self._frozen.pop(node, None)
-                await self._cluster.crash(node)
+                await self._cluster.nodes[node].crash()
             elif isinstance(step, steps.Pause):
                 self._log(f"{node} freezes", "pause", node)
                 self._frozen[node] = None
-                await self._cluster.pause(node)
+                await self._cluster.nodes[node].pause()
             elif isinstance(step, steps.Resume):
                 self._log(f"{node} continues", "resume", node)
                 del self._frozen[node]
-                await self._cluster.resume(node)
+                await self._cluster.nodes[node].resume()
             elif node in self._killed:
                 self._log(f"{node} starts again", "start", node)
                 del self._killed[node]
@@ -165,7 +165,7 @@ class Script:
                 await self._wires.lose(0.0)
                 await self._wires.duplicate(0.0)
                 while self._frozen:
-                    await self._cluster.resume(self._frozen.popitem()[0])
+                    await self._cluster.nodes[self._frozen.popitem()[0]].resume()
                 self._log("all is healed", "heal")
 
     async def _partition(self, step: steps.Partition) -> None:

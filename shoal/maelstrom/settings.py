@@ -34,8 +34,6 @@ class Settings:
     """All settings of one run except its seed."""
 
     workload: str
-    command: tuple[str, ...]
-    """The program and its arguments."""
     options: Options
     time_limit_s: float = 60.0
     rate: float = 5.0

@@ -11,7 +11,6 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -42,14 +41,6 @@ _FIGURE = re.compile(r"[0-9a-f]{6,}|\d+(?:\.\d+)?")
 Item = TypeVar("Item")
 
 
-@dataclass(frozen=True, slots=True)
-class Shrunk:
-    """The smallest scenario that was found, and its failure."""
-
-    scenario: Scenario
-    failure: Finding
-
-
 class Shrinker:
     """Shrinks one failing scenario. ``emit`` gets a progress line for each candidate that still fails."""
 
@@ -60,7 +51,7 @@ class Shrinker:
         self._plays = 0
         self._end = time.monotonic() + SECONDS_MAX
 
-    def shrink(self, scenario: Scenario) -> Shrunk:
+    def shrink(self, scenario: Scenario) -> Scenario:
         """Shrink until no candidate still fails, or the budget of runs or time is spent."""
         scenario = self._without_rest(drawn(scenario, self._seed))
         while True:
@@ -68,7 +59,7 @@ class Shrinker:
             for smaller in (self._fewer_parts, self._shorter, self._rounder):
                 scenario = smaller(scenario)
             if scenario == before or self._is_over:
-                return Shrunk(scenario, self._failure)
+                return scenario
 
     @property
     def _is_over(self) -> bool:
@@ -102,14 +93,14 @@ class Shrinker:
     def _fewer_parts(self, scenario: Scenario) -> Scenario:
         for field in ("timeline", "traffic", "invariants"):
             parts = getattr(scenario, field)
-            kept = self._fewest(parts, lambda some, f=field, s=scenario: _with(s, f, tuple(some)))  # type: ignore[misc]
-            scenario = _with(scenario, field, tuple(kept))
+            kept = self._fewest(parts, lambda some, f=field, s=scenario: replace(s, **{f: tuple(some)}))  # type: ignore[misc]
+            scenario = replace(scenario, **{field: tuple(kept)})
         for field in ("watch", "services", "containers", "networks"):
             items = list(getattr(scenario, field).items())
-            left = self._fewest(items, lambda some, f=field, s=scenario: _with(s, f, dict(some)))  # type: ignore[misc]
-            scenario = _with(scenario, field, dict(left))
-        while scenario.nodes > 1 and self._still_fails(_with(scenario, "nodes", scenario.nodes - 1)):
-            scenario = _with(scenario, "nodes", scenario.nodes - 1)
+            left = self._fewest(items, lambda some, f=field, s=scenario: replace(s, **{f: dict(some)}))  # type: ignore[misc]
+            scenario = replace(scenario, **{field: dict(left)})
+        while scenario.nodes > 1 and self._still_fails(replace(scenario, nodes=scenario.nodes - 1)):
+            scenario = replace(scenario, nodes=scenario.nodes - 1)
         return scenario
 
     def _fewest(self, parts: Sequence[Item], made: Callable[[list[Item]], Scenario]) -> list[Item]:
@@ -184,11 +175,7 @@ def _rounded(value: float) -> Iterator[Seconds]:
             yield Seconds(round(rounder, 2))
 
 
-def _with(scenario: Scenario, field: str, value: object) -> Scenario:
-    return replace(scenario, **{field: value})
-
-
 def _changed(scenario: Scenario, number: int, **fields: object) -> Scenario:
     steps = list(scenario.timeline)
     steps[number] = replace(steps[number], **fields)
-    return _with(scenario, "timeline", tuple(steps))
+    return replace(scenario, timeline=tuple(steps))

@@ -52,7 +52,6 @@ COMMANDS = {"ruby": "ruby", "js": "node", "java": "java"}
 NODES = ("n0", "n1", "n2")
 SETTINGS = Settings(
     workload="echo",
-    command=(),
     options=Options(NODES, concurrency=2 * len(NODES)),
     time_limit_s=15.0,
     rate=10.0,
@@ -98,7 +97,7 @@ def _run(program: Path, workload: str, fault: str) -> Result | str:
     except NoStart as error:
         return f"left out: {error}"
     faults = (fault,) if fault else ()
-    return play(replace(SETTINGS, workload=workload, command=choice.command, faults=faults), choice, seed=1)
+    return play(replace(SETTINGS, workload=workload, faults=faults), choice, seed=1)
 
 
 if __name__ == "__main__":

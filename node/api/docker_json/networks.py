@@ -13,8 +13,7 @@ from typing import Any
 from ...model.network import ANY_SUBNET, EndpointRecord, NetworkRecord, Subnet
 from ...networks.network_services import ServiceInNetwork
 from ...state.ipam import SERIAL_OPTION
-
-VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list"
+from ...state.vni import VNI_OPTION
 
 FIRST_MARK = 256
 """Docker's first firewall mark (fwmark) for a service's packets. Here it is only shown, as LocalLBIndex."""

@@ -8,6 +8,7 @@ import shlex
 import signal
 import sys
 from contextlib import ExitStack, closing
+from typing import Any
 
 import click
 from rich.filesize import decimal
@@ -51,7 +52,7 @@ ALL = "all"
     help="Add the keys of encrypted overlays to this file, as rows of Wireshark's table esp_sa.",
 )
 @name_option
-def command(node: str, expression: tuple[str, ...], path: str, name: str, **chosen: object) -> None:
+def command(node: str, expression: tuple[str, ...], path: str, name: str, **chosen: Any) -> None:
     """Capture packets at every hop, into one pcapng file for Wireshark.
 
     The file has an interface for each port of a container, each bridge, each tunnel and the LAN of the
@@ -69,17 +70,17 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **chos
     if node != ALL:
         check_running(entries[0])
     wanted = CaptureFilter(
-        container=str(chosen["container"]),
-        network=str(chosen["network"]),
+        container=chosen["container"],
+        network=chosen["network"],
         expression=" ".join(expression),
         drops_only=bool(chosen["drops"]),
-        frame_bytes_max=_number(chosen["snaplen"]),
+        frame_bytes_max=chosen["snaplen"] or 0,
         sealed=True,
         with_keys=bool(chosen["esp_keys"]),
     )
-    limits = Limits(_number(chosen["count"]), float(str(chosen["lasts"] or 0)), _number(chosen["size"]))
+    limits = Limits(chosen["count"] or 0, chosen["lasts"] or 0.0, int(chosen["size"] or 0))
     with ExitStack() as opened:
-        keys = opened.enter_context(closing(KeyFile(str(chosen["esp_keys"])))) if wanted.with_keys else None
+        keys = opened.enter_context(closing(KeyFile(chosen["esp_keys"]))) if wanted.with_keys else None
         descriptor = _open(path)
         if path != "-":
             opened.callback(os.close, descriptor)
@@ -97,10 +98,6 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **chos
         click.echo(keys.summary(), err=True)
     if path != "-":
         next_step(f"wireshark {shlex.quote(path)}")
-
-
-def _number(value: object) -> int:
-    return int(float(str(value or 0)))
 
 
 def _open(path: str) -> int:

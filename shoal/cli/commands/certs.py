@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.output import CommandGroup, json_option, next_step, print_json, print_table
+from shoal.cli.output import CommandGroup, json_option, next_step, print_json, print_table, with_options
 from shoal.suggestions import CERTIFICATES_VARIABLE, DEFAULT_CERTIFICATES, suggested_certs
 
 if TYPE_CHECKING:
@@ -21,28 +20,23 @@ SOON_DAYS = 14
 DAY_S = 86_400
 
 
-def directory_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add --directory, which is also read from SHOAL_CERTIFICATES."""
-    return click.option(
-        "--directory",
-        "-C",
-        type=click.Path(path_type=Path, file_okay=False),
-        default=DEFAULT_CERTIFICATES,
-        envvar=CERTIFICATES_VARIABLE,
-        show_default=True,
-        help="Directory of the CA and all certificates.",
-    )(command)
+directory_option = click.option(
+    "--directory",
+    "-C",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=DEFAULT_CERTIFICATES,
+    envvar=CERTIFICATES_VARIABLE,
+    show_default=True,
+    help="Directory of the CA and all certificates.",
+)
+"""Adds --directory, which is also read from SHOAL_CERTIFICATES."""
 
 
-def issuing_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options that all new certificates share."""
-    for option in (
-        directory_option,
-        click.option("--replace", is_flag=True, help="Replace an existing certificate."),
-        click.option("--days", default=90, show_default=True, help="Days until it expires."),
-    ):
-        command = option(command)
-    return command
+issuing_options = with_options(
+    directory_option,
+    click.option("--replace", is_flag=True, help="Replace an existing certificate."),
+    click.option("--days", default=90, show_default=True, help="Days until it expires."),
+)
 
 
 address_option = partial(click.option, "--address", "addresses", multiple=True, metavar="IP")

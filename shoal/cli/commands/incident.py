@@ -9,7 +9,15 @@ from typing import TYPE_CHECKING
 import click
 from click.shell_completion import CompletionItem
 
-from shoal.cli.output import CommandGroup, json_option, next_step, print_error, print_json, print_table
+from shoal.cli.output import (
+    CommandGroup,
+    json_option,
+    next_step,
+    print_error,
+    print_json,
+    print_table,
+    seed_option,
+)
 from shoal.cli.seeds import chosen_seeds, played
 from shoal.cli.start_progress import StartProgress
 from shoal.suggestions import extending_path, is_on_path, suggested
@@ -94,13 +102,7 @@ def show(name: str) -> int:
 @click.option("--fixed", is_flag=True, help="Play it with the fix.")
 @click.option("--mended", "fixed", is_flag=True, hidden=True)
 @click.option("--live", is_flag=True, help="Play it on a live cluster, in real time.")
-@click.option(
-    "--seed",
-    type=click.IntRange(min=0),
-    default=0,
-    show_default=True,
-    help="Seed of all random choices; not for --live.",
-)
+@seed_option("Seed of all random choices; not for --live.")
 @click.option(
     "--seeds",
     metavar="COUNT|RANGES",

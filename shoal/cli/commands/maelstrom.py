@@ -12,7 +12,15 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from shoal.cli.output import CommandGroup, json_option, name_option, print_error, print_json
+from shoal.cli.output import (
+    CommandGroup,
+    json_option,
+    name_option,
+    print_error,
+    print_json,
+    seed_option,
+    with_options,
+)
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.suggestions import program, suggested
@@ -154,8 +162,7 @@ SHARED = (
 )  # fmt: skip
 """Maelstrom's options."""
 OURS = (
-    click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True,
-                 help="Seed of all random choices."),
+    seed_option("Seed of all random choices."),
     click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP),
     click.option("--clock", type=click.Choice(("virtual", "real")),
                  help="Clock of the programs.  [default: virtual for Python, JavaScript and Go]"),
@@ -168,14 +175,8 @@ OURS = (
 )  # fmt: skip
 
 
-def _options(function: Any) -> Any:
-    for option in reversed((*SHARED, *OURS)):
-        function = option(function)
-    return function
-
-
 @command.command("test", cls=KeepsArguments)
-@_options
+@with_options(*reversed((*SHARED, *OURS)))
 @name_option
 @json_option
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
@@ -211,7 +212,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
             raise NoStart(
                 f"{options['program']} cannot run on virtual time: only Python, JavaScript and Go files can"
             )
-        settings = _settings(options, choice)
+        settings = _settings(options)
         result = _play(settings, choice, seeds, options)
     except (NoStart, Failed, ClusterError) as error:
         print_error(str(error))
@@ -250,7 +251,7 @@ def _check_for_containers(options: dict[str, Any]) -> None:
         )
 
 
-def _settings(options: dict[str, Any], choice: Choice) -> Settings:
+def _settings(options: dict[str, Any]) -> Settings:
     from shoal.maelstrom.network import Latency
     from shoal.maelstrom.workloads.workload import Options
 
@@ -262,7 +263,6 @@ def _settings(options: dict[str, Any], choice: Choice) -> Settings:
     number, is_for_each = options["concurrency"]
     return Settings(
         workload=options["workload"],
-        command=choice.command,
         options=Options(
             nodes=nodes,
             concurrency=number * len(nodes) if is_for_each else number,

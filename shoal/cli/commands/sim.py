@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.output import json_option, machines_options, print_error, python_option
+from shoal.cli.output import json_option, machines_options, print_error, python_option, seed_option
 from shoal.cli.scenario_results import Reports, print_result, report_options
 from shoal.cli.seed_ranges import is_count
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
@@ -23,13 +23,7 @@ if TYPE_CHECKING:
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option(
-    "--seed",
-    type=click.IntRange(min=0),
-    default=0,
-    show_default=True,
-    help="Seed of all random choices; 0 uses no random delays.",
-)
+@seed_option("Seed of all random choices; 0 uses no random delays.")
 @click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP)
 @click.option(
     "--shrink",
@@ -221,15 +215,15 @@ def _shrink(
     live_line("")
     into = file.with_name(f"{file.stem}.smaller.yaml")
     settings = {name: value for name, value in scenario.settings.items() if name not in python}
-    smallest = with_relative_folders(replace(shrunk.scenario, settings=settings), file.parent)
+    smallest = with_relative_folders(replace(shrunk, settings=settings), file.parent)
     into.write_text(written(smallest))
-    before, after = len(scenario.timeline), len(shrunk.scenario.timeline)
+    before, after = len(scenario.timeline), len(shrunk.timeline)
     click.echo(f"\nThe smallest scenario that fails has {after} of {before} steps. It is in {into}.")
-    smaller = play(shrunk.scenario, result.seed).result
+    smaller = play(shrunk, result.seed).result
     if result.messages:
-        smaller = with_messages(shrunk.scenario, smaller)
+        smaller = with_messages(shrunk, smaller)
         for line in text(smaller):
             click.echo(line)
     again = f"{command_for(into, python)} --seed {result.seed}"
     click.echo(f"Play it: {again}")
-    return shrunk.scenario, smaller, again
+    return shrunk, smaller, again

@@ -101,7 +101,6 @@ def test_on_a_user_network_the_own_server_stands_before_the_hosts() -> None:
         "# Option ndots from: internal\n"
     )
     assert made.upstream_servers == ("127.0.0.53",)
-    assert not made.ndots_given
 
 
 def test_a_user_network_with_a_search_domain_and_options_of_the_host() -> None:
@@ -136,7 +135,6 @@ def test_everything_overridden_on_a_user_network() -> None:
         "# Option ndots from: override\n"
     )
     assert made.upstream_servers == ("1.1.1.1", "127.0.0.53")
-    assert made.ndots_given
 
 
 def test_an_impossible_ndots_is_replaced() -> None:

@@ -67,17 +67,6 @@ def test_what_is_no_network_is_refused(text: str) -> None:
         a.stack.routes.add(text, None, "eth0")
 
 
-def test_removing_a_route_that_is_not_there() -> None:
-    a, _, _ = pair()
-    a.stack.routes.add("10.0.9.0/24", "10.0.1.2", "eth0")
-    for gateway, interface in (("10.0.1.9", None), (None, "eth1")):
-        with pytest.raises(OSError, match="No such process") as raised:
-            a.stack.routes.remove("10.0.9.0/24", gateway, interface)
-        assert raised.value.errno == errno.ESRCH
-    a.stack.routes.remove("10.0.9.0/24")
-    assert len(shown(a)) == 1
-
-
 _NETWORKS = st.tuples(st.integers(0, 2**32 - 1), st.integers(0, 32))
 
 

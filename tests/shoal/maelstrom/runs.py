@@ -29,7 +29,6 @@ def run(
     names = tuple(f"n{number}" for number in range(nodes))
     settings = Settings(
         workload=workload,
-        command=choice.command,
         options=Options(names, concurrency=nodes, topology="line"),
         time_limit_s=time_limit_s,
         rate=15.0,

@@ -35,14 +35,14 @@ def test_only_what_is_needed_to_fail_is_left() -> None:
     scenario = parse(FAILS)
     failure = play(scenario, 2).result.failures[0]
     shrunk = Shrinker(2, failure, lambda _: None).shrink(scenario)
-    assert [type(step).__name__ for step in shrunk.scenario.timeline] == ["PartitionStep", "ExpectStep"]
-    assert shrunk.scenario.nodes == 2
-    assert set(shrunk.scenario.containers) == {"web", "probe"}
-    assert set(shrunk.scenario.networks) == {"app"}
-    cut = shrunk.scenario.timeline[0]
+    assert [type(step).__name__ for step in shrunk.timeline] == ["PartitionStep", "ExpectStep"]
+    assert shrunk.nodes == 2
+    assert set(shrunk.containers) == {"web", "probe"}
+    assert set(shrunk.networks) == {"app"}
+    cut = shrunk.timeline[0]
     assert cut.lasts < 10
     assert cut.at == 3.0
-    again = play(shrunk.scenario, 2).result.failures[0]
+    again = play(shrunk, 2).result.failures[0]
     assert (again.kind, again.name) == (failure.kind, failure.name)
 
 
