@@ -109,7 +109,7 @@ from .tasks import TaskScope, bug_fields
 
 
 class Agent:
-    """One simulated Docker host. It constructs and wires the node's parts, and has no logic of its own."""
+    """One emulated Docker host. It constructs and wires the node's parts, and has no logic of its own."""
 
     def __init__(self, config: NodeConfig, deps: Dependencies, rng: random.Random) -> None:
         self.config = config
@@ -399,7 +399,7 @@ class Agent:
     # -- stopping ---------------------------------------------------------------------------------
 
     async def stop(self, *, graceful: bool = True) -> None:
-        """Stop the node. ``graceful=False`` simulates a crash: nothing is released, no peer is notified."""
+        """Stop the node. ``graceful=False`` imitates a crash: nothing is released, no peer is notified."""
         await self.services.close()
         if graceful:
             await stop_containers(self.container_records, self.instances, self.supervisor)

@@ -61,9 +61,9 @@ class Dependencies:
     outside: Outside = NoOutside()  # noqa: RUF009 - it has no state
     plugins: Plugins = NoPlugins()  # noqa: RUF009 - likewise
     new_runtime: NewRuntime | None = None
-    """Makes the runtime for real programs; None where only simulated ones run."""
+    """Makes the runtime for real programs; None where only stub programs run."""
     new_simulated_runtime: NewSimulatedRuntime = SimulatedRuntime
-    """Makes the runtime for simulated programs. A simulated world has one that also runs users' programs."""
+    """Makes the runtime for stub programs. A simulated world has one that also runs users' programs."""
     key_rng: random.Random = random.SystemRandom()  # noqa: RUF009 - it has no state
     """The rng for keys; by default cryptographically secure."""
     swarm_stores: SwarmStores = NoSwarmStores()  # noqa: RUF009 - it has no state

@@ -129,7 +129,7 @@ class Closable(Protocol):
 
 
 class Conversation(Protocol):
-    """A connection to a program inside the simulation: a byte stream, or one datagram per call."""
+    """A connection to a program on an emulated host: a byte stream, or one datagram per call."""
 
     async def read(self) -> bytes:
         """Wait for data and return it; empty at EOF. Raises OSError."""
@@ -192,7 +192,7 @@ class RealPort(Closable, Protocol):
 
 
 class Outside(Protocol):
-    """Opens ports of simulated hosts to programs of the real machine."""
+    """Opens ports of emulated hosts to programs of the real machine."""
 
     def open(self, port: HostPort, connect: Callable[[], Awaitable[Conversation]]) -> RealPort:
         """Open a port wherever it is free on the real machine; ``connect`` is called for each client."""
@@ -205,7 +205,7 @@ class Outside(Protocol):
 
 
 class NoOutside:
-    """An Outside that opens nothing: ports exist only inside the simulation."""
+    """An Outside that opens nothing: ports exist only on the emulated hosts."""
 
     is_shared = False
 

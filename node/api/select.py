@@ -120,7 +120,7 @@ def nodes(found: Sequence[NodeDetails], filters: Filters) -> list[NodeDetails]:
         if by.begins(filters, "id", seen.record.id)
         and by.begins(filters, "name", seen.record.name)
         and by.labelled(filters, seen.record.labels, "node.label")
-        and by.labelled(filters, {}, "label")  # engine labels: simulated engines have none
+        and by.labelled(filters, {}, "label")  # engine labels: emulated hosts have none
         and by.exactly(roles, "role", seen.record.role)
         and by.exactly(accepted, "membership", "accepted")
     ]

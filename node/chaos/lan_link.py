@@ -54,7 +54,7 @@ class LanLink:
         self, direction: Direction, frame: bytes, deliver: Callable[[bytes], None], lost: Callable[[], None]
     ) -> None:
         """Pass a frame between host and gateway, subject to delay, duplication, corruption and loss."""
-        if type(frame) is SuperFrame:  # the gateway's stack is simulated
+        if type(frame) is SuperFrame:  # the gateway's stack is emulated
             for one in frame.cut():
                 self.carry(direction, one, deliver, lost)
             return

@@ -1,6 +1,6 @@
 """Applies the faults of a host to its telemetry, and to real programs that connect to its ports.
 
-    real program ---> socket of this machine ---> wire ---> published port ---> connection in the simulation
+    real program ---> socket of this machine ---> wire ---> published port ---> connection to a container
                                                    |            '--> closed: refused, or no answer
                                                    '--> delayed, lost and retransmitted: as on the hosts' LAN
 

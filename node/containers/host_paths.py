@@ -1,4 +1,4 @@
-"""Decides which bind sources mean a file of the simulated host. All others are files of the real machine."""
+"""Decides which bind sources mean a file of the emulated host. All others are files of the real machine."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _ALSO_CALLED = {"/var/run": RUN, "/var/run/docker.sock": SOCKET}
 
 
 def host_path_of(mount: MountPoint, config: NodeConfig) -> str:
-    """Return the path on the simulated host that a bind's source means; "" for a path of the machine."""
+    """Return the path on the emulated host that a bind's source means; "" for a path of the machine."""
     path = "/" + posixpath.normpath(mount.source).lstrip("/")
     path = _ALSO_CALLED.get(path, path)
     if path in _OWN or is_below(path, DOCKER_ROOT) or path == mount.destination == DEVICES:

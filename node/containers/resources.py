@@ -1,6 +1,6 @@
 """Validates and updates the memory and CPU limits of `docker run` and `docker update`.
 
-For simulated programs, the limits are validated, stored and shown, but have no effect.
+For stub programs, the limits are validated, stored and shown, but have no effect.
 Sources: moby daemon/daemon_unix.go (verifyPlatformContainerResources, adaptContainerSettings),
 container/container_unix.go (UpdateContainer).
 """

@@ -1,4 +1,4 @@
-"""The simulated hardware of a node, on which the drivers build.
+"""The emulated hardware of a node, on which the drivers build.
 
                      host sandbox (routes, forwards)
         docker0 ---+      |          +--- br-1a2b3c...
@@ -33,7 +33,7 @@ LAN_MTU = 1500
 
 
 class Machine:
-    """A host's simulated network hardware: switchboard, host sandbox, firewall and the LAN between hosts."""
+    """A host's emulated network hardware: switchboard, host sandbox, firewall and the LAN between hosts."""
 
     def __init__(
         self,

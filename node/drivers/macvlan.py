@@ -4,7 +4,7 @@
     container eth0 --- port --+-- segment ~~~ cable ~~~ segment
     host eth0 -------- port --+   (LAN or VLAN)              +-- port --- host eth0
 
-Each host gives out addresses by itself. The gateway is a router on the LAN, which no host simulates. Which
+Each host gives out addresses by itself. The gateway is a router on the LAN, which no host emulates. Which
 containers of one host reach each other is decided in node/datapath/macvlan.py; parents.py has the parent
 interfaces. Source: moby libnetwork/drivers/macvlan.
 """

@@ -16,7 +16,7 @@ ADVICE = "free it, or form the swarm with another --data-path-port"
 
 @dataclass(eq=False, repr=False)
 class DataPath:
-    """Holds the data path port, on the real machine and inside the simulated host, as Linux's VXLAN does."""
+    """Holds the data path port, on the real machine and inside the emulated host, as Linux's VXLAN does."""
 
     _config: NodeConfig
     _underlay: Underlay
@@ -46,7 +46,7 @@ class DataPath:
         if self._held is None or port != self.port:
             held = self._host.udp_socket()
             try:
-                held.bind("0.0.0.0", port)  # noqa: S104 - inside the simulation
+                held.bind("0.0.0.0", port)  # noqa: S104 - inside the emulated host
                 self._move(port)
             except OSError as error:
                 held.close()

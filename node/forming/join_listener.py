@@ -1,4 +1,4 @@
-"""The join protocol over the simulated LAN, at the address that users give to `docker swarm join`.
+"""The join protocol over the emulated LAN, at the address that users give to `docker swarm join`.
 
     new node --- TCP to 192.168.65.2:2377 ---> manager
              <-- JoinChallenge: the swarm's CA certificate, and a nonce
@@ -101,7 +101,7 @@ class JoinListener:
     def __post_init__(self) -> None:
         self.store: tuple[str, ...] = ()
         """The addresses of the swarm's store, which new nodes get."""
-        self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the simulation
+        self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the emulated host
 
     async def run(self, tasks: TaskScope) -> None:
         """Listen on the host's LAN whenever this node is a manager, until cancelled."""

@@ -10,7 +10,7 @@ from .swarm import SwarmSpec
 from .times import NEVER
 
 ENGINE_VERSION = "28.2.2"
-"""The Docker Engine release whose behaviour is simulated."""
+"""The Docker Engine release whose behaviour is emulated."""
 SYSTEM, ARCHITECTURE = "linux", "x86_64"
 """The platform of every node, in the kernel's naming."""
 API_VERSION = (1, 50)

@@ -20,7 +20,7 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     role: Role
     created: str
     lan_address: str
-    """Its address inside the simulation, "192.168.65.2"."""
+    """Its address on the LAN, "192.168.65.2"."""
     public_key: bytes = b""
     """The X25519 key with which other nodes encrypt secrets for this node."""
     port: int = 2377

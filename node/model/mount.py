@@ -30,7 +30,7 @@ class MountPoint(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     source: str = ""
     """The absolute path on the machine: a volume's directory, or a bind's source. Empty for a tmpfs."""
     host_path: str = ""
-    """If the source means a file of the simulated host, not of the machine: its usual path there."""
+    """If the source means a file of the emulated host, not of the machine: its usual path there."""
     follows_links: bool = True
     """Whether the source may lead through symlinks. Not if a container chose it: it could have made them."""
     subpath: str = ""

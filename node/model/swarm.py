@@ -94,7 +94,7 @@ class Enrolment(msgspec.Struct, frozen=True, kw_only=True):
     """The addresses of the swarm's store."""
     node: NodeRecord | None = None
     """This node's record in that swarm."""
-    listens_at: tuple[str, int] = ("0.0.0.0", 2377)  # noqa: S104 - inside the simulation
+    listens_at: tuple[str, int] = ("0.0.0.0", 2377)  # noqa: S104 - on the emulated host
     """The address and port on which it accepts join requests, if it is a manager."""
     lock: str = ""
     """The digest of the key that unlocks this node; "" if it is not locked after its start."""

@@ -43,7 +43,7 @@ def choose_name(
             f'error renaming interface "{device}" to "{name}": {error}'
         ) from None
     try:
-        sysctls_of(spec, name, simulated=running.sandbox.sysctls is None)
+        sysctls_of(spec, name, emulated=running.sandbox.sysctls is None)
     except Failed as error:
         raise Failed(f"failed to add interface {_device(rng)} to sandbox: {error}") from None
     if 6 not in families(running, network, spec):
@@ -69,7 +69,7 @@ def _device(rng: random.Random) -> str:
 def add_sysctls(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
     """Have the spec's sysctls written when the interface reaches the kernel."""
     if interface and running.sandbox.sysctls is not None:
-        running.sandbox.sysctls.update(sysctls_of(spec, interface, simulated=False))
+        running.sandbox.sysctls.update(sysctls_of(spec, interface, emulated=False))
 
 
 def add_link_local(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:

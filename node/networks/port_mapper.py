@@ -3,7 +3,7 @@
     requests     what `-p` and `-P` ask for                                 port_requests.py
     allocator    a free host port, or "port is already allocated"           port_allocator.py
     proxy        serves programs of the host, or "address already in use"   docker_proxy.py
-    outside      serves real programs, outside the simulation               node/interfaces.py
+    outside      serves real programs, outside the emulated hosts           node/interfaces.py
     firewall     translates packets from the LAN                            drivers/firewall.py
 
 Each address family goes through the network that has its default route. If none has IPv6, the proxy leads
@@ -225,7 +225,7 @@ class PortMapper:
             return TcpProxy(self._machine.host, (port.address, port.number), target, self._tasks)
         return UdpProxy(self._machine.host, (port.address, port.number), target, self._tasks, self._clock)
 
-    # -- outside the simulation -------------------------------------------------------------------
+    # -- outside the emulated hosts ---------------------------------------------------------------
 
     def exposer(self, container: str) -> Expose:
         """Return a function that exposes the ports of a container in network mode "host" to real programs."""

@@ -1,6 +1,6 @@
 """Parses the sysctls of an endpoint's interface (moby: libnetwork/osl/interface_linux.go, setSysctls).
 
-The kernel of a real container judges names and values. For a simulated one they are checked here, against
+The kernel of a real container judges names and values. For an emulated one they are checked here, against
 Linux's names (Documentation/networking/ip-sysctl.rst); its stack has no such settings.
 """
 
@@ -48,7 +48,7 @@ _KNOWN = {
 }
 
 
-def sysctls_of(spec: EndpointSpec, interface: str, *, simulated: bool) -> dict[str, str]:
+def sysctls_of(spec: EndpointSpec, interface: str, *, emulated: bool) -> dict[str, str]:
     """Return the values of an endpoint's sysctls by path. Raises Failed."""
     found = {}
     for text in filter(None, spec.driver_options.get(SYSCTLS_OPTION, "").split(",")):
@@ -59,10 +59,10 @@ def sysctls_of(spec: EndpointSpec, interface: str, *, simulated: bool) -> dict[s
         if len(parts) != 5:
             raise Failed(f"expected sysctl '{text}' to have format net.X.Y.IFNAME.Z")
         path = "/".join(("/proc/sys", *parts[:3], interface, parts[4]))
-        is_unknown = simulated and parts[4] not in _KNOWN.get(".".join(parts[:3]), ())
+        is_unknown = emulated and parts[4] not in _KNOWN.get(".".join(parts[:3]), ())
         if is_unknown or parts[0] != "net" or "/" in name:
             raise Failed(f"{path} is not a sysctl file")
-        if simulated and parts[4] != "stable_secret" and not re.fullmatch("-?[0-9]+", value):
+        if emulated and parts[4] != "stable_secret" and not re.fullmatch("-?[0-9]+", value):
             raise Failed(f"unable to write to '{path}': write {path}: invalid argument")
         found[path] = value
     return found

@@ -1,4 +1,4 @@
-"""Registers every built-in program that a simulated container can run."""
+"""Registers every stub program that an emulated container can run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The files of simulated containers and volumes.
+"""The files of emulated containers and volumes.
 
 `docker cp`, `diff` and `export` show them (moby: daemon/archive_unix.go).
 """
@@ -77,7 +77,7 @@ class SimulatedFiles(Files):
         tar.addfile(entry, io.BytesIO(data or b""))
 
     async def unpack(self, path: str, archive: AsyncIterator[bytes], user: str = "") -> None:
-        del user  # simulated files have no owners
+        del user  # emulated files have no owners
         data = bytearray()
         async for piece in archive:
             data += piece

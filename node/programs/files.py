@@ -1,4 +1,4 @@
-"""The files of a simulated container, in memory: three layers, as in overlayfs, and volumes above them.
+"""The files of an emulated container, in memory: three layers, as in overlayfs, and volumes above them.
 
 what programs have changed  >  what the engine writes, such as /etc/hosts  >  the image
 """

@@ -1,1 +1,1 @@
-"""The IP stack of a simulated sandbox. It does no I/O; start reading at stack.py."""
+"""The IP stack of an emulated sandbox. It does no I/O; start reading at stack.py."""

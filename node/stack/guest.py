@@ -1,4 +1,4 @@
-"""Shares a simulated stack's addresses with a *guest*: a network namespace in the real kernel.
+"""Shares an emulated stack's addresses with a *guest*: a network namespace in the real kernel.
 
     packets to local addresses ----> expected by a socket of this stack? --> yes: that socket
                                                                     '-----> no: the guest

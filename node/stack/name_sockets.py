@@ -52,7 +52,7 @@ class NameSockets(Protocol):
 
 
 class SimulatedNameSockets:
-    """Implements NameSockets on a simulated stack."""
+    """Implements NameSockets on an emulated stack."""
 
     def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
         self._namespace = namespace

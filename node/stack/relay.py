@@ -1,4 +1,4 @@
-"""Relays bytes between two connections, simulated or real, with half-close and back pressure."""
+"""Relays bytes between two connections, emulated or real, with half-close and back pressure."""
 
 from __future__ import annotations
 

@@ -185,7 +185,7 @@ class Sandbox:
     async def apply(self, etc_files: Mapping[str, str]) -> None:
         """Wait until all changes have reached the container, also its files in /etc. Raises Failed.
 
-        A simulated container sees them at once. A real one has its network and files in the kernel.
+        An emulated container sees them at once. A real one has its network and files in the kernel.
         """
 
     def inspect(self) -> NamespaceView:

@@ -1,4 +1,4 @@
-"""The simulated network between nodes, clients and services, with latency, loss and partitions.
+"""The emulated network between nodes, clients and services, with latency, loss and partitions.
 
 As in Maelstrom, messages to and from clients have no latency and are never lost. Services are always
 reachable.
@@ -67,7 +67,7 @@ def flood_limit(nodes: int, rate: float) -> int:
 
 @dataclass(eq=False, repr=False)
 class Network:
-    """The simulated network of one run. It implements Wires.
+    """The emulated network of one run. It implements Wires.
 
     If the nodes exceed a flood limit, it calls ``flooded`` with an error message and drops all later sends.
     """

@@ -88,7 +88,7 @@ class Place:
     clock_kind: str
     """The description of the clock, for ``Result.clock``."""
     wires: Wires | None = None
-    """The fault injector for messages between nodes, if they bypass the simulated network."""
+    """The fault injector for messages between nodes, if they bypass the emulated network."""
 
 
 class ClockFromZero(SystemClock):

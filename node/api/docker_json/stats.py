@@ -1,6 +1,6 @@
 """Builds the response to GET /containers/{name}/stats (moby: api/types/container/stats.go).
 
-Simulated programs use no CPU time and no memory.
+Stub programs use no CPU time and no memory.
 """
 
 from __future__ import annotations

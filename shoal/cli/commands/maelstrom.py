@@ -237,7 +237,7 @@ def _check_dashes(arguments: tuple[str, ...]) -> None:
 
 
 def _check_for_containers(options: dict[str, Any]) -> None:
-    """Refuse options that only the simulated network has. Raises UsageError."""
+    """Refuse options that only the emulated network has. Raises UsageError."""
     if options["clock"] == "virtual":
         raise click.UsageError("containers of a live cluster run in real time: leave out --clock virtual")
     if options["jail"]:

@@ -90,7 +90,7 @@ async def _open_ports() -> None:
     directory = Path.home() / "certificates"
     certificates.create_once(directory, time.time())
     context = server_context(directory / certificates.SERVER.name, verifies_clients=True)
-    # Not 0.0.0.0: the same ports of 127.0.0.1 must stay free for the pages and the simulated hosts.
+    # Not 0.0.0.0: the same ports of 127.0.0.1 must stay free for the pages and the emulated hosts.
     address = socket.gethostbyname(socket.gethostname())
     for number, port in enumerate(engines, start=1):
         await relay_engine(address, port, context, partial(_socket_of, f"node-{number}"))

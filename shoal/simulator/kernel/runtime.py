@@ -1,4 +1,4 @@
-"""Runs the programs of simulated containers: the small simulated ones, and users' Python on virtual time."""
+"""Runs the programs of simulated containers: stub programs, and users' Python on virtual time."""
 
 from __future__ import annotations
 
