@@ -10,7 +10,7 @@ from .swarm import SwarmSpec
 from .times import NEVER
 
 ENGINE_VERSION = "28.2.2"
-"""The Docker Engine release whose behaviour is simulated."""
+"""The Docker Engine release whose behaviour is emulated."""
 SYSTEM, ARCHITECTURE = "linux", "x86_64"
 """The platform of every node, in the kernel's naming."""
 API_VERSION = (1, 50)
@@ -70,7 +70,6 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     spec: SwarmSpec = SwarmSpec()
     authority: str = ""
     """The swarm's CA certificate (PEM)."""
-    unlock_key: str = ""
     address_pools: tuple[str, ...] = ("10.0.0.0/8",)
     """The pools for overlay networks."""
     subnet_size: int = 24
