@@ -1,11 +1,12 @@
 """Decides which changed directory entries reach the disk together.
 
 Simulations (shoal/simulator/kernel/durability.py) and data folders (node/edge/keeper/disk/) both use it.
-Indexes make a sync cost only as much as it keeps.
+torn_files.py decides about content. Indexes make a sync cost only as much as it keeps.
 """
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterable
 from typing import Generic, TypeVar
 
@@ -53,6 +54,19 @@ class ChangedNames(Generic[Entry]):
     def of(self, inode: int) -> list[Entry]:
         """Return the changes that a sync of this inode covers: its names, and the entries in it."""
         return [*self._before.get(inode, ()), *self._now.get(inode, ()), *self._inside.get(inode, ())]
+
+    def surviving(self, rng: random.Random) -> set[Entry]:
+        """Choose the changes that survive a power failure.
+
+        Each is lost or kept by itself, as POSIX allows. ext4 and XFS keep them in the order of the calls.
+        """
+        chosen, seen = [], set[int]()
+        for entry in sorted(self._changes):
+            inodes = {*self._changes[entry]} - {0}
+            if seen.isdisjoint(inodes) and rng.random() < 0.5:  # one draw for both ends of a rename
+                chosen.append(entry)
+            seen |= inodes
+        return self.together(chosen)
 
     def together(self, entries: Iterable[Entry]) -> set[Entry]:
         """Return these changes, and all without which they cannot be on the disk."""

@@ -20,6 +20,7 @@ from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import status
 from shoal.scenario.files.load import load
+from tests.support import full_disk
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "disks"
@@ -180,7 +181,7 @@ def test_a_disk_is_slow_full_or_failing(swarm: shoal.Swarm) -> None:
     swarm.run("other", image="python", data="/data")
     calls = "f = new('f'); print(error(os.write, f, b'x'), error(os.fsync, f), libc.syncfs(f), "
     calls += "os.statvfs('.').f_bavail > 0)"
-    for fault, errors in (("full", "ENOSPC ENOSPC -1 False"), ("failing", "EIO EIO -1 True")):
+    for fault, errors in (("full", "ENOSPC None 0 False"), ("failing", "EIO EIO -1 True")):
         swarm.do("disk", container="db", seconds=600, **{fault: True})
         assert python(swarm, "db", calls) == errors
         assert python(swarm, "other", "print(error(os.write, new('f'), b'x'))") == "None"
@@ -189,7 +190,42 @@ def test_a_disk_is_slow_full_or_failing(swarm: shoal.Swarm) -> None:
     swarm.do("disk", node="node-1", delay="300ms", seconds=600)
     timed = "begun = time.monotonic(); os.fsync(new('f')); print(time.monotonic() - begun)"
     assert float(python(swarm, "other", timed)) >= 0.3
-    assert [fault.hits for fault in swarm.faults] == [3, 3, 1]
+    assert [fault.hits for fault in swarm.faults] == [1, 3, 1]
+
+
+def test_a_full_disk_refuses_only_new_blocks(swarm: shoal.Swarm) -> None:
+    swarm.run("db", image="python", data="/data")
+    python(swarm, "db", full_disk.BEFORE)
+    swarm.do("disk", container="db", full=True, seconds=600)
+    assert python(swarm, "db", full_disk.WHILE_FULL) == "right"
+
+
+DIRECT_WRITES = """
+import platform, struct, threading
+setup, submit = {{"x86_64": (206, 209), "aarch64": (0, 2)}}[platform.machine()]
+aligned = mmap.mmap(-1, 4096); aligned[:] = b"x" * 4096
+def submitted(file):
+    address, context = ctypes.addressof(ctypes.c_char.from_buffer(aligned)), ctypes.c_ulong()
+    request = ctypes.create_string_buffer(struct.pack("=16xH2xIQQ24x", 1, file, address, 4096))
+    assert libc.syscall(setup, 1, ctypes.byref(context)) == 0
+    libc.syscall(submit, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(request))))
+for name, write in (("{0}-aio", submitted), ("{0}", lambda file: os.write(file, aligned))):
+    threading.Thread(target=write, args=[new(name, os.O_DIRECT | os.O_DSYNC)]).start()
+"""
+
+
+def test_a_direct_write_is_kept_only_when_its_sync_returns(swarm: shoal.Swarm, host: Path) -> None:
+    swarm.run("db", image="python", data="/data")
+    python(swarm, "db", DIRECT_WRITES.format("fast"))
+    swarm.do("disk", container="db", delay="60s", seconds=600)
+    swarm.do(
+        "exec",
+        container="db",
+        command=["sh", "-c", 'python -c "$0" >/dev/null 2>&1 &', HEAD + DIRECT_WRITES.format("slow")],
+    )
+    swarm.wait_until(lambda: sum(path.stat().st_size for path in host.glob("volumes/*/_data/slow*")) == 8192)
+    power_failure(swarm, "db")
+    assert whole_files(swarm, "db") == {"fast", "fast-aio"}
 
 
 def test_a_data_folder_behaves_as_a_file_system(swarm: shoal.Swarm, host: Path, further_ids: None) -> None:

@@ -15,6 +15,8 @@ MESSAGE_BYTES_MAX = 1 << 18
 DATA_BYTES_MAX = 32_768
 """The maximum payload of one call. A response can carry several, up to ANSWER_DATA_BYTES_MAX."""
 ANSWER_DATA_BYTES_MAX = 131_072
+INODE_PADDING = 10**12
+"""As PADDING in shim/file_status.py."""
 
 STREAM, DATAGRAM = 1, 2
 SHUT_READING = 0
@@ -22,6 +24,7 @@ READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
 """Readiness bits. FINISHED: EOF was received. ENDED: writing is shut down, or the connection has failed."""
 
 Data = Annotated[bytes, Meta(max_length=DATA_BYTES_MAX + 32_768)]
+Size = Annotated[int, Meta(ge=0)]
 Port = Annotated[int, Meta(ge=0, le=65_535)]
 Path = Annotated[str, Meta(max_length=4096, pattern=r"\A(?!(?:.*/)?\.\.(?:/|\Z))[\x01-\xff]*\Z")]
 """A path with one character per byte (Latin-1), and without "..", so it stays inside the container."""
@@ -76,10 +79,14 @@ class Synced(Call, frozen=True, tag="synced"):
     path: Path
 
 
-class Emptied(Call, frozen=True, tag="emptied"):
-    """The program truncates a file to zero length, to rewrite it."""
+class Resized(Call, frozen=True, tag="resized"):
+    """The program has changed a file of ``before`` bytes: it wrote from ``start`` on, and left ``size``."""
 
-    path: Path
+    inode: Size
+    """The real number, plus INODE_PADDING."""
+    before: Size
+    start: Size
+    size: Size
 
 
 class Unlinked(Call, frozen=True, tag="unlinked"):
@@ -197,7 +204,7 @@ class Close(ChannelCall, frozen=True, tag="close"):
 
 
 EarlierCall = (
-    Nothing | Output | Handles | Synced | Emptied | Unlinked | SyncsItself | Inode | Resolve | NameOf
+    Nothing | Output | Handles | Synced | Resized | Unlinked | SyncsItself | Inode | Resolve | NameOf
     | OpenSocket | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken
     | SocketError | Shutdown | LocalAddress | Close | WritesRefused
 )  # fmt: skip

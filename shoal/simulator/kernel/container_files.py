@@ -23,6 +23,7 @@ from urllib.parse import quote
 
 from shoal.linux import syscalls
 from shoal.node.model.mount import MountPoint
+from shoal.node.model.torn_files import Sizes
 from shoal.node.programs.files import Files, Special
 from shoal.simulator.kernel.durable_folder import DurableFolder
 from shoal.simulator.kernel.fd_in_root import FdInRoot
@@ -207,6 +208,7 @@ class HostFolders:
         self._hidden = hidden
         self._wall: Callable[[], float] | None = None
         self._known: dict[str, FolderChanges] = {}
+        self._sizes: dict[int, Sizes] = {}
 
     def has(self, identity: str) -> bool:
         """Return whether a real program has ever run in the container with this ID."""
@@ -248,7 +250,7 @@ class HostFolders:
             changes.wall = self._wall
             changes.fill(files.unchanged)
             changes.update(sorted(files.storage.items()))
-            changes.record = DurableFolder(folder)
+            changes.record = DurableFolder(folder, self._sizes)
         else:
             changes.wall = self._wall
             changes.lay(files.unchanged)
@@ -268,6 +270,7 @@ class HostFolders:
                 self.remove(name)
             else:
                 changes.power_failed(rng)
+        self._sizes.clear()
 
 
 def of_machine(source: Path) -> Files:
@@ -295,11 +298,10 @@ def synced(files: Files, path: str) -> None:
             each.storage.record.all_synced()
 
 
-def emptied(files: Files, path: str) -> None:
-    """Record that a program has truncated a file to zero length."""
-    changes, location = _folder_of(files, path)
-    if changes is not None and changes.record is not None:
-        changes.record.emptied(location)
+def resized(files: Files, inode: int, before: int, start: int, size: int) -> None:
+    """Record that a program has written to a file or truncated it, as DurableFolder.resized does."""
+    if isinstance(files.storage, FolderChanges) and files.storage.record is not None:
+        files.storage.record.resized(inode, before, start, size)
 
 
 def unlinked(files: Files, path: str) -> None:

@@ -26,17 +26,17 @@ class DiskFault:
     delay_s: float = 0.0
     """The extra latency of each fsync."""
     error: int = 0
-    """The errno of each write and fsync, or 0."""
+    """EIO for each write and fsync, ENOSPC for writes that need a new block, or 0."""
     hits: int = 0
     """The number of calls that this fault has delayed or failed."""
     parts: tuple[DiskFault, ...] = ()
     """The active faults that this one combines."""
     id: str = ""
 
-    def count(self, calls: int = 1) -> None:
-        """Add hits to the faults in ``parts``: to those with an error if there are any, else to all."""
+    def count(self, calls: int = 1, *, is_delay: bool = False) -> None:
+        """Add hits to the faults in ``parts`` that have an error, or to those that have a delay."""
         for part in self.parts:
-            if part.error or not self.error:
+            if part.delay_s if is_delay else part.error:
                 part.hits += calls
 
 

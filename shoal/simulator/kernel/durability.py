@@ -4,37 +4,23 @@
                                       +-- random generator --> what is there when the host starts again
     now: as programs saw them last  --'
 
-The rules are those of ext4 with data=ordered (kernel: Documentation/filesystems/ext4/, admin-guide/ext4.rst;
-fsync(2); Pillai et al., All File Systems Are Not Created Equal, OSDI 2014):
-
-    synced and unchanged       as it was
-    new file                   missing, empty, cut anywhere, or whole: its blocks are allocated later
-    emptied and written again  old, empty, cut, or new: without fsync, this is a new file's content
-    longer                     the old part, and any part of the new one: the size follows the data
-    changed in place           each block old or new
-    renamed                    before or after, never half. The file itself may be empty, if it was not synced
-    created, removed           before or after, until the directory is synced
-
-ext4 writes names in the order in which they changed, and by default flushes a file that replaces another one.
-Other file systems do not, and programs must not rely on it. So each change is lost or kept by itself here.
+node/model/torn_files.py and changed_names.py draw the outcomes. This module applies them to snapshots.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from shoal.node.model.changed_names import ChangedNames
+from shoal.node.model.torn_files import BLOCK_BYTES, Sizes, Version, left_of
 
-BLOCK_BYTES = 4096
-ROOT = 0
-"""The inode number of the root directory."""
+ROOT = -1
+"""The inode number of the root directory. To ChangedNames, 0 means no inode."""
 
 Entry = tuple[int, str]
 """A directory entry: (inode of the directory, name)."""
-Change = list[Entry]
-"""Directory entries that change atomically."""
 Content = bytes | str | None
 """A file's bytes, a symlink's target, or None for a directory."""
 
@@ -48,85 +34,60 @@ class FileTree:
 
 
 def after_power_failure(
-    durable: FileTree, now: FileTree, emptied: Collection[int], rng: random.Random
+    durable: FileTree, now: FileTree, sizes: Mapping[int, Sizes], rng: random.Random
 ) -> list[tuple[str, int, Content]]:
     """Return (path, inode, content) for everything that survives a power failure.
 
-    ``emptied`` holds the inodes that were truncated to zero length since their last sync.
+    ``sizes`` has what is known of the files' sizes since their last sync, by inode.
     """
-    names = names_with(durable.names, now.names, lambda change: rng.random() < 0.5)
+    names = names_with(durable.names, now.names, lambda changed: changed.surviving(rng))
     contents: dict[int, Content] = {}
     for inode in sorted({*names.values()}):
-        if inode not in now.contents:  # its removal was lost
-            contents[inode] = durable.contents[inode]
-        elif inode not in durable.contents:
-            contents[inode] = _new_content(now.contents[inode], rng)
-        else:
-            before, after = durable.contents[inode], now.contents[inode]
-            contents[inode] = _changed_content(before, after, rng, is_emptied=inode in emptied)
+        before = durable.contents.get(inode, b"")
+        after = contents[inode] = now.contents.get(inode, before)  # without one, its removal was lost
+        if isinstance(before, bytes) and isinstance(after, bytes) and inode in now.contents:
+            contents[inode] = _content_left(before, after, sizes.get(inode), rng)
     return list(_paths(names, contents))
 
 
 def names_with(
-    before: Mapping[Entry, int], now: Mapping[Entry, int], is_kept: Callable[[Change], bool]
+    before: Mapping[Entry, int],
+    now: Mapping[Entry, int],
+    choose: Callable[[ChangedNames[Entry]], Iterable[Entry]],
 ) -> dict[Entry, int]:
-    """Apply to ``before`` the changes that ``is_kept`` selects, and the changes that they depend on."""
-    changes, changed = _changes(before, now), ChangedNames[Entry]()
+    """Apply to ``before`` the changes that ``choose`` selects, and the changes that they depend on."""
+    changed = ChangedNames[Entry]()
     directories = {directory for directory, _ in (*before, *now)}  # one that was always empty makes no cycle
-    for change in changes:
-        for entry in change:
-            is_directory = now.get(entry) in directories
-            changed.put(entry, before.get(entry, 0), now.get(entry, 0), is_directory=is_directory)
+    for entry, _ in before.items() ^ now.items():
+        changed.put(
+            entry, before.get(entry, 0), now.get(entry, 0), is_directory=now.get(entry) in directories
+        )
     names = dict(before)
-    for entry in sorted(changed.together(one for change in changes if is_kept(change) for one in change)):
+    for entry in sorted(changed.together(choose(changed))):
         names.pop(entry, None)
         if entry in now:
             names[entry] = now[entry]
     return names
 
 
-def _changes(before: Mapping[Entry, int], now: Mapping[Entry, int]) -> list[Change]:
-    """Group the entries that differ into atomic changes. Entries of one inode, as in a rename, form one."""
-    changes: dict[int, Change] = {}
-    for entry in sorted({entry for entry, _ in before.items() ^ now.items()}):
-        files = {names[entry] for names in (before, now) if entry in names}
-        merged = [entry]
-        for change in {id(changes[file]): changes[file] for file in sorted(files & {*changes})}.values():
-            merged += change
-        files |= {names[one] for one in merged for names in (before, now) if one in names}
-        changes |= dict.fromkeys(files, merged)
-    return list({id(change): change for change in changes.values()}.values())
-
-
-def _new_content(content: Content, rng: random.Random) -> Content:
-    if not isinstance(content, bytes):
-        return content
-    return rng.choice((b"", _cut(content, 0, rng), content))
-
-
-def _changed_content(before: Content, now: Content, rng: random.Random, *, is_emptied: bool) -> Content:
-    if before == now or not isinstance(before, bytes) or not isinstance(now, bytes):
+def _content_left(before: bytes, now: bytes, reported: Sizes | None, rng: random.Random) -> bytes:
+    if reported is None and before == now:
         return now
-    if is_emptied:
-        return rng.choice((before, _new_content(now, rng)))
-    if now.startswith(before):
-        return _cut(now, len(before), rng)
-    size = rng.choice((len(before), len(now)))
-    return b"".join(
-        _block(start, min(start + BLOCK_BYTES, size), *rng.sample((before, now), 2))
-        for start in range(0, size, BLOCK_BYTES)
-    )
+    sizes = Sizes(len(before))
+    if reported is not None:  # C code may have appended to the file before the first report
+        for step in ((min(len(before), reported.lowest), reported.lowest), *reported.steps):
+            sizes.add(*step)
+        sizes.is_overwritten = reported.is_overwritten
 
+    def read(at: int) -> bytes:
+        return now[at : at + BLOCK_BYTES]
 
-def _cut(content: bytes, kept: int, rng: random.Random) -> bytes:
-    """Truncate ``content`` to a random length of at least ``kept`` bytes."""
-    return content[: rng.randint(kept, len(content))]
-
-
-def _block(start: int, end: int, first: bytes, second: bytes) -> bytes:
-    """Return a block from ``first``, filled up from ``second`` where ``first`` is too short."""
-    piece = first[start:end]
-    return piece + second[start + len(piece) : end]
+    offsets = range(0, max(len(before), len(now)), BLOCK_BYTES)
+    blocks = {at: before[at : at + BLOCK_BYTES].ljust(BLOCK_BYTES, b"\0") for at in offsets}
+    left = left_of(Version(len(before), blocks), sizes, len(now), read, rng, must_lose=False)
+    if left is None:
+        return now
+    return b"".join(left.blocks.get(at) or read(at).ljust(BLOCK_BYTES, b"\0") for at in offsets)[: left.size]
 
 
 def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Iterator[tuple[str, int, Content]]:

@@ -6,40 +6,53 @@ import os
 import random
 import shutil
 import stat
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
 from shoal.linux import syscalls
+from shoal.node.model.changed_names import ChangedNames
+from shoal.node.model.torn_files import UNDO_BYTES_MAX, Sizes
 from shoal.simulator.kernel.durability import ROOT, Content, Entry, FileTree, after_power_failure, names_with
 from shoal.simulator.kernel.fd_in_root import FdInRoot
+
+RESIZED_MAX = 100_000
+"""For how many unsynced files of a host the sizes are remembered."""
 
 
 class DurableFolder:
     """The durable state of one directory tree. Its initial content counts as synced.
 
     The directory must be on a tmpfs: other file systems quickly reuse the inode numbers of removed files.
+    The folders of a host share ``sizes``, which has those of unsynced files by inode.
     """
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, folder: Path, sizes: dict[int, Sizes]) -> None:
+        self._folder, self._sizes = folder, sizes
         self._names: dict[Entry, int] = {}
         self._contents: dict[int, Content] = {}
         self._statuses: dict[int, os.stat_result] = {}
         """The durable mode and timestamps, by inode."""
-        self._emptied: set[int] = set()
+        self._grown = 0
+        """The bytes that were synced since the last look for removed files."""
         self.all_synced()
 
     def all_synced(self) -> None:
         """Record the whole current state as durable, as after sync(2)."""
         now, self._statuses = self._read()
         self._names, self._contents = dict(now.names), dict(now.contents)
-        self._emptied.clear()
+        for inode in now.contents:
+            self._sizes.pop(inode, None)
 
-    def emptied(self, path: str) -> None:
-        """Record a truncation to zero length, as by open(path, "w"). Paths are relative to the tree."""
-        with suppress(OSError):
-            self._emptied.add(self._inode(path))
+    def resized(self, inode: int, before: int, start: int, size: int) -> None:
+        """Record a call on any file of the host, as Sizes.add does. The file had ``before`` bytes."""
+        if inode not in self._sizes:
+            if len(self._sizes) >= RESIZED_MAX:
+                self._sizes.clear()
+            self._sizes[inode] = Sizes(before)
+        sizes = self._sizes[inode]
+        sizes.add(min(sizes.now, before), before)  # C code may have changed it
+        sizes.add(min(start, size), size)
 
     def unlinked(self, path: str) -> None:
         """Record the removal of a file as durable. Other changes to its directory stay unsynced."""
@@ -50,19 +63,38 @@ class DurableFolder:
                 del self._contents[inode], self._statuses[inode]
 
     def synced(self, path: str) -> None:
-        """Record an fsync of a file or directory, or a write with O_SYNC.
-
-        A new file's name becomes durable with the file; a rename only when its directory is synced.
-        """
+        """Record an fsync of a file or directory, or a write with O_SYNC. It covers its names."""
         try:
             with FdInRoot(self._folder, path, os.O_RDONLY | os.O_NONBLOCK) as fd:
                 inode, content, status = self._inode(path), _content_of(fd), os.fstat(fd)
+            parent, _, name = path.rstrip("/").rpartition("/")
+            is_named = self._names.get((self._inode(parent), name)) == inode
         except OSError:
             return  # it was unlinked while open, or is not a file
-        if (content is None or inode not in self._contents) and not self._adds_name(path, status):
-            self._names_synced(path, inode, with_all=content is None)
+        if inode in self._contents:
+            is_done = is_named and content is not None and status.st_nlink == 1
+        else:
+            is_done = self._adds_name(path, status)
+        if not is_done:
+            self._keep_names(lambda changed: changed.of(inode))
+        self._grown += len(content or "") - len(self._contents.get(inode) or "")
         self._contents[inode], self._statuses[inode] = content, status
-        self._emptied.discard(inode)
+        self._sizes.pop(inode, None)
+        if self._grown > UNDO_BYTES_MAX // 8:
+            self._grown = 0
+            self._limit_removed()
+
+    def _limit_removed(self) -> None:
+        """Make the removals of files durable, the largest first, until the others fit into UNDO_BYTES_MAX."""
+        present = {inside.inode() for _, inside in self._walk()}
+        removed = {inode: len(one or "") for inode, one in self._contents.items() if inode not in present}
+        left, kept = sum(removed.values()), []
+        for inode in sorted(removed, key=removed.__getitem__, reverse=True):
+            if left > UNDO_BYTES_MAX:
+                left -= removed[inode]
+                kept.append(inode)
+        if kept:
+            self._keep_names(lambda changed: [entry for inode in kept for entry in changed.of(inode)])
 
     def _adds_name(self, path: str, status: os.stat_result) -> bool:
         """Make a new file's name durable without a tree walk. Return False if other changes are involved."""
@@ -80,16 +112,10 @@ class DurableFolder:
         self._names[directory, name] = status.st_ino
         return True
 
-    def _names_synced(self, path: str, inode: int, *, with_all: bool) -> None:
-        """Make a new inode's name and its prerequisites durable; ``with_all`` adds a directory's entries."""
+    def _keep_names(self, choose: Callable[[ChangedNames[Entry]], Iterable[Entry]]) -> None:
+        """Make the changed names durable that ``choose`` selects, and their prerequisites."""
         found = list(self._walk())
-        names = {entry: inside.inode() for entry, inside in found}
-        wanted = {entry for entry in {*names, *self._names} if with_all and entry[0] == inode}
-        while path.strip("/") and inode not in self._contents:
-            path, _, name = path.rstrip("/").rpartition("/")
-            inode = self._inode(path)
-            wanted.add((inode, name))
-        self._names = names_with(self._names, names, lambda change: not wanted.isdisjoint(change))
+        self._names = names_with(self._names, {entry: inside.inode() for entry, inside in found}, choose)
         kinds = {inside.inode(): inside for _, inside in found}
         for inside in {*self._names.values()} - {*self._contents}:
             status = self._statuses[inside] = kinds[inside].stat(follow_symlinks=False)
@@ -102,7 +128,7 @@ class DurableFolder:
         """Rewrite the directory to what survives a power failure, and record that as durable."""
         durable = FileTree(self._names, self._contents)
         now, statuses = self._read()
-        left = after_power_failure(durable, now, self._emptied, rng)
+        left = after_power_failure(durable, now, self._sizes, rng)
         kept = {self._real_path(path): content for path, _, content in left}
         for location in reversed([Path(inside.path) for _, inside in self._walk()]):
             if location not in kept or (kept[location] is None) != _is_directory(location):

@@ -66,7 +66,7 @@ class Guest:
             calls.Handles: self._handles,
             calls.Taken: self._taken,
             calls.Synced: self._on_file(container_files.synced),
-            calls.Emptied: self._on_file(container_files.emptied),
+            calls.Resized: self._resized,
             calls.Unlinked: self._on_file(container_files.unlinked),
             calls.SyncsItself: self._on_file(container_files.syncs_itself),
             calls.Inode: lambda call: inodes.number(call.number),
@@ -126,12 +126,12 @@ class Guest:
                 self._streams.forward_c_output()
                 await self._process.stdout.drain()
                 await self._wait(call.until)
-            elif type(call) is calls.Synced and self._disk_fault().error:
+            elif type(call) is calls.Synced and self._disk_fault().error == errno.EIO:
                 self._disk_fault().count()
                 number = self._disk_fault().error
             else:
                 if type(call) is calls.Synced and (delay_s := self._disk_fault().delay_s):
-                    self._disk_fault().count()
+                    self._disk_fault().count(is_delay=True)
                     await self._process.clock.sleep(delay_s)
                 number, result = self._answer(call)
             now = self._process.clock.now()
@@ -202,6 +202,10 @@ class Guest:
 
     def _on_file(self, act: Callable[[Files, str], None]) -> CallHandler:
         return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
+
+    def _resized(self, call: calls.Resized) -> None:
+        inode = call.inode - calls.INODE_PADDING
+        container_files.resized(self._process.userland.files, inode, call.before, call.start, call.size)
 
     def _output(self, call: calls.Output) -> None:
         self._busy_bytes += len(call.data)

@@ -16,7 +16,7 @@ import stat
 from typing import Any
 
 from ...linux import syscalls
-from . import file_locks, file_times, simulation
+from . import file_locks, file_times, file_writes, simulation
 from .descriptors import error, fd_of, fd_table
 from .file_times import Watched, absolute
 from .simulation import queue_call
@@ -127,19 +127,17 @@ def _on_write(path: str, found: os.stat_result) -> None:
         posix.close(fd)
 
 
-def _emptied(file: Any, dir_fd: int | None = None) -> None:
-    """Report to the simulation that an existing file is about to be truncated by an open."""
-    if simulation.connection >= 0 and not isinstance(file, int):
-        path = absolute(file, dir_fd)
-        if os.access(path, os.F_OK):
-            queue_call(json.dumps(["emptied", encoded(os.path.realpath(path))]))
+def _emptied(found: os.stat_result | None, fd: int) -> None:
+    """Report that an open has truncated a file, which was as ``found``."""
+    if found is not None:
+        file_writes.report(found, found.st_size, posix.fstat(fd).st_size)
 
 
 def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """Replace os.open, tracking O_TRUNC, O_SYNC and files opened for writing."""
-    if flags & os.O_TRUNC:
-        _emptied(path, dir_fd)
+    found = file_writes.regular(path, dir_fd) if flags & os.O_TRUNC else None
     fd = posix.open(path, flags, mode, dir_fd=dir_fd)
+    _emptied(found, fd)
     if simulation.connection >= 0:
         file_locks.opened(fd)
         if flags & (file_times.WRITING | os.O_CREAT):
@@ -162,10 +160,10 @@ def install() -> None:
     real_open, real_pwritev = io.open, os.pwritev
 
     def open_file(file: Any, mode: str = "r", *arguments: Any, **named: Any) -> Any:
-        if "w" in mode:
-            _emptied(file)
+        found = file_writes.regular(file) if "w" in mode else None
         opened = real_open(file, mode, *arguments, **named)
         if not isinstance(file, int):
+            _emptied(found, opened.fileno())
             file_locks.opened(opened.fileno())
         return opened
 

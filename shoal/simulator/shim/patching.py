@@ -34,6 +34,7 @@ from . import (  # noqa: E402
     file_locks,
     file_status,
     file_times,
+    file_writes,
     full_disk,
     kernel_pipes,
     names,
@@ -141,6 +142,7 @@ def install() -> None:
     refused_modules.install()
     clock.install()
     full_disk.install()
+    file_writes.install()
     descriptors.install()
     directories.install()
     file_times.install()

@@ -21,7 +21,7 @@ from . import clock, full_disk, kernel_pipes, randomness, simulation
 from .accounting import cpu_time
 from .descriptors import FileDescription, RawFile, add, fd_table, refuse
 from .file_times import Watched, absolute
-from .full_disk import Unbuffered
+from .file_writes import Unbuffered
 from .simulation import READABLE, WRITABLE, Clock
 from .threads import count_poll
 

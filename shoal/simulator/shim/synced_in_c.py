@@ -6,7 +6,7 @@ import os
 import posix
 from typing import Any
 
-from . import durability, file_times
+from . import durability, file_times, file_writes
 from .after_import import after_import
 
 NDBM_SUFFIXES = (".db", ".dir", ".pag")
@@ -33,6 +33,13 @@ def _patch_mmap(module: Any) -> None:
             super().flush(*arguments, **named)
             if self._file is not None:
                 durability.sync_file(*self._file)
+
+        def resize(self, size: int, /) -> None:
+            """Resize the mapping, and report that its file is truncated."""
+            before = 0 if self._file is None else self.size()
+            super().resize(size)
+            if self._file is not None:
+                file_writes.report(self._file[1], before, self.size())
 
     Mapping.__module__, Mapping.__name__ = "mmap", "mmap.mmap"  # as repr shows it
     module.mmap = Mapping

@@ -152,6 +152,7 @@ containers:
                 time.sleep(1)
                 before = time.monotonic()
                 try:
+                    os.write(file.fileno(), bytes(4096))
                     os.fsync(file.fileno())
                 except OSError as error:
                     print(error.strerror, flush=True)

@@ -16,9 +16,9 @@ from collections.abc import Callable
 from struct import Struct, pack, unpack_from
 from typing import NamedTuple
 
+from ....model.torn_files import BLOCK_BYTES
 from .folder import Folder
 from .inodes import Inode
-from .undo_log import BLOCK_BYTES
 
 ROOT = 1
 """The node id of the root. That of any other inode is its number."""

@@ -32,7 +32,7 @@ class DiskFault:
     delay_s: float
     """The extra latency of each sync."""
     error: int
-    """The errno of each write and sync, or 0."""
+    """EIO for each write and sync, ENOSPC for writes that need a new block, or 0."""
 
 
 class FaultFile:

@@ -15,13 +15,14 @@ from collections.abc import Iterator
 from shoal.linux import syscalls
 
 from ....model.changed_names import ChangedNames
+from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
 from .inodes import Inode, Inodes
-from .undo_log import BLOCK_BYTES, Entry, UndoLog
+from .undo_log import ZEROS, Entry, UndoLog
 
-BLOCK_BYTES_MAX = 64 << 20
+BLOCK_BYTES_MAX = UNDO_BYTES_MAX
 CHANGES_MAX = 100_000
-"""The limits of the log: old blocks; and changed files, names and owners. Beyond them it keeps changes
-without a sync, as a kernel writes back when it has too many dirty pages."""
+"""The limits of the log: old blocks and removed files; and changed files, names and owners. Beyond them it
+keeps changes without a sync, as a kernel writes back when it has too many dirty pages."""
 _NEW = b"new"
 
 
@@ -33,53 +34,69 @@ class Folder:
         self.written_back = 0
         """How often a limit of the log has made it keep changes."""
         self._names: ChangedNames[Entry] = ChangedNames()
+        self._removed: dict[int, int] = {}
+        """The bytes of each file that stays in the trash only because its removal can be lost."""
+        self._removed_bytes = 0
 
     # -- content ----------------------------------------------------------------------------------
 
     def write(self, inode: Inode, offset: int, data: bytes | memoryview) -> int:
         """Write to a file, as pwrite(2) does."""
         file = self.inodes.fd(inode)
-        synced = self.log.files.get(inode.number)
-        if synced is None or offset < synced.size:
-            self._save(inode.number, file, offset, offset + len(data))
+        size = self._save(inode.number, file, offset, offset + len(data))
+        self._resized(inode.number, offset, max(size, offset + len(data)))
         return os.pwrite(file, data, offset)
 
     def truncate(self, inode: Inode, size: int) -> None:
         """Set the size of a file."""
         file = self.inodes.fd(inode)
-        self._save(inode.number, file, size, 1 << 63)
+        if size > self._save(inode.number, file, size, 1 << 63, is_cut=True):
+            self._resized(inode.number, size, size)
         os.ftruncate(file, size)
-        if not size and inode.number in self.log.files:
-            self.log.emptied(inode.number)
+        self._resized(inode.number, size, size)
 
     def allocate(self, inode: Inode, mode: int, offset: int, length: int) -> None:
         """Allocate or zero a part of a file, as fallocate(2) does."""
-        file = self.inodes.fd(inode)
+        file, end = self.inodes.fd(inode), offset + length
         zeroes = mode & ~syscalls.FALLOC_FL_KEEP_SIZE
-        self._save(inode.number, file, offset, offset + length if zeroes else offset)
+        size = self._save(inode.number, file, offset, end if zeroes else offset, is_cut=True)
+        if zeroes:
+            self._resized(inode.number, offset, size)
+        if end > size and not mode & syscalls.FALLOC_FL_KEEP_SIZE:
+            self._resized(inode.number, end, end)
         syscalls.fallocate(file, mode, offset, length)
 
-    def _save(self, number: int, file: int, start: int, end: int) -> None:
-        """Log the size of a file, and its old blocks between two offsets."""
-        log = self.log
-        if log.block_bytes > BLOCK_BYTES_MAX:
-            self.written_back += 1
-            log.keep_file(max(log.files, key=lambda each: len(log.files[each].blocks)))
+    def _resized(self, number: int, start: int, size: int) -> None:
+        """Log a size: a greater one before its call, a smaller one after it. So SIGKILL invents none."""
+        if number in self.log.files:
+            self.log.resized(number, min(start, size), size)
+
+    def _save(self, number: int, file: int, start: int, end: int, *, is_cut: bool = False) -> int:
+        """Log the size of a file, and its old blocks between two offsets. Return the size.
+
+        Behind the synced size the old blocks are zeros, which matter only if the call brings data.
+        """
+        log, size = self.log, os.lseek(file, 0, os.SEEK_END)
+        self._limit_bytes()
         if (synced := log.files.get(number)) is None:
             self._make_room()
-            synced = log.file_changes(number, os.lseek(file, 0, os.SEEK_END))
-        end = min(end, synced.size)
+            synced = log.file_changes(number, size)
+        log.resized(number, size, size)  # the last call may have failed
+        end = min(end, size, synced.size if is_cut else size)
         if end - start > BLOCK_BYTES_MAX:
             self.written_back += 1
             log.keep_file(number)
         elif start < end:
             blocks = {
                 at: os.pread(file, min(BLOCK_BYTES, synced.size - at), at).ljust(BLOCK_BYTES, b"\0")
+                if at < synced.size
+                else ZEROS
                 for at in range(start - start % BLOCK_BYTES, end, BLOCK_BYTES)
                 if at not in synced.blocks
             }
             if blocks:
                 log.blocks_change(number, blocks)
+        return size
 
     def set_owner(self, inode: Inode, mode: int, uid: int, gid: int) -> None:
         """Change mode and owner; -1 leaves one as it is."""
@@ -187,32 +204,64 @@ class Folder:
         log = self.log
         log.keep_file(inode.number)
         log.keep_owners()
-        if log.names and (entries := self._names.together(self._names.of(inode.number))):
+        self._keep_names(inode.number)
+
+    def _keep_names(self, number: int) -> None:
+        log = self.log
+        if log.names and (entries := self._names.together(self._names.of(number))):
             removed = {log.names[entry] for entry in entries}
             log.keep_names(entries)
             for entry in entries:
                 self._names.remove(entry)
-            for number in removed:
-                self.release(number)
+            for each in removed:
+                self._release(each)
 
     def sync_all(self) -> None:
         """Keep everything."""
         self.log.keep_all()
         self._names = ChangedNames()
         for number in list(self.inodes.trashed):
-            self.release(number)
+            self._release(number)
 
     def release(self, number: int) -> None:
         """Delete an inode from the trash, unless the kernel uses it or a power failure can bring it back."""
+        self._release(number)
+        self._limit_bytes()
+
+    def _release(self, number: int) -> None:
         inodes = self.inodes
+        self._removed_bytes -= self._removed.pop(number, 0)
         inode = inodes.trashed.get(number)
-        if inode is None or inode.lookups or self._names.can_return(number):
+        if inode is None or inode.lookups:
             return
-        if inode.is_directory or os.fstat(inodes.fd(inode)).st_nlink == 1:  # a new file can get its number
+        found = os.stat(inode.name, dir_fd=inodes.fd(inodes.trash), follow_symlinks=False)
+        is_last = inode.is_directory or found.st_nlink == 1
+        if self._names.can_return(number):
+            if is_last:
+                self._removed[number] = found.st_blocks * 512
+                self._removed_bytes += self._removed[number]
+            return
+        if is_last:  # a new file can get its number
             self.log.keep_file(number)
             if number in self.log.owners:
                 self.log.keep_owners()
         inodes.delete(inode, inodes.trash, inode.name)
+
+    def _limit_bytes(self) -> None:
+        """Keep the changes that cost most, if the log is full. An eighth is freed, so that this is rare."""
+        log = self.log
+        if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
+            return
+        self.written_back += 1
+        costs = {number: synced.cost for number, synced in log.files.items()}
+        costs |= {number: size + costs.get(number, 0) for number, size in self._removed.items()}
+        for number in sorted(costs, key=costs.__getitem__, reverse=True):
+            if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX * 7 // 8:
+                return
+            if number in self._removed:
+                self._keep_names(number)
+            else:
+                log.keep_file(number)
 
     def _make_room(self) -> None:
         if len(self.log.files) + len(self.log.names) + len(self.log.owners) >= CHANGES_MAX:

@@ -4,8 +4,7 @@
 
 The log then describes a state, not steps. So after another power failure the undoing is simply repeated.
 
-The outcomes are those of shoal/simulator/kernel/durability.py, except that no file keeps all of its unsynced
-content: a live run has no thousand seeds to find the loss.
+node/model/torn_files.py and changed_names.py draw the outcomes. No file keeps all of its unsynced content.
 """
 
 from __future__ import annotations
@@ -13,11 +12,13 @@ from __future__ import annotations
 import os
 import random
 import stat
+from functools import partial
 
 from ....model.changed_names import ChangedNames
+from ....model.torn_files import BLOCK_BYTES, Sizes, Version, left_of
 from .folder import set_owner
 from .inodes import Inode, Inodes
-from .undo_log import BLOCK_BYTES, Entry, Synced, UndoLog
+from .undo_log import Entry, Synced, UndoLog
 
 
 def recover(inodes: Inodes, log: UndoLog, rng: random.Random) -> list[str]:
@@ -79,18 +80,19 @@ def _decide(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: random.R
         log.owners = {}
     for number, synced in list(log.files.items()):
         inodes.trim()
-        if (left := _torn(inodes.fd(found[number]), synced, rng)) is None:
+        file = inodes.fd(found[number])
+        old, read = Version(synced.size, synced.blocks), partial(os.pread, file, BLOCK_BYTES)
+        if (left := left_of(old, synced.sizes, os.fstat(file).st_size, read, rng, must_lose=True)) is None:
             del log.files[number]
         else:
-            log.files[number] = left
+            log.files[number] = Synced(left.size, Sizes(left.size), dict(left.blocks))
     log.is_decided = True
     log.rewrite()
 
 
 def _kept_names(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: random.Random) -> set[Entry]:
-    """Choose the changed entries that survive. Each change is lost or kept by itself."""
+    """Choose the changed entries that survive."""
     names, kept = ChangedNames[Entry](), set()
-    changes: dict[int, Entry] = {}
     for entry, before in log.names.items():
         inodes.trim()
         inode = inodes.find(found[entry[0]], entry[1])
@@ -99,46 +101,7 @@ def _kept_names(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: rand
             kept.add(entry)
         else:
             names.put(entry, before, now, is_directory=bool(inode and inode.is_directory))
-            changes[before or now] = entry
-    return kept | names.together(entry for entry in changes.values() if rng.random() < 0.5)
-
-
-def _cut(synced: int, size: int, rng: random.Random) -> int:
-    """Choose a size that lacks at least a tenth of the unsynced bytes: the last few may be unconfirmed."""
-    return rng.randint(synced, synced + (size - synced) * 9 // 10)
-
-
-def _torn(file: int, synced: Synced, rng: random.Random) -> Synced | None:
-    """Choose the size that a file gets, and the old blocks. Return None if it is as it was synced."""
-    size = os.fstat(file).st_size
-    changed = {
-        at: old
-        for at, old in synced.blocks.items()
-        if at < synced.size
-        and os.pread(file, min(BLOCK_BYTES, synced.size - at), at) != old[: synced.size - at]
-    }
-    if not changed and size == synced.size:
-        return None
-    whole = Synced(synced.size, changed)
-    if rng.random() < 0.5:
-        return whole
-    if synced.is_emptied:
-        return Synced(rng.choice((0, _cut(0, size, rng)))) if size else whole
-    if not changed:
-        return Synced(_cut(synced.size, size, rng)) if size > synced.size else whole
-    new_size, surely = rng.choice((synced.size, size)), rng.choice(list(changed))
-    blocks = {
-        at: old
-        for at, old in changed.items()
-        if at < new_size and (at == surely or rng.random() < 0.5 or size < min(at + BLOCK_BYTES, new_size))
-    }
-    # An old last block ends at the old size. What was appended to it stays.
-    last = synced.size - synced.size % BLOCK_BYTES
-    if last in blocks:
-        blocks[last] = blocks[last][: synced.size - last] + os.pread(file, BLOCK_BYTES, synced.size)
-        blocks[last] = blocks[last][:BLOCK_BYTES]
-    is_same = all(os.pread(file, len(old), at) == old[: size - at] for at, old in blocks.items())
-    return whole if new_size == size and is_same else Synced(new_size, blocks)
+    return kept | names.surviving(rng)
 
 
 def _undo_content(inodes: Inodes, log: UndoLog, found: dict[int, Inode]) -> None:

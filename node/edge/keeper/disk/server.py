@@ -9,6 +9,8 @@ import time
 from dataclasses import dataclass
 from struct import Struct, iter_unpack, pack, unpack_from
 
+from shoal.linux import reserved_space
+
 from . import status
 from .calls import WRITE_BYTES_MAX, Handler, InodeCalls, KernelInodes, NameCalls, Request
 from .fault_files import Faults
@@ -20,12 +22,11 @@ HEAL_S = 0.05
 """How soon a delayed sync is answered after its fault was healed."""
 
 _IN, _OUT = Struct("=4xIQQIII4x"), Struct("=IiQ")
-_WRITE_IN, _WRITE_OUT = Struct("=8xQII8xI4x"), Struct("=I4x")
+_WRITE_IN, _WRITE_OUT = Struct("=8xQII16x"), Struct("=I4x")
 _DATA = _IN.size + _WRITE_IN.size
 _LOOKUP, _FORGET, _WRITE, _STATFS, _FSYNC, _FSYNCDIR = 1, 2, 16, 17, 20, 30
 _INTERRUPT, _BATCH_FORGET, _FALLOCATE = 36, 42, 43
 _FROM_CACHE, _PUNCH_HOLE = 1, 2
-_DIRECT_SYNC = os.O_DIRECT | os.O_DSYNC
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,29 +117,34 @@ class Server:
             return self._known.entry(inode)
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
 
-    def _refuse(self) -> None:
-        """Raise OSError if the disk is full or failing."""
-        if active := self._faults.active():
-            errors = {name: fault.error for name, fault in active.items() if fault.error}
-            for name in errors:
-                self._faults.count(name)
-            if errors:
-                raise OSError(min(errors.values()), "a fault refuses it")
+    def _refuse(self, inode: Inode, offset: int = 0, length: int = 0, *, is_whole: bool = False) -> int:
+        """Return how many bytes the disk takes. Raises OSError if it is failing, or too full for any."""
+        active = self._faults.active()
+        if not active or not (errors := {name: one.error for name, one in active.items() if one.error}):
+            return length
+        room, error = 0, min(errors.values())
+        if error == errno.ENOSPC:
+            room = length and reserved_space.room(self._folder.inodes.fd(inode), offset, length)
+            if room == length:
+                return length
+        for name in errors:
+            self._faults.count(name)
+        if is_whole or not room:
+            raise OSError(error, "a fault refuses it")
+        return room
 
     def _write(self, inode: Inode, view: memoryview) -> bytes:
-        offset, size, how, flags = _WRITE_IN.unpack_from(view, _IN.size)
+        offset, size, how = _WRITE_IN.unpack_from(view, _IN.size)
         if not how & _FROM_CACHE:  # the kernel would drop a refused page of a mapping, and never retry
-            self._refuse()
+            size = self._refuse(inode, offset, size)
         done = self._folder.write(inode, offset, view[_DATA : _DATA + size])
         self._counters[status.WRITES] += 1
-        if flags & _DIRECT_SYNC == _DIRECT_SYNC:  # no FSYNC follows an asynchronous one
-            self._folder.sync(inode)
         return _WRITE_OUT.pack(done)
 
     def _fallocate(self, request: Request) -> bytes:
         offset, length, mode = unpack_from("=8xQQI", request.body)
         if not mode & _PUNCH_HOLE:
-            self._refuse()
+            self._refuse(request.inode, offset, length, is_whole=True)
         self._folder.allocate(request.inode, mode, offset, length)
         return b""
 
@@ -155,7 +161,7 @@ class Server:
         if is_relayed and not inode.is_directory:  # it only makes the kernel send the pages of mappings
             self._answer(unique)
             return
-        self._refuse()
+        self._refuse(inode)
         is_overdue = thread == self._relay  # its caller has gone on already
         active = {} if is_overdue else self._faults.active()
         if active and (delays := {name: fault.delay_s for name, fault in active.items() if fault.delay_s}):

@@ -12,7 +12,8 @@ import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-BLOCK_BYTES = 4096
+from ....model.torn_files import BLOCK_BYTES, Sizes
+
 GARBAGE_BYTES_MAX = 4 << 20
 """The file is rewritten when it has doubled and grown by this much."""
 FILE_BYTES_MAX = 1 << 30
@@ -25,10 +26,11 @@ Owner = tuple[int, int, int]
 
 _HEAD = struct.Struct("<BQQI")
 """The kind of a record, an inode, a number, and the length of the data that follow."""
-_ENTRY, _OWNER = struct.Struct("<QH"), struct.Struct("<III")
+_ENTRY, _OWNER, _START = struct.Struct("<QH"), struct.Struct("<III"), struct.Struct("<q")
 _ORIGIN, _SIZE, _BLOCK, _EMPTIED, _SYNCED, _NAME, _NAMES_KEPT, _OWNED, _OWNERS_KEPT, _DECIDED = range(10)
-_REPLACING = 10
-_BLOCK_OVERHEAD_BYTES = 128
+_REPLACING, _RESIZED = 10, 11
+_OVERHEAD_BYTES = 128
+"""The memory for the bookkeeping of a block, or for a step of a size."""
 _NAME_OF_FILE, _NAME_OF_NEXT = "log", "log.new"
 
 
@@ -37,10 +39,11 @@ class Synced:
     """What a changed file was like at its last sync."""
 
     size: int
+    sizes: Sizes
     blocks: dict[int, bytes] = field(default_factory=dict)
     """The old content of each changed block, by its offset. The last one is filled up with zeros."""
-    is_emptied: bool = False
-    """Whether the file was truncated to length 0 since."""
+    cost: int = 0
+    """The memory that blocks and sizes take."""
 
 
 class UndoLog:
@@ -59,7 +62,7 @@ class UndoLog:
         self.is_decided = False
         """Whether a power failure has chosen what it keeps. All that is left must be undone."""
         self.block_bytes = 0
-        """The memory that the old blocks take."""
+        """The memory that the old blocks and sizes of all files take."""
         self._directory = directory
         self._origin = _record(_ORIGIN, 0, 0, origin)
         self._file = -1
@@ -74,7 +77,7 @@ class UndoLog:
     def file_changes(self, inode: int, size: int) -> Synced:
         """Record the size of a file, before its first change since a sync."""
         self._append(_HEAD.pack(_SIZE, inode, size, 0))
-        self.files[inode] = synced = Synced(size)
+        self.files[inode] = synced = Synced(size, Sizes(size))
         return synced
 
     def blocks_change(self, inode: int, blocks: dict[int, bytes]) -> None:
@@ -83,10 +86,11 @@ class UndoLog:
         for offset, block in blocks.items():
             _add_block(self, inode, offset, block)
 
-    def emptied(self, inode: int) -> None:
-        """Record that a changed file was truncated to length 0."""
-        self._append(_record(_EMPTIED, inode))
-        self.files[inode].is_emptied = True
+    def resized(self, inode: int, start: int, size: int) -> None:
+        """Record a call on a changed file, as Sizes.add does."""
+        if self.files[inode].sizes.is_changed_by(start, size):
+            self._append(_size_record(inode, start, size))
+            _add_size(self, inode, start, size)
 
     def keep_file(self, inode: int) -> None:
         """Record that the content of a file is on the disk."""
@@ -150,8 +154,10 @@ class UndoLog:
         for inode, synced in self.files.items():
             yield _record(_SIZE, inode, synced.size)
             yield from _block_records(inode, synced.blocks)
-            if synced.is_emptied:
-                yield _record(_EMPTIED, inode)
+            sizes = synced.sizes
+            yield from (_size_record(inode, *step) for step in ((sizes.lowest, sizes.lowest), *sizes.steps))
+            if sizes.is_overwritten:
+                yield _size_record(inode, -1, sizes.now)
         for (directory, name), inode in self.names.items():
             yield _record(_NAME, directory, inode, name)
         for inode, owner in self.owners.items():
@@ -196,11 +202,11 @@ class UndoLog:
 
 def _apply(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> None:
     if kind == _SIZE:
-        log.files[inode] = Synced(number)
+        log.files[inode] = Synced(number, Sizes(number))
     elif kind == _BLOCK:
         _add_block(log, inode, number, data or ZEROS)
-    elif kind == _EMPTIED:
-        log.files[inode].is_emptied = True
+    elif kind in (_RESIZED, _EMPTIED):  # version 0.4 wrote the second, which has only zeros
+        _add_size(log, inode, _START.unpack(data)[0] if data else 0, number)
     elif kind == _SYNCED:
         _drop_file(log, inode)
     elif kind == _NAME:
@@ -221,12 +227,23 @@ def _apply(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> Non
 
 def _add_block(log: UndoLog, inode: int, offset: int, block: bytes) -> None:
     log.files[inode].blocks[offset] = kept = ZEROS if block == ZEROS else block
-    log.block_bytes += _cost(kept)
+    _add_cost(log, inode, _OVERHEAD_BYTES + (0 if kept is ZEROS else BLOCK_BYTES))
+
+
+def _add_size(log: UndoLog, inode: int, start: int, size: int) -> None:
+    sizes = log.files[inode].sizes
+    before = len(sizes.steps)
+    sizes.add(start, size)
+    _add_cost(log, inode, (len(sizes.steps) - before) * _OVERHEAD_BYTES)
+
+
+def _add_cost(log: UndoLog, inode: int, cost: int) -> None:
+    log.files[inode].cost += cost
+    log.block_bytes += cost
 
 
 def _drop_file(log: UndoLog, inode: int) -> None:
-    if blocks := log.files.pop(inode).blocks:
-        log.block_bytes -= sum(map(_cost, blocks.values()))
+    log.block_bytes -= log.files.pop(inode).cost
 
 
 def _drop_names(log: UndoLog, data: bytes) -> None:
@@ -246,5 +263,5 @@ def _block_records(inode: int, blocks: dict[int, bytes]) -> Iterator[bytes]:
     return (_record(_BLOCK, inode, at, b"" if block == ZEROS else block) for at, block in blocks.items())
 
 
-def _cost(block: bytes) -> int:
-    return _BLOCK_OVERHEAD_BYTES + (0 if block is ZEROS else BLOCK_BYTES)
+def _size_record(inode: int, start: int, size: int) -> bytes:
+    return _record(_RESIZED, inode, size, _START.pack(start))

@@ -11,11 +11,11 @@ def test_moves_of_directories_never_lose_a_synced_file():
     now = {(ROOT, "b"): 2, (2, "c"): 3, (3, "a"): 1, (3, "file"): 4}  # mv a/b b; mv a b/c/a
     for seed in range(20):
         left = after_power_failure(
-            FileTree(before, contents), FileTree(now, contents), (), random.Random(seed)
+            FileTree(before, contents), FileTree(now, contents), {}, random.Random(seed)
         )
         assert {inode: content for _, inode, content in left} == contents
 
 
 def test_a_directory_is_removed_only_after_its_file_has_moved_out():
     before, now = {(ROOT, "a"): 1, (1, "file"): 2}, {(ROOT, "file"): 2}
-    assert names_with(before, now, lambda change: (ROOT, "a") in change) == now
+    assert names_with(before, now, lambda _: [(ROOT, "a")]) == now

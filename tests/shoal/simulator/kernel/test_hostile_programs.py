@@ -18,13 +18,13 @@ SPEAKS_BY_ITSELF = """
     texts, data = ["", ".", "a..b", "%", "x" * 255, "\\u00e9"], ["", "aGk=", "aGlo" * 3000]
     calls = {
         "nothing": [], "output": [[1, 2], data], "handles": [range(1, 65), flags], "synced": [texts],
-        "emptied": [texts], "syncs_itself": [texts], "resolve": [numbers, texts], "name_of": [numbers, hosts],
+        "syncs_itself": [texts], "resolve": [numbers, texts], "name_of": [numbers, hosts],
         "socket": [numbers, [1, 2]], "bind": [numbers, hosts, ports], "listen": [numbers, numbers],
         "accept": [numbers, numbers], "connect": [numbers, hosts, ports], "send": [numbers, data],
         "send_to": [numbers, data, hosts, ports], "receive": [numbers], "receive_from": [numbers],
         "taken": [numbers], "error": [numbers], "shutdown": [numbers, [0, 1, 2]], "local_address": [numbers],
         "close": [numbers, flags], "inode": [[0, 5, 2**63 - 1]], "unlinked": [texts],
-        "wait": [[0, 0.1, -5, 5e-324]],
+        "resized": [[0, 10**12 + 5000, 2**63 - 1]] * 4, "wait": [[0, 0.1, -5, 5e-324]],
     }
 
     def call(names):

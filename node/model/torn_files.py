@@ -1,0 +1,154 @@
+"""Decides what a power failure leaves of a file. Simulations and data folders share it, and changed_names.py.
+
+It follows ext4 with data=ordered, and XFS. docs/disks.md says where it differs from them.
+
+    size      one that the file has had since its sync, or a multiple of 512 within an appending write
+    blocks    each overwritten one is old or new. An old one has zeros behind the old size
+    the end   can be zeros: ext4 does not order size and data within a block that is allocated already
+    truncate  is lost or kept as a whole
+
+Sources: Linux Documentation/admin-guide/ext4.rst; fsync(2); Pillai et al., All File Systems Are Not Created
+Equal, OSDI 2014.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+SECTOR_BYTES, BLOCK_BYTES = 512, 4096
+STEPS_MAX = 32
+"""How many growing calls are remembered for a file. Beyond that, earlier ones are merged."""
+UNDO_BYTES_MAX = 64 << 20
+"""How much old data is held for a folder, so that a power failure can bring it back."""
+
+Read = Callable[[int], bytes]
+"""Returns the block at an offset, as the file has it now. The last one is short."""
+
+
+@dataclass(slots=True)
+class Sizes:
+    """The sizes that a file has had since its last sync."""
+
+    lowest: int
+    steps: list[tuple[int, int]] = field(default_factory=list)
+    """(start, end) of each call that made it longer: it wrote between them, and left a hole before."""
+    is_overwritten: bool = False
+
+    @property
+    def now(self) -> int:
+        """The latest size."""
+        return self.steps[-1][1] if self.steps else self.lowest
+
+    def is_changed_by(self, start: int, size: int) -> bool:
+        """Return whether ``add`` would record anything."""
+        return size != self.now or (start < size and not self.is_overwritten)
+
+    def add(self, start: int, size: int) -> None:
+        """Record a call that wrote from ``start`` on, and left ``size``. A truncate has start == size."""
+        now = self.now
+        self.is_overwritten |= start < min(now, size)
+        if size < now:
+            cut = [(min(first, size), size) for first, end in self.steps if end >= size][:1]
+            self.steps = [step for step in self.steps if step[1] < size] + cut if size > self.lowest else []
+            self.lowest = min(self.lowest, size)
+        elif size > now:
+            if len(self.steps) >= STEPS_MAX:
+                self.steps = list(map(_merged, self.steps[::2], self.steps[1::2]))
+            self.steps.append((max(start, now), size))
+
+    def at_most(self, limit: int) -> int:
+        """Return the greatest size up to ``limit`` that the disk can have. It is at least ``lowest``."""
+        size, sector = self.lowest, limit - limit % SECTOR_BYTES
+        for start, end in self.steps:
+            if end > limit:
+                return sector if sector > start else size
+            size = end
+        return size
+
+    def filled(self) -> list[tuple[int, int]]:
+        """Return the ranges that the file got without an append: its synced part, and its holes."""
+        ends = [self.lowest, *(end for _, end in self.steps)]
+        holes = [(end, start) for end, (start, _) in zip(ends, self.steps, strict=False) if end < start]
+        return [(0, self.lowest), *holes]
+
+
+def _merged(first: tuple[int, int], second: tuple[int, int]) -> tuple[int, int]:
+    return (first[0], second[1]) if first[1] == second[0] < second[1] else second
+
+
+@dataclass(frozen=True, slots=True)
+class Version:
+    """A file, as its difference from the present one: write the blocks, then truncate to the size."""
+
+    size: int
+    blocks: Mapping[int, bytes]
+    """By offset. Each has BLOCK_BYTES, with zeros behind the end of the file."""
+
+
+def left_of(
+    synced: Version, sizes: Sizes, size: int, read: Read, rng: random.Random, *, must_lose: bool
+) -> Version | None:
+    """Choose what is left of a file that has ``size`` now. Return None if that is the present file.
+
+    ``synced`` needs each block that was overwritten or cut off, also in a hole behind its size. What
+    ``sizes`` lacks counts as one call. With ``must_lose``, a file never keeps all of its changes.
+    """
+
+    def differing(version: Version) -> Version | None:
+        blocks = {
+            at: block
+            for at, block in version.blocks.items()
+            if at < version.size and block[: version.size - at] != _padded(read(at))[: version.size - at]
+        }
+        return Version(version.size, blocks) if blocks or version.size != size else None
+
+    sizes.add(min(sizes.now, size), size)
+    old = differing(synced)
+    if old is None and sizes.lowest == size:
+        return None
+    fate = rng.random()
+    if fate < 0.25:
+        return old
+    if fate < 0.5 and not must_lose:
+        return None
+    if sizes.lowest < synced.size and rng.random() < 1 / 3:
+        left = differing(_before_truncate(synced, sizes.lowest, rng))
+    else:
+        # The last few bytes may be unconfirmed, and a live run has no thousand seeds to find the loss.
+        most = sizes.lowest + (size - sizes.lowest) * 9 // 10 if must_lose else size
+        left = differing(_torn(synced, sizes, most, read, rng))
+    return old if left is None and must_lose else left
+
+
+def _before_truncate(synced: Version, lowest: int, rng: random.Random) -> Version:
+    """Lose a truncate to ``lowest``, and all that was written behind it."""
+    blocks = {at: old for at, old in synced.blocks.items() if at + BLOCK_BYTES > lowest or rng.random() < 0.5}
+    return Version(synced.size, blocks)
+
+
+def _torn(synced: Version, sizes: Sizes, most: int, read: Read, rng: random.Random) -> Version:
+    """Keep the truncates that shortened it, some overwritten blocks, and appended data up to ``most``."""
+    overwritten, filled = {}, sizes.filled()
+    for at, block in synced.blocks.items():
+        old, new = _padded(block[: max(0, sizes.lowest - at)]), _padded(read(at))
+        parts = (slice(max(0, start - at), end - at) for start, end in filled if end > at)
+        if any(old[part] != new[part] for part in parts):
+            overwritten[at] = old
+    blocks = {at: old for at, old in overwritten.items() if rng.random() < 0.5}
+    if overwritten and rng.random() < 0.5:
+        return Version(sizes.now, blocks)
+    end = sizes.at_most(rng.randint(sizes.lowest, most))
+    last = end - end % BLOCK_BYTES
+    # After an overwrite, nobody knows what the block had at the end of an earlier call.
+    is_known = end == sizes.lowest or not (sizes.is_overwritten or last in overwritten)
+    if end > last and is_known and rng.random() < 0.5:
+        blocks[last] = overwritten.get(last) or _padded(read(last)[: end - last])
+        most = min(sizes.now, last + BLOCK_BYTES)
+        end = sizes.at_most(rng.choice((most, rng.randint(end, most))))
+    return Version(end, blocks)
+
+
+def _padded(block: bytes) -> bytes:
+    return block.ljust(BLOCK_BYTES, b"\0")

@@ -1,0 +1,50 @@
+"""Finds out how much of a write needs no new block, so that a full disk takes it."""
+
+from __future__ import annotations
+
+import errno
+import os
+
+BLOCK_BYTES = 4096
+
+
+def room(fd: int, offset: int, length: int) -> int:
+    """Return how many of ``length`` bytes at ``offset`` fit into the blocks that a regular file has.
+
+    lseek(2) shows reserved space as a hole, and tmpfs has no FIEMAP. So a file's reserved blocks count for
+    any of its holes, and behind its end only if no holes are left. Raises OSError.
+    """
+    found, position = os.fstat(fd), os.lseek(fd, 0, os.SEEK_CUR)
+    size, allocated = _rounded(found.st_size), found.st_blocks * 512
+    if allocated >= size:
+        return max(0, min(length, allocated - offset))
+    try:
+        extents = _extents(fd)
+    finally:
+        os.lseek(fd, position, os.SEEK_SET)
+    reserved, reached = max(0, allocated - sum(end - start for start, end in extents)), offset
+    for start, end in (*extents, (size, size)):
+        hole = start - (reached - reached % BLOCK_BYTES)
+        if hole > reserved:
+            reached = start - hole + reserved
+            break
+        reserved, reached = reserved - max(0, hole), max(reached, end)
+    return max(0, min(length, reached - offset))
+
+
+def _extents(fd: int) -> list[tuple[int, int]]:
+    """Return (start, end) of each run of blocks that has data."""
+    extents, end = [], 0
+    while True:
+        try:
+            start = os.lseek(fd, end, os.SEEK_DATA)
+        except OSError as error:
+            if error.errno == errno.ENXIO:
+                return extents
+            raise
+        end = _rounded(os.lseek(fd, start, os.SEEK_HOLE))
+        extents.append((start, end))
+
+
+def _rounded(size: int) -> int:
+    return size + -size % BLOCK_BYTES

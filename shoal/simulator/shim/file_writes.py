@@ -1,0 +1,125 @@
+"""Wraps the calls that write or truncate a file: they meet a full disk, and report the sizes they leave.
+
+A power failure cuts a file only at such a size, or at the end of a sector.
+"""
+
+from __future__ import annotations
+
+import builtins
+import errno
+import io
+import os
+import posix
+import stat
+from _weakref import ref
+from collections.abc import Callable
+from fcntl import F_GETFL
+from fcntl import fcntl as _control
+from typing import Any
+
+from ...linux import reserved_space
+from . import full_disk, simulation
+from .file_status import PADDING
+from .file_times import Watched
+
+OTHER_PARAMETERS = ("encoding", "errors", "newline", "closefd", "opener")
+"""The positional parameters of io.open after ``buffering``."""
+ANY_SIZE = 1 << 62
+
+
+def regular(file: Any, dir_fd: int | None = None) -> os.stat_result | None:
+    """Return the status of a path or file descriptor, if it is a regular file."""
+    try:
+        found = posix.stat(file, dir_fd=dir_fd)
+    except (OSError, TypeError, ValueError, OverflowError):
+        return None  # the real function raises the error
+    return found if stat.S_ISREG(found.st_mode) else None
+
+
+def report(found: os.stat_result, before: int, size: int, written: int = 0) -> None:
+    """Report that a call has taken a file from ``before`` bytes to ``size``, and has written some."""
+    if (written or size != before) and found.st_dev == Watched.disk and simulation.connection >= 0:
+        simulation.queue_call(
+            f'["resized",{found.st_ino + PADDING},{before},{max(0, size - written)},{size}]'
+        )
+
+
+def _write_limit(fd: int, _data: Any = None, offset: int = -1, *_flags: int) -> int:
+    """Return the offset at which a write ends on a full disk."""
+    if _control(fd, F_GETFL) & os.O_APPEND:
+        offset = posix.fstat(fd).st_size
+    elif offset < 0:
+        offset = posix.lseek(fd, 0, os.SEEK_CUR)
+    return offset + reserved_space.room(fd, offset, ANY_SIZE)
+
+
+def _allocate_limit(fd: int, offset: int, length: int) -> int:
+    if reserved_space.room(fd, offset, length) < length:
+        raise full_disk.refusal()
+    return ANY_SIZE
+
+
+def _no_limit(*_arguments: Any) -> int:
+    return ANY_SIZE  # a hole needs no block
+
+
+def _wrapped(call: Callable[..., Any], limit: Callable[..., int]) -> Callable[..., Any]:
+    def change(*arguments: Any, **named: Any) -> Any:
+        file = arguments[0] if arguments else named.get("path")
+        if isinstance(file, _FileIO):
+            file = _FileIO.fileno(file)
+        if (found := regular(file)) is None:
+            return call(*arguments, **named)
+        if full_disk.error_number:
+            most = limit(file, *arguments[1:]) if full_disk.error_number == errno.ENOSPC else 0
+            result = full_disk.attempt(lambda: call(*arguments, **named), most)
+        else:
+            result = call(*arguments, **named)
+        report(found, found.st_size, posix.stat(file).st_size, result if limit is _write_limit else 0)
+        return result
+
+    return change
+
+
+_FileIO = io.FileIO
+
+
+class Unbuffered(io.FileIO):
+    """An io.FileIO whose changes are wrapped."""
+
+    write = _wrapped(io.FileIO.write, _write_limit)
+    truncate = _wrapped(io.FileIO.truncate, _no_limit)
+
+
+def _wrap_methods(raw: Any) -> None:
+    """Give ``raw`` the methods of Unbuffered. Their reference is weak, so GC can close the file."""
+    weak, same = ref(raw), Unbuffered(raw.fileno(), "w", closefd=False)
+
+    def call(method: Callable[..., Any], *arguments: Any) -> Any:
+        if (file := weak()) is not None and file.closed:
+            raise ValueError("I/O operation on closed file")
+        return method(*arguments)
+
+    raw.write = lambda data: call(same.write, data)  # the buffered layer looks up these attributes
+    raw.truncate = lambda size=None: call(same.truncate, size)
+
+
+def install() -> None:
+    """Patch the functions that write to real files."""
+    real_open: Any = io.open
+
+    def open_file(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:
+        if buffering == 0 and "b" in mode:
+            given = {**dict(zip(OTHER_PARAMETERS, arguments)), **named}  # noqa: B905 - some are not given
+            path = file if isinstance(file, int) else os.fspath(file)
+            return Unbuffered(path, mode, given.get("closefd", True), given.get("opener"))
+        opened = real_open(file, mode, buffering, *arguments, **named)
+        if opened.writable():
+            _wrap_methods(getattr(opened, "buffer", opened).raw)
+        return opened
+
+    builtins.open = io.open = open_file
+    for name in ("write", "writev", "pwrite", "pwritev"):
+        setattr(os, name, _wrapped(getattr(os, name), _write_limit))
+    os.truncate, os.ftruncate = _wrapped(os.truncate, _no_limit), _wrapped(os.ftruncate, _no_limit)
+    os.posix_fallocate = _wrapped(os.posix_fallocate, _allocate_limit)
