@@ -136,14 +136,17 @@ def _torn(synced: Version, sizes: Sizes, most: int, read: Read, rng: random.Rand
         parts = (slice(max(0, start - at), end - at) for start, end in filled if end > at)
         if any(old[part] != new[part] for part in parts):
             overwritten[at] = old
-    blocks = {at: old for at, old in overwritten.items() if rng.random() < 0.5}
+    # Nobody knows whether a block was overwritten before a truncate within it, or after. So it is new.
+    cut = sizes.lowest - sizes.lowest % BLOCK_BYTES if sizes.lowest < min(synced.size, sizes.now) else -1
+    unknown = cut if cut in overwritten and cut < sizes.lowest else -1
+    blocks = {at: old for at, old in overwritten.items() if at != unknown and rng.random() < 0.5}
     if overwritten and rng.random() < 0.5:
         return Version(sizes.now, blocks)
     end = sizes.at_most(rng.randint(sizes.lowest, most))
     last = end - end % BLOCK_BYTES
     # After an overwrite, nobody knows what the block had at the end of an earlier call.
     is_known = end == sizes.lowest or not (sizes.is_overwritten or last in overwritten)
-    if end > last and is_known and rng.random() < 0.5:
+    if end > last and last != unknown and is_known and rng.random() < 0.5:
         blocks[last] = overwritten.get(last) or _padded(read(last)[: end - last])
         most = min(sizes.now, last + BLOCK_BYTES)
         end = sizes.at_most(rng.choice((most, rng.randint(end, most))))

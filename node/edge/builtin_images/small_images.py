@@ -160,6 +160,7 @@ def _write_redis(image: Image, packages: Packages, folder: Path) -> None:
     # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
     server = installed("redis-server") or find("redis-check-rdb", "redis-tools", packages)
     copy_program(server, folder, "redis-server")
+    (folder / "usr/bin/redis-check-aof").symlink_to("redis-server")  # one program, which looks at its name
     copy_program(find("redis-cli", "redis-tools", packages), folder)
     (folder / "data").mkdir(exist_ok=True)
     write_program(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)

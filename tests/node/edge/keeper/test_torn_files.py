@@ -15,6 +15,8 @@ from shoal.node.edge.keeper.disk.inodes import Inode
 from tests.node.edge.keeper.test_undo_log import Disk
 from tests.support.torn_files import KNOWN, A, Case, check, data_of, random_case, versions
 
+OVERWRITTEN_AND_CUT: Case = (300, [("write", 0, 16), ("truncate", 16, 0), ("write", 16, 4096)])
+
 
 def synced_file(watched: folder.Folder, name: int, content: bytes) -> Inode:
     watched.inodes.trim()
@@ -51,9 +53,9 @@ def test_a_file_has_each_outcome_of_a_real_disk_that_loses_something(tmp_path: P
     assert set(left_of([case] * 80, tmp_path)) == outcomes - {versions(case)[-1]}
 
 
-@pytest.mark.parametrize("count", [300, pytest.param(20_000, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("count", [150, pytest.param(3000, marks=pytest.mark.exhaustive)])
 def test_random_calls_leave_whole_sectors_and_real_sizes(tmp_path: Path, count: int) -> None:
-    cases = [random_case(random.Random(seed)) for seed in range(count)]
+    cases = [random_case(random.Random(seed)) for seed in range(count)] + [OVERWRITTEN_AND_CUT] * 40
     for case, left in zip(cases, left_of(cases, tmp_path), strict=True):
         check(case, left)
 

@@ -12,7 +12,6 @@ import random
 import stat
 from collections import Counter
 from contextlib import ExitStack, suppress
-from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -21,7 +20,7 @@ from shoal.linux import syscalls
 from shoal.node.edge.keeper.disk import folder, inodes, power_failure, undo_log
 
 NAMES = (b"a", b"b", b"c")
-SECTOR = 1024
+SECTOR = 512
 CALLS = ("remove", "link", "append", "cut", "punch", *("create", "rename", "write", "sync") * 2)
 CHANGING = ("write", "pwrite", "ftruncate", "rename", "link", "unlink", "rmdir", "mkdir", "chown", "chmod")
 
@@ -130,10 +129,10 @@ class Model:
                 continue
             versions = self.versions[number]
             assert min(map(len, versions)) <= len(content) <= max(map(len, versions)), "synced data is cut"
-            ends = {*range(0, len(content), SECTOR), min(len(versions[0]), len(content)), len(content)}
-            for at, end in pairwise(sorted(ends)):
-                part = content[at:end]
-                assert any(one.startswith(part, at) for one in versions), "a block is what it never was"
+            for at in range(0, len(content), SECTOR):
+                part = content[at : at + SECTOR]
+                was = (one[at : at + len(part)].ljust(len(part), b"\0") for one in versions)
+                assert part in was, "a block is what it never was"
             assert not must_lose or versions[0] == versions[-1] or content != versions[-1], "nothing is lost"
             seen.update(torn=content not in versions, undone=content == versions[0] != versions[-1])
         return seen
@@ -149,7 +148,7 @@ def call(watched: folder.Folder, model: Model, rng: random.Random) -> None:
     place, other = ((rng.choice(directories), rng.choice(NAMES)) for _ in range(2))
     there, target = table.find(*place), table.find(*other)
     file = rng.choice([one for one in known if not one.is_directory] or [None])
-    at, length = rng.randrange(10) * SECTOR, rng.randint(1, 5) * SECTOR
+    at, length = rng.randrange(20) * SECTOR, rng.randint(1, 10) * SECTOR
 
     def is_below(directory, inode) -> bool:
         return directory is not None and (directory is inode or is_below(directory.parent, inode))
