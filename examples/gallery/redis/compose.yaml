@@ -7,6 +7,6 @@ services:
       - -c
       - |
         [ ! -e appendonlydir ] || echo y | redis-check-aof --fix appendonlydir/appendonly.aof.manifest
-        exec redis-server --appendonly yes --appendfsync ${APPENDFSYNC:-no}
+        exec redis-server --protected-mode no --appendonly yes --appendfsync ${APPENDFSYNC:-no}
     restart: always
     healthcheck: {test: [CMD, redis-cli, ping], interval: 1s, retries: 60}

@@ -181,6 +181,8 @@ def _describe(
             if path in lost:
                 count, paths = lost[path]
                 text += f", and lost changes of {_some(paths, count, len(paths)) or 'none'}"
+                if count and one.names > 1:
+                    text += " (names are lost in any order, as POSIX allows; ext4 and XFS keep their order)"
         if one.written_back:
             text += f" (its undo log was full {counted(one.written_back, 'time')}, and then kept changes)"
         parts.append(text)
