@@ -34,7 +34,8 @@ def room(fd: int, offset: int, length: int) -> int:
 
 def _extents(fd: int) -> list[tuple[int, int]]:
     """Return (start, end) of each run of blocks that has data."""
-    extents, end = [], 0
+    extents: list[tuple[int, int]] = []
+    end = 0
     while True:
         try:
             start = os.lseek(fd, end, os.SEEK_DATA)

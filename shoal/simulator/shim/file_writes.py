@@ -65,7 +65,7 @@ def _no_limit(*_arguments: Any) -> int:
 
 def _wrapped(call: Callable[..., Any], limit: Callable[..., int]) -> Callable[..., Any]:
     def change(*arguments: Any, **named: Any) -> Any:
-        file = arguments[0] if arguments else named.get("path")
+        file: Any = arguments[0] if arguments else named.get("path")
         if isinstance(file, _FileIO):
             file = _FileIO.fileno(file)
         if (found := regular(file)) is None:
