@@ -26,8 +26,8 @@ keeps changes without a sync, as a kernel writes back when it has too many dirty
 _NEW = b"new"
 
 
-class Folder:
-    """The operations that change a watched folder. All raise OSError."""
+class _Unsynced:
+    """The unsynced changes of a folder, until a sync or a limit keeps them. All methods raise OSError."""
 
     def __init__(self, inodes: Inodes, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
@@ -37,6 +37,82 @@ class Folder:
         self._removed: dict[int, int] = {}
         """The bytes of each file that stays in the trash only because its removal can be lost."""
         self._removed_bytes = 0
+
+    def sync(self, inode: Inode) -> None:
+        """Keep the content and the names of an inode, and the entries of a directory.
+
+        All modes and owners are kept too, as by the commit of a journal: hardly a program syncs after chown.
+        """
+        log = self.log
+        log.keep_file(inode.number)
+        log.keep_owners()
+        self._keep_names(inode.number)
+
+    def _keep_names(self, number: int) -> None:
+        log = self.log
+        if log.names and (entries := self._names.together(self._names.of(number))):
+            removed = {log.names[entry] for entry in entries}
+            log.keep_names(entries)
+            for entry in entries:
+                self._names.remove(entry)
+            for each in removed:
+                self._release(each)
+
+    def sync_all(self) -> None:
+        """Keep everything."""
+        self.log.keep_all()
+        self._names = ChangedNames()
+        for number in list(self.inodes.trashed):
+            self._release(number)
+
+    def release(self, number: int) -> None:
+        """Delete an inode from the trash, unless the kernel uses it or a power failure can bring it back."""
+        self._release(number)
+        self._limit_bytes()
+
+    def _release(self, number: int) -> None:
+        inodes = self.inodes
+        self._removed_bytes -= self._removed.pop(number, 0)
+        inode = inodes.trashed.get(number)
+        if inode is None or inode.lookups:
+            return
+        found = os.stat(inode.name, dir_fd=inodes.fd(inodes.trash), follow_symlinks=False)
+        is_last = inode.is_directory or found.st_nlink == 1
+        if self._names.can_return(number):
+            if is_last:
+                self._removed[number] = found.st_blocks * 512
+                self._removed_bytes += self._removed[number]
+            return
+        if is_last:  # a new file can get its number
+            self.log.keep_file(number)
+            if number in self.log.owners:
+                self.log.keep_owners()
+        inodes.delete(inode, inodes.trash, inode.name)
+
+    def _limit_bytes(self) -> None:
+        """Keep the changes that cost most, if the log is full. An eighth is freed, so that this is rare."""
+        log = self.log
+        if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
+            return
+        self.written_back += 1
+        costs = {number: synced.cost for number, synced in log.files.items()}
+        costs |= {number: size + costs.get(number, 0) for number, size in self._removed.items()}
+        for number in sorted(costs, key=costs.__getitem__, reverse=True):
+            if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX * 7 // 8:
+                return
+            if number in self._removed:
+                self._keep_names(number)
+            else:
+                log.keep_file(number)
+
+    def _make_room(self) -> None:
+        if len(self.log.files) + len(self.log.names) + len(self.log.owners) >= CHANGES_MAX:
+            self.written_back += 1
+            self.sync_all()
+
+
+class Folder(_Unsynced):
+    """The operations that change a watched folder. All raise OSError."""
 
     # -- content ----------------------------------------------------------------------------------
 
@@ -193,80 +269,6 @@ class Folder:
                 log.keep_names(unchanged)
                 for entry in unchanged:
                     self._names.remove(entry)
-
-    # -- syncing ----------------------------------------------------------------------------------
-
-    def sync(self, inode: Inode) -> None:
-        """Keep the content and the names of an inode, and the entries of a directory.
-
-        All modes and owners are kept too, as by the commit of a journal: hardly a program syncs after chown.
-        """
-        log = self.log
-        log.keep_file(inode.number)
-        log.keep_owners()
-        self._keep_names(inode.number)
-
-    def _keep_names(self, number: int) -> None:
-        log = self.log
-        if log.names and (entries := self._names.together(self._names.of(number))):
-            removed = {log.names[entry] for entry in entries}
-            log.keep_names(entries)
-            for entry in entries:
-                self._names.remove(entry)
-            for each in removed:
-                self._release(each)
-
-    def sync_all(self) -> None:
-        """Keep everything."""
-        self.log.keep_all()
-        self._names = ChangedNames()
-        for number in list(self.inodes.trashed):
-            self._release(number)
-
-    def release(self, number: int) -> None:
-        """Delete an inode from the trash, unless the kernel uses it or a power failure can bring it back."""
-        self._release(number)
-        self._limit_bytes()
-
-    def _release(self, number: int) -> None:
-        inodes = self.inodes
-        self._removed_bytes -= self._removed.pop(number, 0)
-        inode = inodes.trashed.get(number)
-        if inode is None or inode.lookups:
-            return
-        found = os.stat(inode.name, dir_fd=inodes.fd(inodes.trash), follow_symlinks=False)
-        is_last = inode.is_directory or found.st_nlink == 1
-        if self._names.can_return(number):
-            if is_last:
-                self._removed[number] = found.st_blocks * 512
-                self._removed_bytes += self._removed[number]
-            return
-        if is_last:  # a new file can get its number
-            self.log.keep_file(number)
-            if number in self.log.owners:
-                self.log.keep_owners()
-        inodes.delete(inode, inodes.trash, inode.name)
-
-    def _limit_bytes(self) -> None:
-        """Keep the changes that cost most, if the log is full. An eighth is freed, so that this is rare."""
-        log = self.log
-        if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
-            return
-        self.written_back += 1
-        costs = {number: synced.cost for number, synced in log.files.items()}
-        costs |= {number: size + costs.get(number, 0) for number, size in self._removed.items()}
-        for number in sorted(costs, key=costs.__getitem__, reverse=True):
-            if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX * 7 // 8:
-                return
-            if number in self._removed:
-                self._keep_names(number)
-            else:
-                log.keep_file(number)
-
-    def _make_room(self) -> None:
-        if len(self.log.files) + len(self.log.names) + len(self.log.owners) >= CHANGES_MAX:
-            self.written_back += 1
-            self.sync_all()
 
 
 @contextlib.contextmanager
