@@ -16,25 +16,29 @@ from typing import Any
 import grpc.aio
 from aetcd import rpc
 
+from shoal import timeouts
+
 from .errors import OutcomeUnknown, StoreError, StoreUnavailable
 from .etcd_messages import MATCHES_ALL
 
 LISTING_BYTES_MAX = 64 * 1024 * 1024
 """The largest response that is accepted (gRPC's default is 4 MiB)."""
 
+PING_MS = round(2000 * timeouts.factor())
+
 CHANNEL_OPTIONS = (
     # gRPC must not retry a call by itself: the caller decides that.
     ("grpc.enable_retries", 0),
     # Reconnect quickly: first backoff, timeout of one attempt, longest backoff.
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", 1000),
+    ("grpc.min_reconnect_backoff_ms", round(1000 * timeouts.factor())),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
     # Close a connection whose other end is frozen or gone without notice. etcd allows pings this
     # often as long as it sends something in between, and every watch makes it do so (etcd_watch.py).
     ("grpc.keepalive_time_ms", 1000),
-    ("grpc.keepalive_timeout_ms", 2000),
-    ("grpc.http2.ping_timeout_ms", 2000),  # else pings time out after a minute, in spite of the line above
+    ("grpc.keepalive_timeout_ms", PING_MS),
+    ("grpc.http2.ping_timeout_ms", PING_MS),  # else it is a minute, in spite of the line above
     ("grpc.max_receive_message_length", LISTING_BYTES_MAX),
     # Each store has its own connection, straight to etcd.
     ("grpc.use_local_subchannel_pool", 1),
@@ -100,11 +104,12 @@ class EtcdConnection:
 
     async def exchange(self, method: Callable[..., Any], request: object) -> Any:
         """Send one idempotent message on a new stream, and return the first response."""
-        stream = method(timeout=self._timeout_s, wait_for_ready=True)
+        stream = method(wait_for_ready=True)
         try:
-            await stream.write(request)
-            answer = await stream.read()
-        except BROKEN as error:
+            async with timeouts.timeout(self._timeout_s):
+                await stream.write(request)
+                answer = await stream.read()
+        except (*BROKEN, TimeoutError) as error:
             raise self._failure(error, StoreUnavailable) from error
         finally:
             stream.cancel()
@@ -121,8 +126,9 @@ class EtcdConnection:
         self, method: Callable[..., Any], request: object, lost: type[StoreError], *, wait_for_ready: bool
     ) -> Any:
         try:
-            return await method(request, timeout=self._timeout_s, wait_for_ready=wait_for_ready)
-        except grpc.aio.AioRpcError as error:
+            async with timeouts.timeout(self._timeout_s):
+                return await method(request, wait_for_ready=wait_for_ready)
+        except (grpc.aio.AioRpcError, TimeoutError) as error:
             raise self._failure(error, lost) from error
         except asyncio.CancelledError:
             task = asyncio.current_task()
@@ -140,7 +146,7 @@ class EtcdConnection:
             # the same code for an oversized response. So the request may have been applied.
             remedy = f"; {MAKE_SPACE}" if NO_SPACE in error_text(error) else ""
             return lost(f"{self._name} is full: {error_text(error)}{remedy}")
-        if code is grpc.StatusCode.DEADLINE_EXCEEDED:
+        if code is grpc.StatusCode.DEADLINE_EXCEEDED or isinstance(error, TimeoutError):
             return lost(f"{self._name} did not answer within {self._timeout_s:g} s")
         return lost(f"{self._name} cannot be reached: {error_text(error)}")
 

@@ -17,6 +17,8 @@ from itertools import groupby
 import grpc.aio
 from aetcd import rpc
 
+from shoal import timeouts
+
 from .errors import Compacted, Rewound, StoreError, StoreUnavailable
 from .etcd_connection import BROKEN, error_text
 from .etcd_messages import event, prefix_range
@@ -93,7 +95,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         create = rpc.WatchCreateRequest(key=key, range_end=range_end, start_revision=start, fragment=True)
         self._call = self._stub.Watch(metadata=ONLY_WITH_LEADER, wait_for_ready=True)
         try:
-            async with asyncio.timeout(CREATE_S):
+            async with timeouts.timeout(CREATE_S):
                 await self._call.write(rpc.WatchRequest(create_request=create))
                 created = await self._call.read()
         except TimeoutError as error:
@@ -127,7 +129,7 @@ class EtcdWatch(AsyncIterator[Batch]):
 
     async def _ask_for_sign_of_life(self, reading: asyncio.Task[rpc.WatchResponse]) -> None:
         """Send a progress request and wait for a message. TCP alone would trust a frozen peer for minutes."""
-        async with asyncio.timeout(SIGN_OF_LIFE_S):
+        async with timeouts.timeout(SIGN_OF_LIFE_S):
             with contextlib.suppress(*BROKEN):  # it has just ended: the pending read has the error
                 await self._call.write(rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()))
             await asyncio.wait([reading])

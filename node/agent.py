@@ -263,7 +263,7 @@ class Agent:
             records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks
         )
         self.images = Images(self.own, deps.content, self.events)
-        self.transfers = Transfers(self.images, deps.content)
+        self.transfers = Transfers(self.images, deps.content, None, self.telemetry)
         self.containers = Containers(
             records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng
         )

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ipaddress
 import json
-import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -43,6 +42,17 @@ POOL_BITS_MAX = 20
 
 class ConfigError(ValueError):
     """Some settings are invalid. The message has one line for each, starting with the setting's name."""
+
+
+class InvalidSetting(ConfigError):
+    """One setting is invalid. ``rest`` is the message after its name."""
+
+    def __init__(self, key: str, rest: str) -> None:
+        super().__init__(key, rest)
+        self.key, self.rest = key, rest
+
+    def __str__(self) -> str:
+        return self.key + self.rest
 
 
 class AddressPool(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -175,9 +185,11 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def __post_init__(self) -> None:
         for key, expected in EXPECTED.items():
             if not expected.holds(value := getattr(self, key)):
-                raise ConfigError(f"{key}: {error_message(key, type(value), value)}")
+                raise InvalidSetting(key, f": {error_message(key, type(value), value)}")
         if self.authority is not None and (self.certificates is None or not self.store):
-            raise ConfigError("authority: a node that lets others join also needs certificates and store")
+            raise InvalidSetting(
+                "authority", ": a node that lets others join also needs certificates and store"
+            )
         for subnet, via in self.lan_routes.items():
             _check_route(subnet, via, ipaddress.IPv4Interface(self.lan_address).network)
         for pool in self.default_address_pools:
@@ -214,9 +226,9 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
 def _check_route(subnet: str, via: str, lan: ipaddress.IPv4Network) -> None:
     if ipaddress.IPv4Address(via) not in lan:
-        raise ConfigError(f"lan_routes: {via} is not on the LAN; give the address of a host in {lan}")
+        raise InvalidSetting("lan_routes", f": {via} is not on the LAN; give the address of a host in {lan}")
     if ipaddress.ip_network(subnet) == lan:
-        raise ConfigError(f"lan_routes: {subnet} is the LAN itself, and needs no route")
+        raise InvalidSetting("lan_routes", f": {subnet} is the LAN itself, and needs no route")
 
 
 def _check_pool(key: str, pool: AddressPool) -> None:
@@ -224,14 +236,15 @@ def _check_pool(key: str, pool: AddressPool) -> None:
         has_ipv6 = key == "default_address_pools" and ":" in pool.base  # a swarm has none
         base = ipaddress.IPv6Network(pool.base) if has_ipv6 else ipaddress.IPv4Network(pool.base)
     except ValueError as error:
-        raise ConfigError(f'{key}: address pool "{pool.base}": {error}') from None
+        raise InvalidSetting(key, f': address pool "{pool.base}": {error}') from None
     if has_ipv6 and (base.network_address.is_unspecified or base.is_multicast or base.is_link_local):
-        raise ConfigError(f"{key}: {pool.base} is reserved; choose a pool such as fd00:1::/48")
+        raise InvalidSetting(key, f": {pool.base} is reserved; choose a pool such as fd00:1::/48")
     longest = 126 if has_ipv6 else min(32, base.prefixlen + POOL_BITS_MAX)
     if not base.prefixlen <= pool.size <= longest:
-        raise ConfigError(
-            f"{key}: {pool.base} cannot be cut into subnets of /{pool.size}; choose between "
-            f"/{base.prefixlen} and /{longest}"
+        raise InvalidSetting(
+            key,
+            f": {pool.base} cannot be cut into subnets of /{pool.size}; choose between "
+            f"/{base.prefixlen} and /{longest}",
         )
 
 
@@ -326,6 +339,5 @@ def merged(sources: Sequence[Source], complete: Complete = dict) -> NodeConfig:
     try:
         whole = complete(settings)
         return NodeConfig(**{key: converted(value, known[key].type) for key, value in whole.items()})
-    except ConfigError as error:
-        key = re.split(r"\W", str(error), maxsplit=1)[0]
-        raise ConfigError(f"{written.get(key, key)}{str(error).removeprefix(key)}") from None
+    except InvalidSetting as error:
+        raise ConfigError(written.get(error.key, error.key) + error.rest) from None

@@ -7,6 +7,7 @@
     ├── Unauthorized       a registry does not accept the credentials
     ├── Forbidden          the request is never allowed
     ├── Unavailable        something that the request needs is not available now
+    │   └── TimedOut       a process of Shoal's own has not answered in time (504)
     ├── NotModified        the requested state already holds
     ├── NotImplemented     this node does not implement the feature
     └── Failed             the request failed inside the node (the engine answers 500)
@@ -46,6 +47,10 @@ class Forbidden(NodeError):
 
 class Unavailable(NodeError):
     """Something that the request needs is not available; the request may succeed later."""
+
+
+class TimedOut(Unavailable):
+    """A process of Shoal's own has not answered in time. That says nothing about the user's programs."""
 
 
 class NotModified(NodeError):

@@ -52,6 +52,7 @@ STATUSES: dict[type[errors.NodeError], int] = {
     errors.Conflict: 409,
     errors.Unauthorized: 401,
     errors.Forbidden: 403,
+    errors.TimedOut: 504,
     errors.Unavailable: 503,
     errors.NotModified: 304,
     errors.NotImplemented: 501,

@@ -34,6 +34,14 @@ _ARITHMETIC = re.compile(r"\(\((?:[^()]|\([^()]*\))*+\)\)")
 """Matches shell arithmetic such as $(( 1 << 2 )), where << is a shift and not a heredoc."""
 
 
+class DockerfileError(InvalidParameter):
+    """An error at a position of a Dockerfile. ``reason`` is the message without the position."""
+
+    def __init__(self, line: int, column: int, reason: str) -> None:
+        super().__init__(f"Dockerfile line {line}, column {column}: {reason}")
+        self.reason = reason
+
+
 class InstructionError(InvalidParameter):
     """An instruction is invalid. ``near`` is the offending text, used to find the line and column."""
 
@@ -86,7 +94,7 @@ class Instruction:
         except AttributeError:
             raise InstructionError("expected only double-quoted strings in this list", "[") from None
 
-    def with_position(self, error: InstructionError) -> InvalidParameter:
+    def with_position(self, error: InstructionError) -> DockerfileError:
         """Return the error for the user, with line and column."""
         number, text = self.lines[0]
         column = len(text) - len(text.lstrip())
@@ -97,11 +105,11 @@ class Instruction:
             if positions:
                 number, column = positions[0]
                 break
-        return InvalidParameter(f"Dockerfile line {number}, column {column + 1}: {error}")
+        return DockerfileError(number, column + 1, str(error))
 
 
 def parse(text: str) -> list[Instruction]:
-    """Parse a Dockerfile. Raises InvalidParameter.
+    """Parse a Dockerfile. Raises DockerfileError.
 
     >>> parse("copy --from=build /a /b")[0].flags
     (('from', 'build'),)

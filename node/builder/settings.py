@@ -13,7 +13,7 @@ from ..errors import InvalidParameter
 from ..model.image import Healthcheck, ImageConfig
 from ..model.times import parse_go_duration
 from ..runtime.signals import number_of
-from .dockerfile import Instruction, InstructionError, parse, with_heredocs
+from .dockerfile import DockerfileError, Instruction, InstructionError, parse, with_heredocs
 from .words import expand
 
 Expand = Callable[[str], str]
@@ -93,8 +93,8 @@ def trigger(text: str) -> Instruction:
     """Parse the instruction that follows ONBUILD. Raises InstructionError."""
     try:
         found = parse(text)
-    except InvalidParameter as error:
-        raise InstructionError(f"after ONBUILD: {str(error).partition(': ')[2]}") from None
+    except DockerfileError as error:
+        raise InstructionError(f"after ONBUILD: {error.reason}") from None
     if len(found) != 1 or found[0].verb in ("ONBUILD", "FROM", "MAINTAINER"):
         raise InstructionError("expected another instruction after ONBUILD, but not FROM or MAINTAINER")
     return found[0]

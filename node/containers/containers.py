@@ -11,6 +11,8 @@ from typing import Any
 
 import msgspec
 
+from shoal import timeouts
+
 from ..errors import (
     Conflict,
     Failed,
@@ -246,7 +248,9 @@ class Containers:
         instance.task.kill(signal)
         self._supervisor.emit(container, "kill", signal=str(signal))
         if signal == SIGKILL:
-            await asyncio.wait([ended], timeout=KILL_TIMEOUT_S)
+            with contextlib.suppress(TimeoutError):
+                async with timeouts.timeout(KILL_TIMEOUT_S):
+                    await asyncio.wait([ended])
         ended.cancel()
 
     async def restart(self, term: str, *, timeout_s: int | None, signal: int | None) -> None:

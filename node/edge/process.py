@@ -17,12 +17,11 @@ import signal
 import sys
 from collections.abc import Callable
 from contextlib import AsyncExitStack
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
-from shoal import descriptor_limit
+from shoal import descriptor_limit, timeouts
 from shoal.kvstore.errors import StoreError
-from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Store
 from shoal.linux import syscalls
@@ -31,7 +30,7 @@ from ..agent import Agent
 from ..config import NodeConfig
 from ..datapath.drops import EXPLANATIONS, Drop
 from ..dependencies import Dependencies
-from ..errors import InvalidParameter, NodeError
+from ..errors import InvalidParameter, NodeError, TimedOut
 from ..interfaces import Channel, Telemetry
 from ..observe.swarm_events import SwarmEvents
 from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
@@ -45,6 +44,7 @@ from .grpc.chaos import ChaosService
 from .grpc.control import GrpcControl, NodeService
 from .grpc.inspection import InspectionService, LogService
 from .grpc.server import RpcServer, Services
+from .held_leases import open_store
 from .http.engine_server import HttpServer
 from .http.join_client import joined
 from .http.plugin_client import HttpPlugins
@@ -68,6 +68,7 @@ GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
 STOP_S = 4.0
 """How long a node may take to stop; the operating system cleans up the rest."""
+JOINED_POLL_S = 0.01
 CALLS_GRACE_S = 0.5
 """The grace period for gRPC calls in flight when the node stops."""
 
@@ -77,20 +78,35 @@ OPEN_TO_ALL = (
 )
 
 
-def run(config: NodeConfig, *, ready: Callable[[], None] = lambda: None) -> int:
+@dataclass(frozen=True, slots=True)
+class Supervision:
+    """What a node of a cluster on this machine gets from its supervisor."""
+
+    pid: int = 0
+    """The parent process, which revokes the node's leases when it dies (held_leases.py); 0: none."""
+    members: tuple[str, ...] = ()
+    """The node is ready only when it has joined, and sees these members."""
+
+
+ALONE = Supervision()
+
+
+def run(
+    config: NodeConfig, *, ready: Callable[[], None] = lambda: None, supervision: Supervision = ALONE
+) -> int:
     """Run the node until a signal stops it. Return the exit code: 0, or 1 with the reason on stderr."""
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     syscalls.keep_freed_memory()
     os.umask(0o077)  # only the node's user can use its sockets and files
     try:
         config.directory.mkdir(parents=True, exist_ok=True)
-        return asyncio.run(serve(config, ready=ready))
+        return asyncio.run(serve(config, ready=ready, supervision=supervision))
     except (NodeError, StoreError, OSError) as error:
         print(f"node {config.name} cannot start: {error}", file=sys.stderr)  # noqa: T201
         return 1
 
 
-async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
+async def serve(config: NodeConfig, *, ready: Callable[[], None], supervision: Supervision = ALONE) -> int:
     """Start the node, call ``ready`` once its Engine API answers, and stop at SIGTERM or SIGINT: exit code 0.
 
     It also stops, with exit code 1, when the machine's address has changed; a restart finds the new one.
@@ -106,11 +122,13 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
         opened.callback(log.close)
         telemetry = Exporters(config, clock, log, output)
         asyncio.get_running_loop().set_exception_handler(_bug_handler(telemetry))
+        timeouts.listeners.append(lambda what: telemetry.emit("node.timed_out", waited_for=what))
+        opened.callback(timeouts.listeners.pop)
         parts = AsyncExitStack()
         opened.push_async_callback(_close_in_time, parts, telemetry)
         try:
             config = await joined(config)
-            store = await _start(config, clock, telemetry, parts)
+            store = await _start(config, clock, telemetry, parts, supervision)
             telemetry.emit("node.ready", pid=os.getpid())
             ready()
             await moved(config.listens_at, store)  # otherwise only a signal ends it
@@ -127,7 +145,11 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
 
 
 async def _start(
-    config: NodeConfig, clock: SystemClock, telemetry: Exporters, parts: AsyncExitStack
+    config: NodeConfig,
+    clock: SystemClock,
+    telemetry: Exporters,
+    parts: AsyncExitStack,
+    supervision: Supervision,
 ) -> Store | None:
     """Start all parts of the node, and return the swarm's store; ``parts`` closes them again."""
     own = SqliteStore(config.directory / "state.db", clock.now)
@@ -135,7 +157,7 @@ async def _start(
     credentials = credentials_of(config, clock.wall())
     shown = credentials.for_calls if credentials is not None else lambda: None
     try:
-        store = EtcdStore(config.store, credentials=shown) if config.store else None
+        store = open_store(config, config.store, shown, supervision.pid) if config.store else None
     except ValueError as error:
         raise InvalidParameter(f"the setting store is wrong: {error}") from None
     if store is not None:
@@ -156,7 +178,7 @@ async def _start(
     parts.callback(journals.close)
     runtime = _runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
-    stores = EtcdStores(config, shown)
+    stores = EtcdStores(config, shown, supervision.pid)
     deps = Dependencies(
         clock, underlay, control, store, own, telemetry, outside, plugins, runtime.bind, swarm_stores=stores
     )
@@ -192,7 +214,22 @@ async def _start(
     engine = HttpServer(agent.app, config.socket_path, config.engine_address, config.certificates)
     parts.push_async_callback(engine.stop)
     await engine.start()
+    if supervision.members:
+        await _members_seen(agent, supervision.members)
     return store
+
+
+async def _members_seen(agent: Agent, names: tuple[str, ...]) -> None:
+    """Wait until the node has joined its cluster's swarm, unless it has left that. Raises TimedOut."""
+    membership, deadline = agent.membership, timeouts.Deadline()
+    if (
+        agent.swarm_cache.is_present
+        and agent.formation.participation.join_listener.store == agent.config.store
+    ):
+        while not (membership.joined and all(map(membership.alive, names))):
+            if deadline.is_over():
+                raise TimedOut(f"the swarm has not formed in time: {timeouts.REMEDY}")
+            await asyncio.sleep(JOINED_POLL_S)
 
 
 def _services(
@@ -269,7 +306,7 @@ def _cancel_at_signals() -> None:
 async def _close_in_time(parts: AsyncExitStack, telemetry: Telemetry) -> None:
     """Close all parts; after STOP_S, give up a part that hangs and close the rest."""
     try:
-        async with asyncio.timeout(STOP_S):
+        async with timeouts.timeout(STOP_S):
             await parts.aclose()
     except TimeoutError:
         telemetry.emit("node.stopped_late", after_s=STOP_S)

@@ -13,20 +13,20 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from shoal.kvstore.etcd import EtcdStore
+from shoal import timeouts
 from shoal.kvstore.store import Store
 
 from ..config import AUTHORITIES, NodeConfig
 from ..errors import Unavailable
 from ..interfaces import NoSwarmStores
-
-ANSWER_S = 20.0
+from .held_leases import open_store
 
 
 class EtcdStores(NoSwarmStores):
-    """Implements SwarmStores by requests to ``config.store_starter``. ``credentials`` as for EtcdStore."""
+    """Implements SwarmStores by requests to ``config.store_starter``. The rest as for open_store."""
 
-    def __init__(self, config: NodeConfig, credentials: Callable[[], Any]) -> None:
+    def __init__(self, config: NodeConfig, credentials: Callable[[], Any], supervisor: int = 0) -> None:
+        self._supervisor = supervisor
         self._config = config
         self._credentials = credentials
 
@@ -36,7 +36,7 @@ class EtcdStores(NoSwarmStores):
         return (str((await self._ask(command="start-swarm-store"))["store"]),)
 
     def open(self, addresses: tuple[str, ...]) -> Store:
-        return EtcdStore(addresses, credentials=self._credentials)
+        return open_store(self._config, addresses, self._credentials, self._supervisor)
 
     async def remove(self, addresses: tuple[str, ...]) -> None:
         if self._config.store_starter is not None:
@@ -55,7 +55,7 @@ class EtcdStores(NoSwarmStores):
 
     async def _ask(self, **words: str) -> dict[str, Any]:
         try:
-            async with asyncio.timeout(ANSWER_S):
+            async with timeouts.timeout(what="the supervisor"):
                 reader, writer = await asyncio.open_unix_connection(self._config.store_starter)
                 writer.write(json.dumps(words).encode())
                 writer.write_eof()

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from shoal import timeouts
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Put, Store, Transaction, absent
 
@@ -181,7 +182,7 @@ class Formation:
         enrolment = Enrolment(node=node, listens_at=listens_at, data_address=address_options.data_path)
         await self._enroll(replace(enrolment, store=where, data_port=swarm.data_port), keep=True)
         try:
-            async with asyncio.timeout(SETTLING_S):
+            async with timeouts.timeout(SETTLING_S):
                 await cache.until(lambda view: view.services.leader is not None)
         except TimeoutError:
             pass  # the swarm exists, and `docker node ls` shows its state
@@ -338,13 +339,13 @@ class Formation:
 async def _found(store: Store, swarm: SwarmRecord, tokens: JoinTokens, clock: Clock) -> None:
     """Write the first records of a new swarm, as soon as its store answers. Raises Unavailable."""
     records = Put(keys.SWARM, encode(swarm)), Put(keys.JOIN_TOKENS, encode(tokens))
-    deadline = clock.now() + STORE_TIMEOUT_S
+    deadline = timeouts.Deadline(STORE_TIMEOUT_S)
     try:
         while True:
             try:
                 await store.commit(Transaction((absent(keys.SWARM),), records))
             except StoreError as error:
-                if clock.now() > deadline:
+                if deadline.is_over():
                     raise Unavailable(f"the store of the new swarm does not answer: {error}") from None
                 await clock.sleep(RETRY_S)
             else:

@@ -10,12 +10,12 @@ empty.
 
 from __future__ import annotations
 
-import asyncio
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 
+from shoal import timeouts
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.optional import OptionalStore
 from shoal.kvstore.store import Store
@@ -74,7 +74,7 @@ class Participation:
             tasks.start(creating, "ingress network")
         tasks.keep_running(partial(self.balancers.run, clock, self.telemetry), "balancers", clock)
         try:
-            async with asyncio.timeout(TIMEOUT_S):
+            async with timeouts.timeout(TIMEOUT_S):
                 await cache.until(lambda view: view.revision > 0)
                 await membership.join(lease_s)
                 await cache.until(lambda view: name in view.members)

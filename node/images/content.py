@@ -34,6 +34,10 @@ Permissions = int | str | None
 """A numeric mode, or a symbolic one such as "u+x,go-w". None keeps the existing permissions."""
 
 
+class OutOfReach(Unavailable):
+    """A registry was asked, and no connection came about."""
+
+
 class TemporaryFailure(Failed):
     """A registry cannot serve a request now: it limits the rate, has an outage, or has stopped answering."""
 

@@ -7,11 +7,12 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ..errors import InvalidParameter, NotFound, Unavailable
+from ..errors import InvalidParameter, NodeError, NotFound, Unavailable
+from ..interfaces import Telemetry
 from ..model.image import ImageRecord, owners_warning
 from ..model.reference import Reference, parse_reference
 from ..runtime import catalogue
-from .content import ANONYMOUS, Content, Credentials, ReportProgress, TemporaryFailure
+from .content import ANONYMOUS, Content, Credentials, OutOfReach, ReportProgress, TemporaryFailure
 from .images import Images, NameCheck, built_in_for
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
@@ -24,14 +25,21 @@ class NoRegistry(NotFound):
 class Transfers:
     """Moves images between a host, registries and archives. All methods raise NodeError."""
 
-    def __init__(self, images: Images, content: Content, check_names: NameCheck | None = None) -> None:
+    def __init__(
+        self,
+        images: Images,
+        content: Content,
+        check_names: NameCheck | None = None,
+        telemetry: Telemetry | None = None,
+    ) -> None:
+        self._telemetry = telemetry
         self._images = images
         self._content = content
         self._check_names = check_names
 
     def limited(self, check: Callable[[ImageRecord], None]) -> Transfers:
         """Return the transfers for requests from a container; see Content.limited."""
-        return Transfers(self._images, self._content.limited(check), self._check_names)
+        return Transfers(self._images, self._content.limited(check), self._check_names, self._telemetry)
 
     def present(self, term: str) -> ImageRecord | None:
         """Return the image of this name; None if the host has none."""
@@ -62,7 +70,7 @@ class Transfers:
         except (Unavailable, TemporaryFailure) as error:
             if not is_new or (isinstance(error, TemporaryFailure) and built_in_for(name) is None):
                 raise
-            return await self._built_in_fallback(name, str(error), report_progress)
+            return await self._built_in_fallback(name, error, report_progress)
         if warning := owners_warning(image):
             await report_progress({"status": warning})
         await report_progress({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
@@ -71,11 +79,13 @@ class Transfers:
         return image
 
     async def _built_in_fallback(
-        self, name: Reference, reason: str, report_progress: ReportProgress
+        self, name: Reference, reason: NodeError, report_progress: ReportProgress
     ) -> ImageRecord:
         built_in = built_in_for(name)
         if built_in is None:
-            raise NoRegistry(catalogue.missing(str(name), reason))
+            raise NoRegistry(catalogue.missing(str(name), str(reason)))
+        if self._telemetry is not None and isinstance(reason, TemporaryFailure | OutOfReach):
+            self._telemetry.emit("image.replaced", image=str(name), reason=str(reason))
         if self.present(str(name)) is None:
             await self._images.add(catalogue.records()[built_in.id], [str(name)], "pull")
         await report_progress({"status": f"{name} is not pulled: {reason}"})

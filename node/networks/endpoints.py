@@ -15,7 +15,6 @@ calls for an endpoint are undone as soon as it is not in use (node/plugins/compe
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import random
 from collections import ChainMap
@@ -26,6 +25,7 @@ from typing import Any
 
 import msgspec
 
+from shoal import timeouts
 from shoal.kvstore.store import Transaction
 
 from ..dns.zones import Zones
@@ -324,7 +324,7 @@ async def _wait_for_recorded(rng: random.Random, cache: StoreCache, draft: Endpo
     """In a replay, wait until the previous holders of an endpoint's recorded addresses have released them."""
     if wanted := {recorded(rng, _address_of(kind, draft)) for kind in ("IPv4", "IPv6")} - {None}:
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(RELEASE_S):
+            async with timeouts.timeout(RELEASE_S):
                 await cache.until(lambda view: wanted.isdisjoint(view.addresses(draft.network)))
 
 

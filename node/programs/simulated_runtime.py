@@ -178,14 +178,15 @@ class SimulatedTask:
         """Run another program in the container of this main one (`docker exec`). Raises NotExecutable."""
         files = self.userland.files
         directory = spec.working_directory or self.working_directory
-        reason = ""
+        reason, exists = "", False
         if not files.is_directory(directory):
             reason = cannot_enter(directory, exists=files.read(directory) is not None)
         elif refusal := _refusal(spec.command[0], files, self.userland.programs):
-            reason = f'exec: "{spec.command[0]}": {refusal}'
+            reason, exists = f'exec: "{spec.command[0]}": {refusal}', refusal.exists
         if reason:
             raise NotExecutable(
-                f"OCI runtime exec failed: exec failed: unable to start container process: {reason}"
+                f"OCI runtime exec failed: exec failed: unable to start container process: {reason}",
+                exists=exists,
             )
         home = {"HOME": user.home} if spec.user else {}
         given = dict(text.partition("=")[::2] for text in spec.environment)
@@ -299,11 +300,12 @@ class SimulatedRuntime:
             user = user_of(spec.user, tuple(spec.host_config.get("GroupAdd") or ()), files)
         except InvalidParameter as error:
             raise Failed(str(error)) from None
-        if reason := _refusal(arguments[0], files, self._programs):
+        if refusal := _refusal(arguments[0], files, self._programs):
             raise NotExecutable(
                 "failed to create task for container: failed to create shim task: OCI runtime create failed: "
                 "runc create failed: unable to start container process: error during container init: "
-                f'exec: "{arguments[0]}": {reason}'
+                f'exec: "{arguments[0]}": {refusal}',
+                exists=refusal.exists,
             )
         userland = Userland(
             sandbox=program.sandbox,
@@ -332,17 +334,17 @@ def user_of(text: str, groups: tuple[str, ...], files: Files) -> User:
     return users.find(text, files.text("/etc/passwd"), files.text("/etc/group"), groups)
 
 
-def _refusal(command: str, files: Files, programs: Mapping[str, Program]) -> str:
-    """Return runc's error message if a command cannot be executed; "" if it can."""
+def _refusal(command: str, files: Files, programs: Mapping[str, Program]) -> NotExecutable | None:
+    """Return runc's error if a command cannot be executed."""
     if applets.find(command, programs) is not None:
-        return ""
+        return None
     if "/" not in command:
-        return f"executable file not found in $PATH{advice(command)}"
+        return NotExecutable(f"executable file not found in $PATH{advice(command)}")
     if files.is_directory(command):
-        return "is a directory"
+        return NotExecutable("is a directory", exists=True)
     if files.read(command) is not None:
-        return "permission denied"
-    return f"stat {command}: no such file or directory{advice(command)}"
+        return NotExecutable("permission denied", exists=True)
+    return NotExecutable(f"stat {command}: no such file or directory{advice(command)}")
 
 
 def _process(

@@ -32,6 +32,11 @@ Limit = Literal["memory", "cpu", "cpuset", "pids"]
 class NotExecutable(InvalidParameter):
     """The program does not exist in the container, or cannot be executed."""
 
+    def __init__(self, message: str, *, exists: bool = False) -> None:
+        super().__init__(message)
+        self.exists = exists
+        """It is a directory, or a file without the permission."""
+
 
 @dataclass(frozen=True, slots=True)
 class PathStat:
@@ -252,5 +257,4 @@ def exit_code_of(error: Exception) -> int:
     """Return the exit code of a container or exec that failed to start (moby: daemon/start.go)."""
     if not isinstance(error, NotExecutable):
         return CANNOT_START_CODE
-    reasons = (": is a directory", ": permission denied")
-    return NOT_EXECUTABLE_CODE if any(reason in str(error) for reason in reasons) else NOT_FOUND_CODE
+    return NOT_EXECUTABLE_CODE if error.exists else NOT_FOUND_CODE

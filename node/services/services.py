@@ -5,7 +5,6 @@ The leader reads it from there, and creates the tasks.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import random
 from collections.abc import Callable, Sequence
@@ -13,6 +12,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
+
+from shoal import timeouts
 
 from ..errors import Forbidden, NotFound
 from ..interfaces import Clock
@@ -99,7 +100,7 @@ class Services:
         left_s = min(FIRST_TASKS_S, seconds(service.updated) + FIRST_TASKS_S - self._clock.wall())
         if left_s > 0 and (replicated is None or replicated.replicas != 0):
             with contextlib.suppress(TimeoutError):  # a global service may have no node
-                async with asyncio.timeout(left_s):
+                async with timeouts.timeout(left_s):
                     await cache.until(lambda view: bool(view.services.of_service(service.id)))
 
     async def roll_back(self, term: str, version: int, limit: CallerLimit | None = None) -> None:

@@ -15,6 +15,7 @@ import contextlib
 import random
 from collections.abc import Awaitable, Callable
 
+from shoal import timeouts
 from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.group_commit import GroupCommit
@@ -150,7 +151,7 @@ class StoreCache:
                 f"({error}); check before you try again"
             ) from None
         try:
-            async with asyncio.timeout_at(turn.deadline):
+            async with timeouts.timeout_at(turn.deadline):
                 await self.until(lambda view: view.revision >= committed)
         except TimeoutError:
             raise Unavailable(
@@ -170,14 +171,14 @@ class StoreCache:
             # Writing an undecodable key would overwrite its new value with one based on a stale record.
             self.view.require(*(each.key for each in (*transaction.compares, *transaction.operations)))
             try:
-                async with asyncio.timeout_at(turn.deadline):
+                async with timeouts.timeout_at(turn.deadline):
                     result = await commit(turn.finishing(transaction))
             except TimeoutError:
                 raise OutcomeUnknown("it did not answer in time") from None
             if result.succeeded:
                 return result.revision
             try:
-                async with asyncio.timeout_at(turn.deadline):
+                async with timeouts.timeout_at(turn.deadline):
                     await self.until(shows_conflict(transaction))
             except TimeoutError:
                 raise self._unavailable("its watch is stalled") from None

@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
 
+from shoal import timeouts
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.store import OPERATIONS_MAX, Delete, Put, Store, Transaction
 
@@ -36,7 +37,7 @@ class Queue:
     timeout_s: float
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     moved_at: float = 0.0
-    """When a change in the queue last succeeded, on the event loop's clock."""
+    """When a change in the queue last succeeded, on the clock of timeouts."""
     given_up: set[str] = field(default_factory=set)
     """The tickets that were waited for in vain, while they exist. No later change waits for them."""
 
@@ -47,9 +48,9 @@ class Turn:
     def __init__(self, queue: Queue, store: Store) -> None:
         self._queue = queue
         self._store = store
-        self._now = asyncio.get_running_loop().time
+        self._now = timeouts.now
         self.deadline = self._now() + queue.timeout_s
-        """On the event loop's clock. It is renewed while the queue moves."""
+        """On the clock of timeouts. It is renewed while the queue moves."""
         self._has_lock = False
         self._has_waited = False
         self._lease = 0
@@ -78,7 +79,7 @@ class Turn:
             return False
         for ticket in ahead:
             try:
-                async with asyncio.timeout(self._queue.timeout_s / 2):
+                async with timeouts.timeout(self._queue.timeout_s / 2):
                     await self._queue.until(partial(_is_gone, ticket))
             except TimeoutError:
                 self._queue.given_up.add(ticket)  # its node may be dead
@@ -114,7 +115,7 @@ class Turn:
         written = (operation.key for operation in transaction.operations)
         shared = " ".join(key for key in written if key in GUARDS or key.startswith(keys.LAST_ADDRESS))
         try:
-            async with asyncio.timeout_at(self.deadline):
+            async with timeouts.timeout_at(self.deadline):
                 self._lease = await self._store.grant(self._queue.timeout_s)
                 put = Put(self._ticket, shared.encode(), self._lease)
                 result = await self._store.commit(Transaction((), (put,)))
@@ -140,7 +141,7 @@ class Turn:
         task = asyncio.current_task()
         if self._lease and self._ticket in self._queue.view().turns and not (task and task.cancelling()):
             with contextlib.suppress(TimeoutError, StoreError):  # then the lease expires
-                async with asyncio.timeout_at(self.deadline):
+                async with timeouts.timeout_at(self.deadline):
                     await self._store.revoke(self._lease)
 
 

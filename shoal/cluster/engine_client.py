@@ -18,11 +18,14 @@ from pathlib import Path
 from typing import Any, cast
 from urllib.parse import urlencode
 
+from shoal import timeouts
 from shoal.cluster.record import NodeEntry
 from shoal.scenario.worlds import engine_api
 from shoal.scenario.worlds.engine_api import EngineError as EngineError
 from shoal.scenario.worlds.engine_api import body_of
 
+TIMED_OUT = 504
+"""The status of a request that a process of Shoal's own has not answered in time."""
 TIMEOUT_S = 5.0
 LISTING_S = 2.0
 """The timeout for listing containers."""
@@ -42,6 +45,8 @@ class Engine:
         """
         self._path = path
         self._timeout_s = timeout_s
+        self._program_s = None if timeout_s >= timeouts.HANG_S else timeouts.HANG_S * timeouts.factor()
+        """The default timeout of a program: not the short one of a client that only looks."""
         self._name = name or f"the node at {path}"
         self._open: set[socket.socket] = set()
         self._idle_max = IDLE_MAX if keeps_alive else 0
@@ -63,7 +68,10 @@ class Engine:
     def request(
         self, method: str, path: str, body: object = None, *, timeout_s: float | None = None
     ) -> tuple[int, bytes]:
-        """Send a request; return the response's status and body. An HTTP error status does not raise."""
+        """Send a request; return the response's status and body. An HTTP error status does not raise.
+
+        ``timeout_s`` is in real seconds. Without it, the client's own timeout gives the status TIMED_OUT.
+        """
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
         connection = http.client.HTTPConnection("localhost")
@@ -73,15 +81,18 @@ class Engine:
         try:
             if self._is_closed:
                 raise ConnectionAbortedError("the client is closed")
-            connected.settimeout(timeout_s or self._timeout_s)
+            connected.settimeout(timeout_s or max(self._timeout_s, timeouts.HANG_S) * timeouts.factor())
             if not reused:
                 connected.connect(str(self._path))
             connection.request(method, path, content, headers)
+            if not timeout_s:
+                timeouts.Deadline(self._timeout_s).wait_readable(connected.fileno())
             response = connection.getresponse()
             data, is_reusable = response.read(), not response.will_close
             return response.status, data
         except (OSError, http.client.HTTPException) as error:
-            raise EngineError(f"{self._name} does not answer: {error}") from None
+            status = TIMED_OUT if isinstance(error, TimeoutError) and not timeout_s else 0
+            raise EngineError(f"{self._name} does not answer: {error}", status) from None
         finally:
             self._open.discard(connected)
             with self._lock:
@@ -123,13 +134,13 @@ class Engine:
         *,
         network: str = "bridge",
         name: str = "",
-        timeout_s: float = 60.0,
+        timeout_s: float | None = None,
     ) -> tuple[int, str]:
         """Do what `docker run --rm` does; return the exit code and the output."""
         identity = self.create(image, command, network=network, name=name)
         try:
             self.call("POST", f"/containers/{identity}/start")
-            ended = self.call("POST", f"/containers/{identity}/wait", timeout_s=timeout_s)
+            ended = self.call("POST", f"/containers/{identity}/wait", timeout_s=timeout_s or self._program_s)
             return ended["StatusCode"], self.logs(identity)
         finally:
             self.call("DELETE", f"/containers/{identity}", force=1)
@@ -162,9 +173,11 @@ class Engine:
         """Return what `docker logs` shows. ``options`` are query parameters, such as tail."""
         return _finish(engine_api.logs(self._sender(), container, **options))[1]
 
-    def execute(self, container: str, command: Sequence[str], timeout_s: float = 60.0) -> tuple[int, str]:
+    def execute(
+        self, container: str, command: Sequence[str], timeout_s: float | None = None
+    ) -> tuple[int, str]:
         """Do what `docker exec` does; return the exit code and the output."""
-        return _finish(engine_api.execute(self._sender(timeout_s), container, command))
+        return _finish(engine_api.execute(self._sender(timeout_s or self._program_s), container, command))
 
     def _sender(self, exec_timeout_s: float | None = None) -> engine_api.Send:
         async def send(method: str, path: str, body: object) -> tuple[int, bytes]:

@@ -16,6 +16,7 @@ from contextlib import asynccontextmanager
 import aiomqtt
 import msgspec
 
+from shoal import timeouts
 from shoal.cluster.record import Cluster, ClusterError
 from shoal.node.edge.telemetry.mqtt import AT_LEAST_ONCE
 from shoal.node.edge.telemetry.mqtt_client import check_there, client
@@ -67,12 +68,12 @@ async def connected(broker: str) -> AsyncIterator[aiomqtt.Client]:
 
 async def _wait_for(broker: str) -> None:
     """Wait until the broker listens. Raises ClusterError."""
-    deadline = time.monotonic() + START_S
+    deadline = timeouts.Deadline(START_S)
     while True:
         try:
             await check_there(broker, START_S)
         except (OSError, TimeoutError) as error:
-            if time.monotonic() > deadline:
+            if deadline.is_over():
                 raise ClusterError(f"no MQTT broker answers at {broker}: {error}") from None
             await asyncio.sleep(POLL_S)
         else:
@@ -104,7 +105,7 @@ class _Subscription:
         await self._client.publish(mark)  # a sentinel: it arrives after all retained messages
         events: list[TelemetryEvent] = []
         try:
-            async with asyncio.timeout(RETAINED_S):
+            async with timeouts.timeout(RETAINED_S):
                 async for message in self._client.messages:
                     marked = marked or message.topic.value == mark
                     events.extend(self.sort(message))

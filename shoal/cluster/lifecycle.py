@@ -13,30 +13,38 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
+from shoal import timeouts
 from shoal.cluster.address_blocks import claim
 from shoal.cluster.layout import ClusterOptions, layout
 from shoal.cluster.processes import (
     MARKER,
     ProcessIdentity,
     alive,
+    identify,
     ignore_interrupts,
+    is_busy,
     marked_processes,
     send_signal,
     wait_gone,
 )
-from shoal.cluster.record import Cluster, ClusterError, NewerCluster, NodeEntry, directory_of, existing, load
+from shoal.cluster.record import (
+    Cluster,
+    ClusterError,
+    ClusterTimedOut,
+    NewerCluster,
+    NodeEntry,
+    directory_of,
+    existing,
+    load,
+)
 from shoal.suggestions import suggested
 
-START_TIMEOUT_S = 60.0
 STOP_TIMEOUT_S = 15.0
-KILL_TIMEOUT_S = 5.0
-COMMAND_TIMEOUT_S = 15.0
 LOG_LINES = 5
 
 Progress = Callable[[Cluster], None]
@@ -73,7 +81,7 @@ def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> 
     supervisor, changes = _spawn(cluster, module, held)
     _supervisors.append(supervisor)
     try:
-        return _wait_ready(cluster.name, changes, progress)
+        return _wait_ready(cluster.name, identify(supervisor.pid), changes, progress)
     except BaseException:
         stop(cluster.name)
         raise
@@ -111,9 +119,9 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
     return supervisor, changes
 
 
-def _wait_ready(name: str, changes: int, progress: Progress) -> Cluster:
+def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, progress: Progress) -> Cluster:
     """Reload the record after each change until all nodes are ready. Raises ClusterError."""
-    deadline = time.monotonic() + START_TIMEOUT_S
+    deadline = timeouts.Deadline(what="the cluster to start")
     is_over = False
     while True:
         cluster = load(name)
@@ -125,8 +133,15 @@ def _wait_ready(name: str, changes: int, progress: Progress) -> Cluster:
             _check_started(entry)
         if is_over:
             raise ClusterError(f"the cluster did not start: {_end_of(cluster.directory / 'supervisor.log')}")
-        if not select.select([changes], [], [], max(0.0, deadline - time.monotonic()))[0]:
-            raise ClusterError(f"the cluster was not ready after {START_TIMEOUT_S:g} s, so it was stopped")
+        starting = [supervisor, *(entry.process for entry in cluster.nodes if entry.state != "ready")]
+        deadline.restart()
+        while not select.select([changes], [], [], timeouts.STEP_S)[0]:
+            if any(map(is_busy, starting)):
+                deadline.restart()
+            if deadline.is_over():
+                raise ClusterTimedOut(
+                    f"the cluster was not ready in time, so it was stopped: {timeouts.REMEDY}"
+                )
         is_over = not os.read(changes, 4096)
 
 
@@ -145,19 +160,20 @@ def _end_of(log: Path) -> str:
     return " / ".join(lines[-LOG_LINES:]) or "its log is empty"
 
 
-def send_command(cluster: Cluster, *, timeout_s: float = COMMAND_TIMEOUT_S, **words: str) -> Any:
+def send_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **words: str) -> Any:
     """Send a command to the supervisor, and return its response when it is done. Raises ClusterError."""
     if cluster.is_remote:
         raise ClusterError(f'cluster "{cluster.name}" runs on other machines: you can only do this there')
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-        connection.settimeout(timeout_s)
+        connection.settimeout(timeout_s * timeouts.factor())
         try:
             connection.connect(str(cluster.command_socket))
             connection.sendall(json.dumps(words).encode())
             connection.shutdown(socket.SHUT_WR)
+            timeouts.Deadline(timeout_s).wait_readable(connection.fileno())
             answer = json.loads(connection.recv(65536) or b"{}")
         except (OSError, ValueError) as error:
-            raise ClusterError(
+            raise (ClusterTimedOut if isinstance(error, TimeoutError) else ClusterError)(
                 f'the supervisor of cluster "{cluster.name}" does not answer ({error}): '
                 f'stop the cluster with "{suggested("down", cluster.name)}", '
                 f'and start it again with "{suggested("up -d", cluster.name)}"'
@@ -169,7 +185,7 @@ def send_command(cluster: Cluster, *, timeout_s: float = COMMAND_TIMEOUT_S, **wo
 
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    send_command(existing(name), timeout_s=START_TIMEOUT_S, command="restart", node=node)
+    send_command(existing(name), command="restart", node=node)
     _check_started(existing(name).node(node))
 
 
@@ -198,7 +214,7 @@ def do_to_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "res
 def stop(name: str) -> bool:
     """Stop a cluster, whatever state it is in, and delete its files. Return False if none was found.
 
-    Ctrl-C is ignored meanwhile. It takes at most STOP_TIMEOUT_S plus KILL_TIMEOUT_S. Raises ClusterError.
+    Ctrl-C is ignored meanwhile. Raises ClusterError.
     """
     directory = directory_of(name)
     try:
@@ -215,7 +231,7 @@ def stop(name: str) -> bool:
     left = _left(cluster, directory)
     for process in left:
         send_signal(process, signal.SIGKILL)
-    if remaining := wait_gone(left, KILL_TIMEOUT_S):
+    if remaining := wait_gone(left, timeouts.HANG_S):
         numbers = ", ".join(str(process.pid) for process in remaining)
         raise ClusterError(f"these processes do not end: {numbers}")
     for child in list(_supervisors):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import select
 import signal
 import socket
 import sys
@@ -16,6 +15,7 @@ from pathlib import Path
 
 import msgspec
 
+from shoal import timeouts
 from shoal.linux import syscalls
 
 MARKER = "SHOAL_CLUSTER_DIRECTORY"
@@ -46,12 +46,21 @@ def alive(process: ProcessIdentity | None) -> bool:
     return process is not None and identify(process.pid) == process
 
 
+def _state(process: ProcessIdentity) -> str:
+    try:
+        return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0]
+    except OSError:
+        return "X"
+
+
 def is_stopped(process: ProcessIdentity) -> bool:
     """Return whether a signal has stopped this process."""
-    try:
-        return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
-    except OSError:
-        return False
+    return _state(process) == "T"
+
+
+def is_busy(process: ProcessIdentity | None) -> bool:
+    """Return whether this process runs, or waits for a processor or a disk."""
+    return process is not None and _state(process) in "RD"
 
 
 def name_of(process: ProcessIdentity) -> str:
@@ -67,8 +76,8 @@ def wait_idle(processes: list[ProcessIdentity], timeout_s: float) -> bool:
 
     They may wake each other, so one look at each is not enough: no thread must have run between two looks.
     """
-    deadline, before = time.monotonic() + timeout_s, None
-    while time.monotonic() < deadline:
+    deadline, before = timeouts.Deadline(timeout_s), None
+    while not deadline.is_over():
         now = [_context_switches(process) for process in processes]
         if now == before and None not in now:
             return True
@@ -116,19 +125,20 @@ def marked_processes(directory: Path) -> Iterator[ProcessIdentity]:
 
 def wait_gone(processes: list[ProcessIdentity], timeout_s: float) -> list[ProcessIdentity]:
     """Wait up to ``timeout_s`` for processes to exit; return those that have not."""
-    deadline = time.monotonic() + timeout_s
+    deadline = timeouts.Deadline(timeout_s)
     return [process for process in processes if not _has_ended(process, deadline)]
 
 
-def _has_ended(process: ProcessIdentity, deadline: float) -> bool:
-    """Wait for a process to exit until ``deadline`` (time.monotonic()); return whether it has."""
+def _has_ended(process: ProcessIdentity, deadline: timeouts.Deadline) -> bool:
+    """Wait for a process to exit; return whether it has."""
     try:
         descriptor = syscalls.pidfd_open(process.pid)
     except ProcessLookupError:
         return True
     try:
         if alive(process):  # else the PID was reused
-            select.select([descriptor], [], [], max(0.0, deadline - time.monotonic()))
+            with suppress(TimeoutError):
+                deadline.wait_readable(descriptor)
         return not alive(process)
     finally:
         os.close(descriptor)

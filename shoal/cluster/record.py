@@ -58,6 +58,10 @@ class ClusterError(Exception):
     """An error for the user: what is wrong, and what to do."""
 
 
+class ClusterTimedOut(ClusterError):
+    """A process of the cluster has not started or answered in time."""
+
+
 class NewerCluster(ClusterError):
     """A newer Shoal has started the cluster. Its processes and files must stay as they are."""
 

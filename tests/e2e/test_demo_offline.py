@@ -66,5 +66,6 @@ def test_it_names_a_missing_package_and_downloads_nothing(
     program: str, package: str, tmp_path_factory: pytest.TempPathFactory, namespaces: None
 ) -> None:
     said = demo(tmp_path_factory.mktemp("h"), program)
-    assert f"has only stubs in this tour: it needs {program}" in said
+    assert "has only stubs in this tour." in said
+    assert f"it needs {program}" in said
     assert install_command(package) in said

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...errors import Unavailable
+from ...errors import TimedOut, Unavailable
 from .commands import output_of
 from .machine import READ_ONLY
 
@@ -63,6 +63,8 @@ def interpreter(path: Path) -> Interpreter:
     try:
         answer = output_of(path, "-E", "-c", PROBE)
         executable, folders, paths, user_base = json.loads(answer)
+    except TimedOut:
+        raise
     except (Unavailable, ValueError) as error:
         raise Unavailable(f"this Python does not run: {error}. Name another with --python") from None
     needed = [Path(folder) for folder in (*folders, *paths, Path(executable).resolve().parent)]

@@ -73,7 +73,7 @@ def find(name: str, package: str, packages: Packages) -> Program:
     try:
         root = packages.unpacked([package])
     except Unavailable as error:
-        raise Unavailable(
+        raise type(error)(
             f"it needs {name}, which this machine does not have and cannot download ({error}): "
             f"{install_command(package)}"
         ) from None

@@ -35,7 +35,7 @@ def network_packages(packages: Packages) -> Path | None:
     try:
         return packages.unpacked(missing) if missing else None
     except Unavailable as error:
-        raise Unavailable(f"cannot download them ({error}): {install_command(*missing)}") from None
+        raise type(error)(f"cannot download them ({error}): {install_command(*missing)}") from None
 
 
 def network_packages_in_reach(packages: Packages) -> Path | None:

@@ -23,6 +23,8 @@ from typing import Any
 
 import msgspec
 
+from shoal import timeouts
+
 from ...chaos.fast_path_policy import NONE, FastPathPolicy
 from ...datapath.counters import Counters
 from ...stack.interface import TrafficCounter
@@ -31,9 +33,6 @@ from ..veth.wire import Wires
 from .pairs import Port, Statement, Wanted
 from .process import SOCKET
 
-ANSWER_S = 15.0
-"""The fast path answers in a millisecond or two, unless the machine is overloaded. After this timeout,
-the node stops using it for good."""
 BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
@@ -169,7 +168,7 @@ class DirectTraffic:
         self._awaited = self._asked
         if self._giving_up is None and not self._wait(BLOCK_S):  # a fast path that is late blocks only once
             self._fast_path_policy.set_bypassed(True)
-            self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
+            self._give_up_at(timeouts.Deadline())
 
     def _wait(self, seconds: float) -> bool:
         """Block until the awaited response arrives or the fast path is gone; return False on timeout."""
@@ -180,9 +179,11 @@ class DirectTraffic:
             self._receive()
         return True
 
-    def _give_up(self) -> None:
-        if not self._wait(BLOCK_S):  # this node may have been frozen, and not the fast path
-            self._lose(f"it does not answer within {ANSWER_S:g} s")
+    def _give_up_at(self, deadline: timeouts.Deadline) -> None:
+        if deadline.is_over():
+            self._lose("it does not answer in time")
+        else:
+            self._giving_up = self._loop.call_later(timeouts.STEP_S, self._give_up_at, deadline)
 
     def _end_waiting(self) -> None:
         if self._giving_up is not None:

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
+from shoal import timeouts
+
 from ...chaos.container_ports import unreached
 from ...chaos.faults import Fault, Injection, is_hidden
 from ...chaos.kinds import Plane
@@ -77,9 +79,9 @@ class ChaosService:
 
     async def _bypassed(self, fault: Fault) -> str:
         """Wait until the fast path no longer bypasses a fault. Return a warning on timeout, else ""."""
-        deadline = self._clock.now() + IN_FORCE_S
+        deadline = timeouts.Deadline(IN_FORCE_S)
         while self._table.is_bypassed and {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}:
-            if self._clock.now() >= deadline:
+            if deadline.is_over():
                 return BYPASSED
             await self._clock.sleep(POLL_S)
         return ""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import Any, NamedTuple
 
 import msgspec
+
+from shoal import timeouts
 
 from ...chaos.changes import FaultChange
 from ...chaos.faults import Injection
@@ -60,6 +61,8 @@ class NodeClient:
     ) -> None:
         self.address = address
         self._timeout_s = timeout_s
+        self.is_working: Callable[[], bool] = lambda: False
+        """Whether the node is known to be up. Then a call waits longer, as in timeouts.Deadline."""
         self._channel = connect(address, credentials.for_calls() if credentials is not None else None)
         self._chaos = chaos_pb2_grpc.ChaosServiceStub(self._channel)
         self._log = log_pb2_grpc.LogServiceStub(self._channel)
@@ -79,7 +82,16 @@ class NodeClient:
 
     async def _call(self, method: Callable[..., Awaitable[Any]], request: Any) -> Any:
         with errors_raised(self.address):
-            return await method(request, timeout=self._timeout_s)
+            async with self._in_time():
+                return await method(request)
+
+    @asynccontextmanager
+    async def _in_time(self) -> AsyncIterator[None]:
+        try:
+            async with timeouts.timeout(self._timeout_s, is_working=self.is_working):
+                yield
+        except TimeoutError:
+            raise Unreachable(f"no node answers at {self.address} in time") from None
 
     # -- chaos ------------------------------------------------------------------------------------
 
@@ -162,12 +174,9 @@ class NodeClient:
 
     async def _standing(self, call: Any) -> None:
         """Wait until the node has sent its initial metadata, or has refused."""
-        try:
-            async with asyncio.timeout(self._timeout_s):
-                with errors_raised(self.address):
-                    await call.wait_for_connection()
-        except TimeoutError:
-            raise Unreachable(f"no node answers at {self.address} in time") from None
+        async with self._in_time():
+            with errors_raised(self.address):
+                await call.wait_for_connection()
 
 
 async def _caught(call: Any, address: str) -> AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]:

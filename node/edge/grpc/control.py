@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator
 from typing import Any
 
 import grpc
+
+from shoal import timeouts
 
 from ...chaos.control import Unanswered
 from ...interfaces import Clock, ConnectionRefused, ControlHandler, Telemetry, Unreachable
@@ -57,7 +58,7 @@ class GrpcControl:
         async with self._channels.use(address) as channel:
             call = node_pb2_grpc.NodeServiceStub(channel).ReadLog(request)
             try:
-                async with asyncio.timeout(timeout_s):
+                async with timeouts.timeout(timeout_s):
                     await call.initial_metadata()
                 async for response in call:
                     yield response.lines

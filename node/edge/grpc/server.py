@@ -10,6 +10,8 @@ from typing import Any
 
 import grpc
 
+from shoal import timeouts
+
 from ...errors import Unavailable
 from ..tls.authorization import Admission
 
@@ -54,7 +56,7 @@ class RpcServer:
         admission = self._admission
         limits = (
             ("grpc.max_allowed_incoming_connections", CONNECTIONS_MAX),
-            ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * 1000)),
+            ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * timeouts.factor() * 1000)),
         )
         server = grpc.aio.server(
             options=OPTIONS + limits,

@@ -20,6 +20,8 @@ from typing import Any, Protocol
 
 from aiohttp import WSMsgType, web
 
+from shoal import timeouts
+
 from ...api.http import Answer, Hijack, Request, Response, Stream, json_bytes, json_response
 from ...errors import InvalidParameter
 from ..sockets import unix_socket
@@ -158,7 +160,7 @@ class HttpServer:
         if self._app.streams(asked):
             return await self._reply(request, replace(asked, pieces=_pieces(request)))
         try:
-            async with asyncio.timeout(BODY_S):
+            async with timeouts.timeout(BODY_S):
                 body = await _read_body(request)
         except (TimeoutError, web.RequestPayloadError):
             return _refused(400, "the body of the request did not arrive, or not whole")
@@ -239,7 +241,7 @@ async def _pieces(request: web.BaseRequest) -> AsyncIterator[bytes]:
     """Yield the body in chunks. Raises InvalidParameter if it stalls or is cut off."""
     while True:
         try:
-            async with asyncio.timeout(BODY_S):
+            async with timeouts.timeout(BODY_S):
                 piece = await request.content.readany()
         except (TimeoutError, web.RequestPayloadError):
             raise InvalidParameter("the body of the request did not arrive, or not whole") from None

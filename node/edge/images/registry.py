@@ -7,7 +7,6 @@ Token authentication: distribution/distribution, docs/content/spec/auth (token.m
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import contextlib
 import re
@@ -19,8 +18,10 @@ import aiohttp
 import msgspec
 from yarl import URL
 
-from ...errors import Failed, NodeError, NotFound, Unauthorized, Unavailable
-from ...images.content import Credentials, Notify, TemporaryFailure
+from shoal import timeouts
+
+from ...errors import Failed, NodeError, NotFound, Unauthorized
+from ...images.content import Credentials, Notify, OutOfReach, TemporaryFailure
 from ...model.image import digest_of, read_description
 from ...model.reference import Reference
 from ...model.visible import visible
@@ -81,7 +82,7 @@ class RegistryClient:
             try:
                 self._base = URL(address) / "v2/"
                 async with (
-                    asyncio.timeout(retries.STALL_S),
+                    timeouts.timeout(retries.STALL_S),
                     self._session.get(self._base, proxy=proxy_for(self._base)),
                 ):
                     return
@@ -89,9 +90,7 @@ class RegistryClient:
                 if address == addresses[-1] or not isinstance(error, aiohttp.ClientConnectorSSLError):
                     reasons[reason_of(error)] = address.partition(":")[0].upper()
         told = [f"with {scheme}, {text}" if len(reasons) > 1 else text for text, scheme in reasons.items()]
-        raise Unavailable(
-            f"the registry {addresses[0].partition('//')[2]} is out of reach: {'; '.join(told)}"
-        )
+        raise OutOfReach(f"the registry {addresses[0].partition('//')[2]} is out of reach: {'; '.join(told)}")
 
     @contextlib.asynccontextmanager
     async def request(

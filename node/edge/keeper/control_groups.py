@@ -15,6 +15,8 @@ import os
 import time
 from pathlib import Path
 
+from shoal import timeouts
+
 PLACE = "/sys/fs/cgroup"
 UNIT = "shoal-keeper-"
 STARTER_S = 1.0
@@ -38,8 +40,8 @@ def divide(group: str) -> None:
     """Move this process into a child cgroup, and enable the controllers for its future siblings."""
     os.mkdir(f"{group}/keeper")
     Path(f"{group}/keeper/cgroup.procs").write_text("0")  # this process
-    deadline = time.monotonic() + STARTER_S
-    while _read(f"{group}/cgroup.procs") and time.monotonic() < deadline:
+    deadline = timeouts.Deadline(STARTER_S)
+    while _read(f"{group}/cgroup.procs") and not deadline.is_over():
         time.sleep(0.01)
     for controller in CONTROLLERS:
         with contextlib.suppress(OSError):  # the controller is not delegated

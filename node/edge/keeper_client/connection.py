@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import socket
 from collections import deque
@@ -10,7 +11,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from ...errors import Failed
+from shoal import timeouts
+
+from ...errors import Failed, TimedOut
 from ..keeper import messages
 from ..keeper.messages import P, Request, T
 from . import start as keeper_start
@@ -19,8 +22,8 @@ if TYPE_CHECKING:  # callers that only delete files need not import the packet c
     from ..fast_path.client import DirectTraffic, FastPathConnection
     from ..veth.wire import Wires
 
-ANSWER_S = 60.0
-"""The default request timeout. The keeper answers in milliseconds, unless the machine is overloaded."""
+ANSWER_S = timeouts.HANG_S
+"""The default request timeout."""
 
 
 class KeeperError(Failed, OSError):
@@ -30,6 +33,10 @@ class KeeperError(Failed, OSError):
         """``number`` is the errno, if there is one."""
         super().__init__(reason)
         self.number = number
+
+
+class KeeperTimedOut(KeeperError, TimedOut):
+    """The keeper has not answered in time."""
 
 
 class End(NamedTuple):
@@ -94,10 +101,10 @@ class KeeperClient:
             fds,
         )
         try:
-            async with asyncio.timeout(timeout_s):
+            async with timeouts.timeout(timeout_s, "the keeper") if timeout_s else contextlib.nullcontext():
                 answer, opened = await future
         except TimeoutError:
-            raise KeeperError(f"no answer within {timeout_s:g} s") from None
+            raise KeeperTimedOut(f"the keeper has not answered in time: {timeouts.REMEDY}") from None
         finally:
             self._waiting.pop(number, None)
         if "error" in answer:

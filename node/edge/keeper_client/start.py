@@ -9,6 +9,7 @@ Missing features are detected by trying. The first step that fails determines th
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import os
 import shutil
@@ -20,10 +21,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from shoal import timeouts
 from shoal.linux import crun, namespaces
 from shoal.packages import install_command
 
-from ...errors import Unavailable
+from ...errors import TimedOut, Unavailable
 from ..keeper import user_ids
 from ..keeper.control_groups import PLACE, UNIT
 from ..keeper.user_ids import UserIds
@@ -31,7 +33,6 @@ from ..keeper.user_ids import UserIds
 if TYPE_CHECKING:
     from ..fast_path.client import FastPathConnection
 
-START_S = 10.0
 GREETING_BYTES_MAX = 65_536
 
 _PROGRAM = """\
@@ -173,7 +174,10 @@ async def _greeted_in_scope(
 async def _greeted(
     command: Sequence[str], directory: Path, files: Sequence[int] = ()
 ) -> socket.socket | Failure:
-    """Run a command that starts a keeper with a socket as stdin, and wait for the keeper's greeting."""
+    """Run a command that starts a keeper with a socket as stdin, and wait for the keeper's greeting.
+
+    Raises TimedOut, so that no other way is tried: each of them gives containers less.
+    """
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     ours.setblocking(False)
     with theirs, (directory / "keeper.log").open("wb") as log:
@@ -187,12 +191,16 @@ async def _greeted(
         )
     reply: dict[str, Any]
     try:
-        async with asyncio.timeout(START_S):
+        async with timeouts.timeout(what="the keeper"):
             greeting = await asyncio.get_running_loop().sock_recv(ours, GREETING_BYTES_MAX)
             reply = json.loads(greeting) if greeting else {"error": _last_message(directory)}
             await process.wait()
     except TimeoutError:
-        reply = {"error": f"it did not start within {START_S:g} s"}
+        ours.close()
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+        raise TimedOut(f"the keeper has not started in time: {timeouts.REMEDY}") from None
     if "error" not in reply:
         return ours
     ours.close()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
-from ...errors import Unavailable
+from ...errors import TimedOut, Unavailable
 from ...interfaces import Clock
 from ..fast_path.client import DirectTraffic, FastPathConnection
 from ..fast_path.process import SOCKET
@@ -55,6 +55,8 @@ async def _connect(keeper: KeeperClient, clock: Clock, counters: Counters) -> Wi
         keeper.wires = Wires([socket.socket(fileno=each) for each in opened], clock.now, counters.drop)
     except (KeeperError, OSError) as error:
         keeper.close()
+        if isinstance(error, TimedOut):
+            raise
         raise Unavailable(f"real containers can have no network here: {error}") from None
     return keeper.wires
 

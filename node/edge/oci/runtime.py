@@ -18,7 +18,7 @@ from pathlib import Path
 
 from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
-from ...errors import Failed, InvalidParameter, NodeError, Unavailable
+from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
 from ...interfaces import Clock
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.ids import short
@@ -125,6 +125,8 @@ class CrunRuntime:
                 found = await self._keeper.ask(ProgramRequests.controllers)
                 self._machine = replace(self._machine, controllers=tuple(found))
             except Unavailable as error:
+                if self._keeper is not None:
+                    self._keeper.close()
                 self._failure, self._next_try_s = error, self._clock.now() + PAUSE_S
                 raise
             self._keeper.crash_listeners.append(self._crashed)
@@ -139,6 +141,8 @@ class CrunRuntime:
         try:
             await self.keeper()
             await self.trees.of_container(image)
+        except TimedOut:
+            raise  # the machine can run it, so a stub program must not take its place
         except NodeError as error:
             return str(error)
         await self._bind_sources.check(mounts)

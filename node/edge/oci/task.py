@@ -16,9 +16,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Concatenate
 
+from shoal import timeouts
 from shoal.linux import syscalls
 
-from ...errors import Failed
+from ...errors import Failed, TimedOut
 from ...model.container import ExecSpec, ProcessRow
 from ...model.output import STDERR, STDOUT
 from ...runtime import users
@@ -96,6 +97,8 @@ class KernelTask:
                 console.pipes.pop(each, None)
                 os.close(each)
             self.ended.cancel()
+            if isinstance(error, TimedOut):
+                raise
             raise _refusal(
                 str(error), self._process, EXEC if request.__name__ == "exec" else CREATE
             ) from None
@@ -118,7 +121,9 @@ class KernelTask:
     async def wait(self) -> int:
         code, self.out_of_memory = await asyncio.shield(self.ended)
         if self._copying:
-            await asyncio.wait(self._copying, timeout=OUTPUT_S)
+            with contextlib.suppress(TimeoutError):
+                async with timeouts.timeout(OUTPUT_S):
+                    await asyncio.wait(self._copying)
             for copying in self._copying:
                 copying.cancel()
         self._close_input()
@@ -239,5 +244,5 @@ def _refusal(message: str, process: Mapping[str, Any], prefix: str) -> Exception
         (rf"(exec.*|cannot open `{re.escape(command)}`): Permission denied", "permission denied"),
     ):
         if re.search(pattern, message):
-            return NotExecutable(f'{prefix}exec: "{command}": {reason}')
+            return NotExecutable(f'{prefix}exec: "{command}": {reason}', exists=reason != missing)
     return Failed(f"{prefix}{message}")

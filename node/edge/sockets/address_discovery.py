@@ -27,7 +27,7 @@ import dns.resolver
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Store
 
-from ...config import ConfigError
+from ...config import InvalidSetting
 from ...settings import AUTO
 from ...state import keys
 
@@ -76,9 +76,10 @@ def own_address(others: Sequence[str]) -> str:
                 continue
             return str(probe.getsockname()[0])
     towards = f"from which {' or '.join(others)} can be reached" if others else "that leads anywhere"
-    raise ConfigError(
-        f'underlay_address "auto": this machine has no address {towards}; '
-        "connect it to their network and start them, or give the address"
+    raise InvalidSetting(
+        "underlay_address",
+        f' "auto": this machine has no address {towards}; '
+        "connect it to their network and start them, or give the address",
     )
 
 
@@ -89,8 +90,9 @@ def lan_address(address: str) -> str:
     """
     number = int(address.rpartition(".")[2])
     if number in TAKEN:
-        raise ConfigError(
-            f'lan_address "auto": nothing there corresponds to {address}; give one, such as 192.168.65.2/24'
+        raise InvalidSetting(
+            "lan_address",
+            f' "auto": nothing there corresponds to {address}; give one, such as 192.168.65.2/24',
         )
     return LAN.format(number)
 
@@ -105,8 +107,8 @@ def own_name(address: str, cluster: str) -> str:
     except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
         name = socket.gethostname()
     except dns.exception.DNSException as error:
-        raise ConfigError(
-            f'name "auto": no name server knows the name of {address} ({error}); give one'
+        raise InvalidSetting(
+            "name", f' "auto": no name server knows the name of {address} ({error}); give one'
         ) from None
     return name.partition(".")[0].removeprefix(f"{cluster}-")
 

@@ -26,6 +26,8 @@ LEVEL_OF = {
     "node.bug": "error",
     "node.failed_to_start": "error",
     "node.stopped_late": "warning",
+    "node.timed_out": "warning",
+    "image.replaced": "warning",
     "node.moved": "warning",
     "keeper.crashed": "warning",
     "fabric.away": "warning",

@@ -7,6 +7,8 @@ from typing import Any
 
 import aiomqtt
 
+from shoal import timeouts
+
 
 def client(broker: str, **options: Any) -> aiomqtt.Client:
     """Return a client that connects when its context is entered; ``options`` are aiomqtt's."""
@@ -21,7 +23,7 @@ async def check_there(broker: str, timeout_s: float) -> None:
 
     aiomqtt connects in a thread that nothing can stop early, so it is used only when the broker answers.
     """
-    async with asyncio.timeout(timeout_s):
+    async with timeouts.timeout(timeout_s):
         if broker.startswith("/"):
             _, writer = await asyncio.open_unix_connection(broker)
         else:

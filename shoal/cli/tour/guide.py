@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from shoal import timeouts
 from shoal.cli.packet_trace import fitted
 from shoal.cli.terminal import live_line, styled
 from shoal.cluster.engine_client import Engine
@@ -116,19 +117,33 @@ class Tour:
             self._wait()
         play(self)
 
-    def engine(self, node: str, timeout_s: float = 15.0) -> Engine:
+    def engine(self, node: str) -> Engine:
         """Return a client of a node's Engine API."""
         assert self.cluster is not None, "the cluster is up during the tour"
-        return Engine(self.cluster.node(node).config.socket_path, timeout_s)
+        return Engine(self.cluster.node(node).config.socket_path, timeouts.HANG_S)
 
-    def until(self, condition: Callable[[], bool], timeout_s: float) -> float | None:
+    def until(self, condition: Callable[[], bool]) -> float | None:
         """Wait for a condition; return how many seconds it took, or None after the timeout."""
-        begun = time.monotonic()
-        while time.monotonic() - begun < timeout_s:
+        begun, deadline = time.monotonic(), timeouts.Deadline(what="the hosts")
+        while not deadline.is_over():
             if condition():
                 return time.monotonic() - begun
             time.sleep(POLL_S)
         return None
+
+    def repeated(self, command: Callable[[], tuple[int, str]], wanted: str = "") -> tuple[int, str]:
+        """Run a command until it succeeds and prints ``wanted``; return its last exit code and output.
+
+        A program such as ping has timeouts of its own, which a slow machine can miss.
+        """
+        results = []
+
+        def succeeds() -> bool:
+            results[:] = [command()]
+            return results[0][0] == 0 and wanted in results[0][1]
+
+        self.until(succeeds)
+        return results[0]
 
     def nothing_left(self, name: str) -> bool:
         """Return whether no process and no directory of a cluster is left."""

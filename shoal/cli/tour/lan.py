@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from shoal.cli.node_calls import call_node
 from shoal.cli.tour.guide import Tour
 
@@ -65,7 +67,8 @@ def _isolated_from_its_host(tour: Tour) -> None:
     codes = []
     for node, _ in PLACES:
         address = tour.cluster.node(node).config.lan_address.partition("/")[0]
-        code, text = engine.run("alpine", ["ping", "-c", "1", "-W", "1", address], network="desk")
+        ping = partial(engine.run, "alpine", ["ping", "-c", "1", "-W", "1", address], network="desk")
+        code, text = ping() if node == "node-1" else tour.repeated(ping)
         codes.append(code)
         tour.show(text)
     tour.check("its own host does not answer, as expected", codes[0] != 0)

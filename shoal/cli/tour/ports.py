@@ -5,6 +5,7 @@ from __future__ import annotations
 from http.client import HTTPException
 from urllib.request import ProxyHandler, build_opener
 
+from shoal import timeouts
 from shoal.cli.tour.guide import Tour
 
 PORT = 18080
@@ -27,8 +28,8 @@ def published_port(tour: Tour) -> None:
     identity = engine.create("nginx", [], network="bridge", name="site", ports={PORT: 80})
     engine.call("POST", f"/containers/{identity}/start")
     url = f"http://{host.underlay_address}:{PORT}/"
-    tour.until(lambda: "Server name" in read_page(url), TIMEOUT_S)  # the server has just started
-    tour.show(page := read_page(url))
+    _, page = tour.repeated(lambda: (0, read_page(url)), "Server name")  # the server has just started
+    tour.show(page)
     tour.check("your machine reads a page from a container", "Server name" in page)
     shown = engine.call("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
     tour.check("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
@@ -48,7 +49,7 @@ def read_page(url: str) -> str:
     """Read a page; return its text, or the error."""
     direct = build_opener(ProxyHandler({}))  # urllib would send even a request for 127.0.0.2 to http_proxy
     try:
-        with direct.open(url, timeout=TIMEOUT_S) as answer:
+        with direct.open(url, timeout=TIMEOUT_S * timeouts.factor()) as answer:
             return str(answer.read().decode())
     except (OSError, HTTPException) as error:
         return str(error)

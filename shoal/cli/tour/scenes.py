@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import platform
-import subprocess
 import time
 from collections.abc import Callable
 
+from shoal import timeouts
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.packet_trace import story, trace
 from shoal.cli.tour.guide import Tour
@@ -15,17 +16,15 @@ from shoal.cli.tour.plugin import network_plugin
 from shoal.cli.tour.ports import published_port
 from shoal.cli.tour.service import service_on_all_hosts
 from shoal.cluster.connections import etcdctl
-from shoal.cluster.engine_client import EngineError
+from shoal.cluster.engine_client import TIMED_OUT, EngineError
 from shoal.cluster.lifecycle import do_to_node, restart
 from shoal.cluster.record import Cluster, existing
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane
-from shoal.node.containers.runtimes import NO_REAL_PROGRAMS
 from shoal.node.datapath.drops import EXPLANATIONS
 
 NODES = ("node-1", "node-2", "node-3")
 PARTITION_S = 3.0
-LEASE_TIMEOUT_S = 8.0
 ADDRESSES = "/shoal/v1/addresses/"
 
 
@@ -59,6 +58,8 @@ def programs(tour: Tour) -> None:
     try:
         _, text = tour.engine("node-1").run("python", ["python", "--version"])
     except EngineError as error:
+        if error.status == TIMED_OUT:
+            raise
         tour.say(f"This machine cannot run them: {error}. Instead, containers run stub programs.")
         return
     tour.show(text)
@@ -71,10 +72,10 @@ def _warn_if_simulated(tour: Tour, image: str) -> None:
     """Warn if an image has only stubs because a package is missing. The tour downloads none."""
     engine = tour.engine("node-1")
     created = engine.call("POST", "/containers/create", {"Image": image}, timeout_s=None)
+    runtime = engine.call("GET", f"/containers/{created['Id']}/json")["HostConfig"]["Runtime"]
     engine.call("DELETE", f"/containers/{created['Id']}")
-    for warning in created["Warnings"] or ():
-        if warning.startswith(NO_REAL_PROGRAMS):
-            tour.say(f"The image {image} has only stubs in this tour{warning.removeprefix(NO_REAL_PROGRAMS)}")
+    if runtime == "simulated":
+        tour.say(" ".join((f"The image {image} has only stubs in this tour.", *(created["Warnings"] or ()))))
 
 
 def overlay(tour: Tour) -> None:
@@ -94,7 +95,8 @@ def overlay(tour: Tour) -> None:
         engine.call("POST", f"/containers/{identity}/start")
         settings = engine.call("GET", f"/containers/{identity}/json")["NetworkSettings"]["Networks"]["app"]
         tour.show(f"{node}: web-{number} has {settings['IPAddress']} and {settings['MacAddress']}")
-    code, text = tour.engine("node-3").execute("web-3", ["ping", "-c", "3", "-i", "0.2", "web-1"])
+    ping = ["ping", "-c", "3", "-i", "0.2", "web-1"]
+    code, text = tour.repeated(lambda: tour.engine("node-3").execute("web-3", ping), " 0% packet loss")
     tour.show(text)
     tour.check("node-3 reaches node-1 by name", code == 0 and " 0% packet loss" in text)
 
@@ -185,8 +187,8 @@ def keys(tour: Tour) -> None:
         tour.shoal(f"etcdctl {' '.join(question)}"),
     )
     binary, environment = etcdctl(_cluster(tour))
-    done = subprocess.run(  # noqa: S603 - our own etcdctl
-        [str(binary), *question], capture_output=True, text=True, timeout=10, check=False, env=environment
+    done = timeouts.run(
+        [binary, "--command-timeout=1h", *question], timeouts.Deadline(what="etcdctl"), env=environment
     )
     found = [line for line in done.stdout.splitlines() if line]
     tour.show("\n".join(found))
@@ -202,20 +204,28 @@ def partition(tour: Tour) -> None:
         tour.shoal(f"chaos partition node-1 node-3 --for {PARTITION_S:g}s"),
     )
     cluster = _cluster(tour)
-    for node, peer in (("node-1", "node-3"), ("node-3", "node-1")):
-        injection = Injection(Partition(), Scope((peer,), planes=(Plane.DATA,)), PARTITION_S)
-        call_node(cluster.node(node), lambda client, injection=injection: client.inject(injection))  # type: ignore[misc]
-    begun = time.monotonic()
-    ping = ["ping", "-c", "1", "-W", "1"]
-    code, text = tour.engine("node-3").execute("web-3", [*ping, "web-1"])
+    engine, ping = tour.engine("node-3"), ["ping", "-c", "1", "-W", "1"]
+    lasts_s = PARTITION_S
+    while True:
+        begun = time.monotonic()
+        for node, peer in (("node-1", "node-3"), ("node-3", "node-1")):
+            injection = Injection(Partition(), Scope((peer,), planes=(Plane.DATA,)), lasts_s)
+            call_node(cluster.node(node), lambda client, injection=injection: client.inject(injection))  # type: ignore[misc]
+        code, text = engine.execute("web-3", [*ping, "web-1"])
+        other, _ = tour.repeated(lambda: engine.execute("web-3", [*ping, "web-2"]))
+        if (took_s := time.monotonic() - begun) < lasts_s or other:
+            break
+        lasts_s = math.ceil(2 * took_s)
+        tour.say(
+            f"This machine is slow, and the partition has ended before the pings. Again, for {lasts_s} s."
+        )
     tour.show(text)
     tour.check("node-1 is unreachable from node-3, as expected", code != 0)
-    code, _ = tour.engine("node-3").execute("web-3", [*ping, "web-2"])
-    tour.check("node-2 is still reachable", code == 0)
+    tour.check("node-2 is still reachable", other == 0)
     counted = call_node(cluster.node("node-3"), lambda client: client.drops())
     lost = sum(drop.count for drop in counted if drop.name == "underlay_fault")
     tour.check("the lost packets are counted", lost > 0, f"underlay_fault {lost}")
-    healed = tour.until(lambda: tour.engine("node-3").execute("web-3", [*ping, "web-1"])[0] == 0, 15.0)
+    healed = tour.until(lambda: engine.execute("web-3", [*ping, "web-1"])[0] == 0)
     tour.check(
         "the partition has ended by itself", healed is not None, f"after {time.monotonic() - begun:.1f} s"
     )
@@ -244,7 +254,7 @@ def loss_of_a_host(tour: Tour) -> None:
         tables = call_node(cluster.node("node-1"), lambda client: client.tables("app"))
         return all(row.vtep != victim for segment in tables for row in segment.forwarding)
 
-    took = tour.until(forgotten, LEASE_TIMEOUT_S)
+    took = tour.until(forgotten)
     tour.check(
         "the other hosts have removed its containers from their tables",
         took is not None,
@@ -260,7 +270,7 @@ def loss_of_a_host(tour: Tour) -> None:
     def runs_again() -> bool:
         return tour.engine("node-1").execute("web-1", ["ping", "-c", "1", "-W", "1", "always"])[0] == 0
 
-    took = tour.until(runs_again, LEASE_TIMEOUT_S)
+    took = tour.until(runs_again)
     tour.check("the container with --restart always runs again", took is not None, f"after {took or 0:.1f} s")
     states = tour.engine("node-3").call("GET", "/containers/json", timeout_s=None, all=1)
     for container in states:

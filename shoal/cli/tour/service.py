@@ -7,7 +7,6 @@ from shoal.cli.tour.ports import read_page
 
 PORT = 18081
 REPLICAS = 3
-TIMEOUT_S = 15.0
 
 
 def service_on_all_hosts(tour: Tour) -> None:
@@ -36,6 +35,6 @@ def service_on_all_hosts(tour: Tour) -> None:
             tour.show(first)
         return len(servers) == REPLICAS
 
-    took = tour.until(all_have_answered, TIMEOUT_S)
+    took = tour.until(all_have_answered)
     tour.check("tasks on three hosts have answered at the address of node-2", took is not None)
     engine.call("DELETE", "/services/hello")

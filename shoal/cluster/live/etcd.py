@@ -11,18 +11,17 @@ import asyncio
 import os
 import ssl
 import subprocess
-import time
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from shoal import timeouts
 from shoal.cluster.live.etcd_binary import EtcdFailed as EtcdFailed
 from shoal.cluster.live.etcd_binary import find_binary as find_binary
 from shoal.cluster.processes import port_problem
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 
-READY_TIMEOUT_S = 15.0
 POLL_S = 0.01
 LOG_LINES_SHOWN = 5
 HEALTH_BYTES_MAX = 4096
@@ -148,12 +147,12 @@ class EtcdProcess:
                 start_new_session=True,
             )
 
-    async def wait_ready(self, timeout_s: float = READY_TIMEOUT_S) -> None:
+    async def wait_ready(self, timeout_s: float = timeouts.HANG_S) -> None:
         """Wait until the member can commit. Raises EtcdFailed if it exits or the timeout expires."""
-        deadline = time.monotonic() + timeout_s
+        deadline = timeouts.Deadline(timeout_s)
         while not await answers(self.member):
             self._check_running()
-            if time.monotonic() > deadline:
+            if deadline.is_over():
                 raise EtcdFailed(f"{self._describe()} did not answer within {timeout_s:g} s{self._log_end()}")
             await asyncio.sleep(POLL_S)
         self._check_running()
@@ -189,7 +188,7 @@ def check_free(address: str, port: int) -> None:
 async def answers(member: EtcdMember) -> bool:
     """Return whether the member reports that it is healthy, which means that it can commit."""
     try:
-        async with asyncio.timeout(1.0):
+        async with timeouts.timeout(1.0):
             reader, writer = await asyncio.open_connection(
                 member.address, member.client_port, ssl=_context(member)
             )

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from shoal import timeouts
 from shoal.cluster import processes
 from shoal.node.edge.fast_path.client import FastPathConnection
 from shoal.node.edge.fast_path.process import SOCKET, listen, serve
@@ -48,7 +49,8 @@ def try_out(folder: Path) -> str:
 def set_frozen(cluster: Path, node: str, *, is_frozen: bool) -> None:
     """Turn the fast path off while a node is frozen: the kernel would answer pings for its containers."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as connection, suppress(OSError):
-        connection.settimeout(ANSWER_S)
+        connection.settimeout(ANSWER_S * timeouts.factor())
         connection.connect(str(cluster / SOCKET))
         messages.send(connection, {"freeze": node, "on": is_frozen}, ())
+        timeouts.Deadline(ANSWER_S).wait_readable(connection.fileno())
         messages.receive(connection)

@@ -11,23 +11,42 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
+from shoal import timeouts
 from shoal.cluster.live import fast_path
-from shoal.cluster.processes import ProcessIdentity, identify, name_of, send_signal, wait_gone, wait_idle
+from shoal.cluster.processes import (
+    ProcessIdentity,
+    alive,
+    identify,
+    is_stopped,
+    name_of,
+    send_signal,
+    wait_gone,
+    wait_idle,
+)
 from shoal.cluster.record import NodeEntry
+from shoal.node.config import NodeConfig
 from shoal.node.edge.keeper.disk import status
 from shoal.node.edge.keeper_client.start import is_keeper_of
 
-GONE_S = 5.0
-"""The timeout for killed processes to exit."""
-SYNCS_S = 5.0
+PAUSED = "paused"
+"""A file in the directory of a frozen node. It tells this fault from a SIGSTOP of anybody else."""
+SYNCS_S = timeouts.HANG_S
 """The timeout for the syncs that a power failure waits for."""
+
+
+def is_up(process: ProcessIdentity | None, config: NodeConfig) -> bool:
+    """Return whether a node is neither dead nor frozen by a fault. It may still be starved."""
+    return alive(process) and not (process and is_stopped(process) and (config.directory / PAUSED).exists())
 
 
 def freeze(node: NodeEntry) -> bool:
     """Send SIGSTOP to all processes of a node; return False if the node is not running."""
     fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
+    with suppress(OSError):  # the disk is full
+        (node.config.directory / PAUSED).touch()
     if not send_signal(node.process, signal.SIGSTOP):
         return False
     freeze_programs(node)
@@ -48,6 +67,7 @@ def freeze_programs(node: NodeEntry) -> None:
 
 def resume(node: NodeEntry) -> bool:
     """Send SIGCONT to a node; return False if it is not running. Its keeper resumes the containers."""
+    (node.config.directory / PAUSED).unlink(missing_ok=True)
     for keeper in _keepers(node):
         send_signal(keeper, signal.SIGCONT)
     fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=False)
@@ -69,7 +89,7 @@ def kill(node: NodeEntry, on_unfinished: Callable[[], None] = lambda: None) -> b
     for keeper in keepers:
         send_signal(keeper, signal.SIGKILL)
     assert node.process is not None, "it got a signal"
-    wait_gone([node.process, *keepers], GONE_S)
+    wait_gone([node.process, *keepers], timeouts.HANG_S)
     return True
 
 

@@ -82,6 +82,11 @@ class StoreMembers:
         self._note()
 
     @property
+    def has_quorum(self) -> bool:
+        """Whether a majority of the members runs."""
+        return 2 * sum(process.pid is not None for process in self._processes) > len(self._processes)
+
+    @property
     def wait_s(self) -> float | None:
         """Seconds until restore_due() must be called; None: no member is due."""
         return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None

@@ -20,17 +20,23 @@ import selectors
 import signal
 import sys
 import time
+from typing import TYPE_CHECKING
 
+from shoal import timeouts
 from shoal.cluster.command import Command
 from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed
+from shoal.cluster.live.lease_expiry import LeaseExpiry
 from shoal.cluster.live.store_members import StoreMembers
 from shoal.cluster.live.supervisor_commands import CommandServer
 from shoal.cluster.live.swarm_stores import SwarmStores
 from shoal.cluster.log_files import bound_logs
 from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
+
+if TYPE_CHECKING:
+    from shoal.node.edge.process import Supervision
 
 STOP_S = 5.0
 
@@ -68,6 +74,7 @@ class Supervisor:
         self.broker = BrokerProcess(cluster) if cluster.own_broker else None
         self.selector = selectors.DefaultSelector()
         self.children: dict[int, NodeEntry] = {}
+        self.leases = LeaseExpiry(self._leave_signals)
         self.stopping = False
 
     # -- starting ---------------------------------------------------------------------------------
@@ -96,7 +103,7 @@ class Supervisor:
             gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
             gc.enable()
             for entry in self.cluster.nodes:
-                self._fork(entry)
+                self._fork(entry, self.cluster.nodes)
             self._save()
             self._watch()
         except (ClusterError, EtcdFailed) as error:
@@ -120,29 +127,39 @@ class Supervisor:
             signal.signal(number, lambda *_: None)
         self.selector.register(reader, selectors.EVENT_READ, self._take_signals)
 
-    def _fork(self, entry: NodeEntry) -> None:
-        """Fork a node's agent, with a pipe that it closes when it is ready."""
+    def _fork(self, entry: NodeEntry, members: list[NodeEntry]) -> None:
+        """Fork a node's agent, with a pipe that it closes when it sees ``members`` in the swarm."""
+        from shoal.node.edge.process import Supervision
+
+        has_store = self.store is not None and self.store.has_quorum
+        supervision = Supervision(os.getpid(), tuple(one.config.name for one in members if has_store))
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (entry.config.directory / node_processes.PAUSED).unlink(missing_ok=True)
         reader, writer = os.pipe()
-        pid = fork(lambda: self._be_agent(entry, reader, writer))
+        pid = fork(lambda: self._be_agent(entry, supervision, reader, writer))
         os.close(writer)
         entry.process, entry.state = identify(pid), "starting"
         self.children[pid] = entry
+        self.leases.follow(entry.process, entry.config)
         self.selector.register(reader, selectors.EVENT_READ, lambda: self._ready(entry, pid, reader))
 
-    def _be_agent(self, entry: NodeEntry, reader: int, ready: int) -> int:
+    def _be_agent(self, entry: NodeEntry, supervision: Supervision, reader: int, ready: int) -> int:
         """Run the agent in the child process; return its exit code."""
         from shoal.node.edge.process import run
 
         os.close(reader)
+        self._leave_signals()
+        output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        os.dup2(output, 1)
+        os.dup2(output, 2)
+        return run(entry.config, ready=lambda: os.close(ready), supervision=supervision)
+
+    def _leave_signals(self) -> None:
+        """Like ``_leave``, and restore the default handling of signals."""
         signal.set_wakeup_fd(-1)
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, signal.SIG_DFL)
         self._leave()
-        output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-        os.dup2(output, 1)
-        os.dup2(output, 2)
-        return run(entry.config, ready=lambda: os.close(ready))
 
     def _leave(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
@@ -175,6 +192,8 @@ class Supervisor:
             if number in (signal.SIGTERM, signal.SIGINT):
                 self.stopping = True
         self._reap()
+        if not self.stopping:
+            self.leases.look()
         if self.broker is not None and not self.stopping:
             self.broker.revive()
 
@@ -227,7 +246,8 @@ class Supervisor:
             send_signal(process, signal.SIGTERM)
             if self._end([process]):
                 raise ClusterError(f"{entry.config.name} does not stop (process {process.pid}): try again")
-        self._fork(entry)
+        self.leases.look()
+        self._fork(entry, [entry])
         self._save()
 
     # -- stopping ---------------------------------------------------------------------------------
@@ -236,7 +256,7 @@ class Supervisor:
         """Wait for agents to exit, and SIGKILL them after STOP_S. Return those that survive even that."""
         for process in wait_gone(processes, STOP_S):
             send_signal(process, signal.SIGKILL)
-        left = wait_gone(processes, STOP_S)
+        left = wait_gone(processes, timeouts.HANG_S)
         self._reap()
         return left
 
@@ -247,6 +267,7 @@ class Supervisor:
             send_signal(entry.process, signal.SIGTERM)
         running = [entry.process for entry in self.cluster.nodes if entry.process is not None]
         self._end(running)
+        self.leases.kill()
         if self.store is not None:
             self.store.kill()
         self.swarm_stores.kill()

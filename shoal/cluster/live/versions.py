@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 import tempfile
 from pathlib import Path
 
+from shoal import timeouts
+
 Version = tuple[int, ...]
 
-TIMEOUT_S = 10.0
 SETTINGS = ("ETCD_", "NODE_OPTIONS")
 """Variables that the user may have set for another purpose, and that can make even --version fail."""
 
@@ -31,18 +31,10 @@ def version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",
     try:
         # crun 1.21 makes its state directory even for --version, and fails without a place for it.
         with tempfile.TemporaryDirectory(prefix="shoal-version-") as runtime_directory:
-            done = subprocess.run(  # noqa: S603 - no shell, and a program that Shoal would run anyway
-                [program, *arguments],
-                stdin=subprocess.DEVNULL,
-                capture_output=True,
-                text=True,
-                errors="replace",
-                env={**environment, "XDG_RUNTIME_DIR": runtime_directory},
-                timeout=TIMEOUT_S,
-                check=False,
-            )
-    except subprocess.TimeoutExpired:
-        raise NoVersion(f"{asked} did not end within {TIMEOUT_S:g} s") from None
+            environment["XDG_RUNTIME_DIR"] = runtime_directory
+            done = timeouts.run([program, *arguments], timeouts.Deadline(what=asked), env=environment)
+    except TimeoutError:
+        raise NoVersion(f"{asked} did not end within {timeouts.HANG_S:g} s") from None
     except OSError as error:
         raise NoVersion(f"{program} does not start: {error.strerror}") from None
     if done.returncode:

@@ -14,8 +14,11 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from shoal import timeouts
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.node.model.reference import parse_reference
+from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text
 from shoal.scenario.compose.project import NAME, Project
 from shoal.scenario.docker.client import DockerClient, error_message, ok
@@ -205,8 +208,21 @@ class RunningProject:
             for name in project.services:
                 await self._wait(docker, name, ends=False)
         except _Failed as error:
+            self._testbed.crash_logs.follow()
+            if troubles := self._testbed.crash_logs.troubles:  # the project may be right
+                raise Unsupported(next(iter(troubles))) from None
             return str(error)
         return ""
+
+    async def _check_image(self, docker: DockerClient, name: str, node: str) -> None:
+        """Raise Unsupported if a container runs a built-in image because a registry has failed."""
+        logs = self._testbed.crash_logs
+        logs.follow()
+        if logs.stand_ins and ok(answer := await docker.ask(name, "GET", "/json")):
+            shown = json.loads(answer.text)
+            reason = logs.stand_ins.get((node, str(parse_reference(shown["Config"]["Image"]))))
+            if reason and shown["Image"] in catalogue.records():
+                raise Unsupported(reason)
 
     async def _check_volumes(self, node: str) -> None:
         """Refuse a volume that exists: its data would mislead the run, and `down` would delete it."""
@@ -260,15 +276,16 @@ class RunningProject:
                     f"the container of {service} cannot get the name {name}: {error_message(renamed)}"
                 )
             docker.containers[name] = self._project.placed(service, container)
+            await self._check_image(docker, name, node)
 
     async def _wait(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         for name in self._project.containers_of(service):
-            begun = changed = self._testbed.now()
+            begun = changed = timeouts.now()
             started, is_logged = "", False
             while True:
                 if not ok(answer := await docker.ask(name, "GET", "/json")):
                     raise _Failed(error_message(answer))
-                shown, now = json.loads(answer.text), self._testbed.now()
+                shown, now = json.loads(answer.text), timeouts.now()
                 state, restarts = shown["State"], shown["RestartCount"]
                 if state["StartedAt"] != started:
                     started, changed = state["StartedAt"], now

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from datetime import datetime
 
+from shoal import timeouts
 from shoal.cluster.log_files import LogFile
 from shoal.cluster.record import Cluster
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.telemetry.log_lines import read
 from shoal.scenario.worlds.crashes import Crashes
+
+REPLACED = "image.replaced"
 
 
 class CrashLogs:
@@ -21,8 +25,15 @@ class CrashLogs:
         remote = ", ".join(entry.config.name for entry in cluster.nodes if entry.state == "elsewhere")
         reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
         self.unchecked = Verdict(undecided=(reason,) if remote else ())
-        for log in () if is_new else self._logs.values():
-            log.lines()
+        self.troubles: dict[str, None] = {}
+        """Shoal's own timeouts and the replaced images of this run, until the verdict takes them."""
+        self.stand_ins: dict[tuple[str, str], str] = {}
+        """A message for each node and image name that a built-in image has replaced, also before this run."""
+        for node, log in () if is_new else self._logs.items():
+            for line in log.lines():
+                if REPLACED in line:
+                    self._note_trouble(node, read(line))
+        self.troubles.clear()
 
     def follow(self) -> None:
         """Read the new lines. Call it often enough that a log is not rotated twice meanwhile."""
@@ -32,11 +43,24 @@ class CrashLogs:
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + offset
                     self._crashes.note(at, node, fields["event"], fields)
+                    self._note_trouble(node, fields)
+
+    def _note_trouble(self, node: str, fields: Mapping[str, str]) -> None:
+        if fields["event"] == "node.timed_out":
+            self.troubles[f"{node} has waited too long for {fields['waited_for']}: {timeouts.REMEDY}"] = None
+        elif fields["event"] == REPLACED:
+            self.stand_ins[node, fields["image"]] = message = (
+                f"{node} has a built-in image in the place of {fields['image']}, which was not pulled: "
+                f"{fields['reason']}. Pull it again later. To choose built-in images, "
+                "set SHOAL_NODE_INTERNET=false and no registry_mirror"
+            )
+            self.troubles[message] = None
 
     def take(self, start: float) -> Verdict:
         """Return the crashes since the last call. ``start`` is a time of time.monotonic()."""
         self.follow()
-        return self._crashes.take(start) + self.unchecked
+        troubles, self.troubles = tuple(self.troubles), {}
+        return self._crashes.take(start) + Verdict(undecided=troubles) + self.unchecked
 
     def close(self) -> None:
         """Close the logs."""

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path, PurePosixPath
 from urllib.parse import quote
 
+from shoal import timeouts
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.keeper.disk import fault_files, status
 from shoal.node.model.mount import DATA_LABEL
@@ -156,7 +157,7 @@ class LiveDisks:
 
     async def _ask(self, node: str, path: str) -> str | None:
         try:
-            async with asyncio.timeout(ASK_S):
+            async with timeouts.timeout(ASK_S):
                 outcome = await self._get(node, path)
         except TimeoutError:
             return None

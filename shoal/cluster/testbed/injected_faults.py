@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from shoal.node.chaos.faults import Injection
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.errors import NodeError, Unavailable
+from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import Unreachable
 
 ARRIVAL_S = 10.0
@@ -37,7 +37,8 @@ class InjectedFaults:
                 self._ends.pop(injection.id, None)
             raise
         except Unreachable as error:
-            raise Unavailable(f"the fault cannot be injected into {self._node}: {error}") from None
+            kind = TimedOut if self._is_alive() else Unavailable
+            raise kind(f"the fault cannot be injected into {self._node}: {error}") from None
         self._ends[injected.id] = time.monotonic() + injection.duration_s
         return injected.warning
 
@@ -56,7 +57,7 @@ class InjectedFaults:
             self._expire()
             if self._healed and self._is_alive():  # faults end with their node
                 left = ", ".join(sorted(self._healed))
-                raise Unavailable(f"the fault {left} stays in force on {self._node}: {error}") from None
+                raise TimedOut(f"the fault {left} stays in force on {self._node}: {error}") from None
         self._healed.difference_update(ids)
         self._ends = {identity: end for identity, end in self._ends.items() if identity not in ids}
 

@@ -51,7 +51,9 @@ class ClusterStateReader:
             after, _ = await self._listing()
             if before.revision == after.revision:
                 break
-        is_consistent = reached and before.revision == after.revision
+        silent = (client for client, answer in zip(clients.values(), answers, strict=True) if answer is None)
+        is_whole = not any(client.is_working() for client in silent)  # a starved node must not seem dead
+        is_consistent = reached and is_whole and before.revision == after.revision
         return self._snapshot(at, before, [one for one in answers if one is not None], is_consistent)
 
     async def _listing(self) -> tuple[Listing, bool]:

@@ -15,15 +15,17 @@ from functools import partial
 from types import TracebackType
 from typing import TypeVar
 
+from shoal import timeouts
 from shoal.cluster import lifecycle
-from shoal.cluster.connections import connect_node, connect_store
-from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.connections import connect_store
+from shoal.cluster.engine_client import TIMED_OUT, Engine, EngineError
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import ignore_interrupts
-from shoal.cluster.record import ClusterError, NodeEntry, existing, live
+from shoal.cluster.record import ClusterError, ClusterTimedOut, NodeEntry, existing, live
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.injected_faults import InjectedFaults
+from shoal.cluster.testbed.node_clients import answering, connect, is_up
 from shoal.cluster.testbed.output_follower import OutputFollower
 from shoal.cluster.testbed.packet_observers import PacketObservers
 from shoal.cluster.testbed.snapshots import ClusterStateReader
@@ -32,7 +34,7 @@ from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.errors import NodeError, Unavailable
+from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
@@ -44,12 +46,6 @@ from shoal.scenario.worlds.transcript import Printed
 
 SPREAD_TRIES = 40
 """How often to poll until all nodes have seen the cleanup. Another user's fault may prevent that."""
-
-ANSWER_TIMEOUT_S = 60.0
-"""The timeout of an Engine API request."""
-
-ANSWER_S = 10.0
-"""The timeout for a node to answer gRPC calls after it has started."""
 
 REQUESTS_MAX = 200
 """The limit on concurrent requests; each takes a thread."""
@@ -82,7 +78,7 @@ class LiveTestbed:
         cluster = live(name, "real time")
         self._cluster = cluster.name
         self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
-        self._clients = {node: connect_node(config) for node, config in self.configs.items()}
+        self._clients = {node: connect(cluster.name, config) for node, config in self.configs.items()}
         self._retired: list[NodeClient] = []
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
@@ -98,7 +94,7 @@ class LiveTestbed:
         self._store = connect_store(cluster) if cluster.store else None
         self._state = ClusterStateReader(self._store, self.configs)
         self._engines = {
-            node: Engine(config.socket_path, ANSWER_TIMEOUT_S, node, keeps_alive=True)
+            node: Engine(config.socket_path, timeouts.HANG_S, node, keeps_alive=True)
             for node, config in self.configs.items()
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
@@ -176,13 +172,13 @@ class LiveTestbed:
         try:
             await self._signal(lambda: lifecycle.restart(self._cluster, node))
         except ClusterError as error:
-            raise Unavailable(str(error)) from None
+            raise (TimedOut if isinstance(error, ClusterTimedOut) else Unavailable)(str(error)) from None
         self._killed.pop(node, None)
         self._paused.pop(node, None)
         self._retired.append(self._clients[node])  # a call may still be using it
-        self._clients[node] = connect_node(self.configs[node])
+        self._clients[node] = connect(self._cluster, self.configs[node])
         self._faults[node] = _no_faults(self, node, self._clients[node])
-        await _answering(node, self._clients[node])
+        await answering(node, self._clients[node])
         self._disks.back(node, since_ns=since_ns)
 
     async def restart(self, node: str) -> None:
@@ -268,6 +264,8 @@ class LiveTestbed:
                 member=str(member),
                 duration_s=f"{duration_s:g}",
             )
+        except ClusterTimedOut as error:
+            raise TimedOut(str(error)) from None
         except ClusterError as error:
             raise Unsupported(str(error)) from None
         self._lost_members = True
@@ -278,12 +276,12 @@ class LiveTestbed:
         return await self._changes.send(node, method, path, body)
 
     async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
-        return await self._answer(lambda: self._engines[node].request(method, path, body))
+        return await self._answer(node, lambda: self._engines[node].request(method, path, body))
 
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
-        return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
+        return await self._answer(node, lambda: self._engines[node].execute(container, command, timeout_s))
 
     async def output(self, *, others: bool = False) -> Printed:
         if not self._follows:
@@ -295,12 +293,15 @@ class LiveTestbed:
 
         return await self._output.read(self._start, is_own, others=others, project=self.project)
 
-    async def _answer(self, ask: Callable[[], tuple[int, bytes | str]]) -> Outcome:
+    async def _answer(self, node: str, ask: Callable[[], tuple[int, bytes | str]]) -> Outcome:
         """Run a blocking Engine API call in a thread. An EngineError becomes code -1 and its message."""
         try:
             code, said = await asyncio.get_running_loop().run_in_executor(self._threads, ask)
         except EngineError as error:
-            return Outcome(-1, str(error), is_unsent=isinstance(error, NotStarted))
+            is_late = error.status == TIMED_OUT and is_up(self._cluster, node)
+            if is_late:
+                self.crash_logs.troubles[f"{node} has not answered in time: {timeouts.REMEDY}"] = None
+            return Outcome(-1, str(error), is_unsent=isinstance(error, NotStarted), is_late=is_late)
         return Outcome(code, said if isinstance(said, str) else said.decode(errors="replace"))
 
     # -- observing --------------------------------------------------------------------------------
@@ -367,19 +368,6 @@ class LiveTestbed:
 
 def _no_faults(testbed: LiveTestbed, node: str, client: NodeClient) -> InjectedFaults:
     return InjectedFaults(node, client, lambda: testbed.entry(node).is_alive)
-
-
-async def _answering(node: str, client: NodeClient) -> None:
-    deadline = time.monotonic() + ANSWER_S
-    while True:
-        try:
-            await client.status()
-        except (Unreachable, NodeError):
-            if time.monotonic() > deadline:
-                raise Unavailable(f"{node} has started, but does not answer") from None
-            await asyncio.sleep(POLL_S)
-        else:
-            return
 
 
 async def _spread(testbed: LiveTestbed) -> None:

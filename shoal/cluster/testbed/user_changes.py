@@ -8,13 +8,12 @@ from collections.abc import Awaitable, Callable
 
 import msgspec
 
+from shoal import timeouts
 from shoal.scenario.worlds.testbed import Outcome
 
 POLL_S = 0.05
 REMOVE_TRIES = 40
 """Attempts to remove a network. Its last endpoint must disappear from the store first."""
-STOP_S = 60.0
-"""How long the tasks of a removed service may take to stop."""
 CREATING = {
     "/services/create": "services",
     "/secrets/create": "secrets",
@@ -78,7 +77,8 @@ class UserChanges:
     async def _services_stopped(self) -> None:
         """Wait until no task of a removed service is left."""
         removed = {identity: node for node, kind, identity in self._made if kind == "services"}
-        for _ in range(round(STOP_S / POLL_S) if removed else 0):
+        deadline = timeouts.Deadline()
+        while removed and not deadline.is_over():
             outcome = await self._request(next(iter(removed.values())), "GET", "/tasks", None)
             if outcome.code != 200:
                 return

@@ -10,6 +10,7 @@ import asyncio
 import json
 from dataclasses import dataclass
 
+from shoal import timeouts
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
 from shoal.scenario.docker.client import DockerClient, error_message
@@ -117,9 +118,9 @@ async def _remove_all(testbed: Testbed, history: History, before: set[str]) -> N
         removed = await testbed.request(node, "DELETE", f"/containers/{name}?force=1")
         if removed.code != 204:
             history.find(f"{name} on {node} cannot be removed: {error_message(removed)}")
-    deadline = testbed.now() + CLEAN_S
+    deadline = timeouts.Deadline(CLEAN_S)
     while problem := await _left(testbed, before):
-        if testbed.now() > deadline:
+        if deadline.is_over():
             return history.find(f"{problem}, {CLEAN_S:g} s after all containers were removed")
         await testbed.sleep_until(testbed.now() + LOOK_S)
     return None

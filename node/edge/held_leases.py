@@ -1,0 +1,131 @@
+"""Lets a lease run out only by a fault, never because the machine did not run the node or etcd in time.
+
+etcd gets a long TTL. Whoever knows of the fault revokes the lease after the short one:
+
+    the node runs, but its renewals do not get here   the node, in this file
+    the node is dead, or paused by Shoal              its supervisor, shoal/cluster/live/lease_expiry.py
+
+So only nodes with a supervisor do this, and only with the stores of their own cluster.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from shoal import timeouts
+from shoal.kvstore.errors import LeaseExpired, StoreError
+from shoal.kvstore.etcd import EtcdStore
+from shoal.kvstore.store import Store
+from shoal.kvstore.wrapper import StoreWrapper
+
+from ..config import NodeConfig
+from ..tasks import TaskScope, report_bug
+
+FOLDER = "leases"
+"""In the node's directory. It has a LeaseNote for each lease, named PID-LEASE."""
+TICKS = 10
+"""A TTL is counted in so many sleeps, so that a stall of any length costs only one."""
+
+
+class LeaseNote(msgspec.Struct, frozen=True):
+    """What the supervisor needs to revoke a lease."""
+
+    lease: int
+    ttl_s: int
+    store: tuple[str, ...]
+
+
+@dataclass(slots=True)
+class _Lease:
+    ticks: int = 0
+    """Since the last renewal."""
+    renewals: int = 0
+    """How many are on their way to etcd."""
+
+
+def spare_s() -> float:
+    """Return how much longer a lease lives in etcd, which is how long a stall may last."""
+    return timeouts.HANG_S * timeouts.factor()
+
+
+def open_store(
+    config: NodeConfig, endpoints: tuple[str, ...], credentials: Callable[[], Any], supervisor: int
+) -> Store:
+    """Connect to a swarm's etcd. ``supervisor`` is the PID of the parent process, or 0. Raises ValueError."""
+    store = EtcdStore(endpoints, credentials=credentials)
+    block = config.underlay_address.rpartition(".")[0]
+    if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
+        return HeldLeases(store, endpoints, config.directory / FOLDER, lambda: os.getppid() == supervisor)
+    return store
+
+
+class HeldLeases(StoreWrapper):
+    """A Store whose leases count only the time in which this process runs and does not try to renew them."""
+
+    def __init__(
+        self, inner: Store, endpoints: tuple[str, ...], folder: Path, is_supervised: Callable[[], bool]
+    ) -> None:
+        super().__init__(inner)
+        self._endpoints, self._folder, self._is_supervised = endpoints, folder, is_supervised
+        self._held: dict[int, _Lease] = {}
+        self._tasks = TaskScope(report_bug)
+
+    async def grant(self, ttl_s: float) -> int:
+        if self._is_supervised() and ttl_s > 0:
+            lease = await self._inner.grant(ttl_s + spare_s())
+            note = LeaseNote(lease, math.ceil(ttl_s), self._endpoints)  # etcd rounds up, too
+            with contextlib.suppress(OSError):  # without a note, only a short TTL notices a death
+                self._folder.mkdir(exist_ok=True)
+                self._path(lease).write_bytes(msgspec.json.encode(note))
+                if not self._tasks.is_closed:
+                    self._held[lease] = _Lease()
+                    self._tasks.start(self._expire(note, self._held[lease]), "expiry of a lease")
+                return lease
+        return await self._inner.grant(ttl_s)
+
+    async def renew(self, lease: int) -> None:
+        if (held := self._held.get(lease)) is None:
+            return await self._inner.renew(lease)
+        if held.ticks >= TICKS or not self._is_supervised():
+            raise LeaseExpired(lease)
+        held.ticks, held.renewals = 0, held.renewals + 1
+        try:
+            await self._inner.renew(lease)
+        finally:
+            held.renewals -= 1
+
+    async def close(self) -> None:
+        await self._tasks.close()
+        await self._inner.close()
+
+    def _path(self, lease: int) -> Path:
+        return self._folder / f"{os.getpid()}-{lease:x}"
+
+    async def _expire(self, note: LeaseNote, held: _Lease) -> None:
+        while held.ticks < TICKS:
+            await asyncio.sleep(note.ttl_s / TICKS)
+            held.ticks += not held.renewals
+        await revoke(self._inner, note.lease, self._path(note.lease))
+        del self._held[note.lease]
+
+
+async def revoke(store: Store, lease: int, note: Path) -> None:
+    """Revoke a lease as soon as the store answers, and delete its note."""
+    deadline = timeouts.Deadline()
+    while not deadline.is_over():  # then etcd ends it by itself
+        try:
+            await store.revoke(lease)
+            break
+        except StoreError:
+            await asyncio.sleep(timeouts.STEP_S)
+    with contextlib.suppress(OSError):
+        note.unlink()  # noqa: ASYNC240 - a small local file

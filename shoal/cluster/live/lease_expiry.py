@@ -1,0 +1,91 @@
+"""Revokes the leases of nodes that are dead or paused, after their TTL (node/edge/held_leases.py).
+
+A child process does it for each such node, because the supervisor must not open a gRPC channel.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from shoal import timeouts
+from shoal.cluster.live import node_processes
+from shoal.cluster.processes import ProcessIdentity, alive, fork
+from shoal.node.config import NodeConfig
+
+if TYPE_CHECKING:
+    from shoal.node.edge.held_leases import LeaseNote
+
+
+class LeaseExpiry:
+    """Follows the processes of nodes until their leases are gone. Each child calls ``in_child`` first."""
+
+    def __init__(self, in_child: Callable[[], None]) -> None:
+        self._in_child = in_child
+        self._nodes: dict[ProcessIdentity, NodeConfig] = {}
+        self._children: dict[ProcessIdentity, int] = {}
+
+    def follow(self, process: ProcessIdentity | None, config: NodeConfig) -> None:
+        """Follow a node that has just started."""
+        if process is not None:
+            self._nodes[process] = config
+
+    def look(self) -> None:
+        """Start a child for each node that is away and has leases. Call it after every SIGCHLD."""
+        from shoal.node.edge.held_leases import FOLDER  # the supervisor starts etcd before it imports gRPC
+
+        for process, child in list(self._children.items()):
+            ended, status = os.waitpid(child, os.WNOHANG)
+            if ended:
+                del self._children[process]
+            if status:  # another child would fail too, and etcd ends the leases by itself
+                del self._nodes[process]
+        for process, config in list(self._nodes.items()):
+            if process in self._children or node_processes.is_up(process, config):
+                continue
+            if notes := list((config.directory / FOLDER).glob(f"{process.pid}-*")):
+                self._children[process] = fork(partial(self._be_child, process, config, notes))
+            elif not alive(process):
+                del self._nodes[process]
+
+    def kill(self) -> None:
+        """End all children."""
+        for child in self._children.values():
+            os.kill(child, signal.SIGKILL)
+            os.waitpid(child, 0)
+
+    def _be_child(self, process: ProcessIdentity, config: NodeConfig, paths: list[Path]) -> None:
+        from shoal.node.edge.held_leases import LeaseNote
+
+        self._in_child()
+        begun, notes = time.monotonic(), {}
+        for path in paths:
+            try:
+                notes[path] = msgspec.json.decode(path.read_bytes(), type=LeaseNote)
+            except (OSError, msgspec.DecodeError):  # the node was writing or deleting it, so no key has it
+                path.unlink(missing_ok=True)
+        for path, note in sorted(notes.items(), key=lambda item: item[1].ttl_s):
+            while not node_processes.is_up(process, config):
+                if time.monotonic() >= begun + note.ttl_s:
+                    asyncio.run(_revoke(config, note, path))
+                    break
+                time.sleep(timeouts.STEP_S)
+
+
+async def _revoke(config: NodeConfig, note: LeaseNote, path: Path) -> None:
+    from shoal.kvstore.etcd import EtcdStore
+    from shoal.node.edge.held_leases import revoke
+    from shoal.node.edge.tls.credentials import credentials_of
+
+    credentials = credentials_of(config, time.time())
+    store = EtcdStore(note.store, credentials=lambda: credentials and credentials.for_calls())
+    await revoke(store, note.lease, path)
+    await store.close()

@@ -1,0 +1,46 @@
+"""Connects a testbed to nodes, with clients that wait for a node that is only starved."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from shoal import timeouts
+from shoal.cluster.connections import connect_node
+from shoal.cluster.live import node_processes
+from shoal.cluster.record import ClusterError, existing
+from shoal.cluster.testbed.user_changes import POLL_S
+from shoal.node.config import NodeConfig
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.errors import NodeError, TimedOut
+from shoal.node.interfaces import Unreachable
+
+
+def is_up(cluster: str, node: str) -> bool:
+    """Return whether a node runs on this machine, and no fault keeps it from answering."""
+    try:
+        entry = existing(cluster).node(node)
+    except ClusterError:
+        return False
+    return node_processes.is_up(entry.process, entry.config)
+
+
+def connect(cluster: str, config: NodeConfig) -> NodeClient:
+    """Return a client that soon gives up a dead or paused node, but not one that is up."""
+    client = connect_node(config)
+    client.is_working = partial(is_up, cluster, config.name)
+    return client
+
+
+async def answering(node: str, client: NodeClient) -> None:
+    """Wait until a node that has just started answers. Raises TimedOut."""
+    deadline = timeouts.Deadline(what=node)
+    while True:
+        try:
+            await client.status()
+        except (Unreachable, NodeError):
+            if deadline.is_over():
+                raise TimedOut(f"{node} has started, but does not answer") from None
+            await asyncio.sleep(POLL_S)
+        else:
+            return

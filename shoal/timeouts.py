@@ -1,0 +1,192 @@
+"""Measures the timeouts of Shoal's own work on a clock that runs slower when the machine does.
+
+    a gap in which this process did not run      counts as GAP_S at most
+    more than LOAD_MAX runnable threads a core   slow the clock down in proportion
+    SHOAL_TIMEOUT_FACTOR=3                       slows it down three times more
+
+On an idle machine it shows real seconds, so failure detection keeps its times. In a simulation it is the
+virtual clock. asyncio and subprocess are imported late, because `shoal up` and the keeper start without them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+import os
+import select
+import sys
+import time
+from collections.abc import AsyncIterator, Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import asyncio
+    import subprocess
+
+VARIABLE = "SHOAL_TIMEOUT_FACTOR"
+FACTOR_MIN, FACTOR_MAX = 0.001, 1000
+REMEDY = f"run it with less load, or raise {VARIABLE}"
+HANG_S = 60.0
+"""The timeout for everything that only a hang can keep from happening."""
+STEP_S = 0.1
+"""Whoever waits must read the clock this often."""
+GAP_S = 0.3
+LOAD_MAX = 4
+NOTICE_S = 15.0
+"""The interval of the messages about a long wait, in real seconds."""
+
+listeners: list[Callable[[str], None]] = []
+"""Called with what was waited for, when a deadline that has a ``what`` is over."""
+
+
+def factor() -> float:
+    """Return the setting; 1 if it is missing or invalid."""
+    return _parsed(os.environ.get(VARIABLE) or "1")
+
+
+@functools.cache
+def _parsed(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        if FACTOR_MIN <= float(text) <= FACTOR_MAX:
+            return float(text)
+    sys.stderr.write(f'{VARIABLE}="{text}" is ignored: give a number from {FACTOR_MIN} to {FACTOR_MAX}\n')
+    return 1.0
+
+
+def load() -> float:
+    """Return the number of runnable threads for each core at this moment (proc(5), loadavg)."""
+    try:
+        with open("/proc/loadavg") as file:
+            return int(file.read().split()[3].partition("/")[0]) / (os.cpu_count() or 1)
+    except (OSError, ValueError, IndexError):
+        return 0.0
+
+
+class WorkClock:
+    """Counts the seconds in which Shoal could work. It is right only while it is read every STEP_S."""
+
+    def __init__(self, real: Callable[[], float] = time.monotonic, load: Callable[[], float] = load) -> None:
+        self._real, self._load = real, load
+        self._reading = real(), 0.0
+        """The real and the counted time; one value, because threads share it."""
+        self._slowdown, self._sampled_at = 1.0, -math.inf
+
+    def now(self) -> float:
+        """Return the counted seconds."""
+        before, counted = self._reading
+        real = self._real()
+        if real - self._sampled_at >= STEP_S:
+            self._slowdown, self._sampled_at = max(1.0, self._load() / LOAD_MAX) * factor(), real
+        counted += min(real - before, GAP_S) / self._slowdown
+        self._reading = real, counted
+        return counted
+
+
+_clock = WorkClock()
+
+
+def _virtual_loop() -> asyncio.AbstractEventLoop | None:
+    """Return the running event loop if it has a clock of its own."""
+    if (module := sys.modules.get("asyncio")) is not None:
+        with contextlib.suppress(RuntimeError, AttributeError):  # no loop, or another thread imports it
+            loop: asyncio.AbstractEventLoop = module.get_running_loop()
+            return None if type(loop).time is module.BaseEventLoop.time else loop
+    return None
+
+
+def now() -> float:
+    """Return the time for timeouts, in seconds."""
+    return (loop.time if (loop := _virtual_loop()) else _clock.now)()
+
+
+class Deadline:
+    """The end of a wait. With ``what``, such as "the keeper", a long wait is shown on stderr.
+
+    While ``is_working`` says that the other side is only slow, the wait goes on, up to HANG_S.
+    """
+
+    def __init__(
+        self, seconds: float = HANG_S, what: str = "", is_working: Callable[[], bool] = lambda: False
+    ) -> None:
+        self._seconds, self._what, self._is_working = seconds, what, is_working
+        self._begun = self._shown = time.monotonic()
+        self._since = now()
+
+    def restart(self) -> None:
+        """Count from now, because there was progress."""
+        self._since = now()
+
+    def is_over(self) -> bool:
+        """Return whether to give up. Call it every STEP_S."""
+        waited_s = now() - self._since
+        if waited_s >= self._seconds and (waited_s >= HANG_S or not self._is_working()):
+            for listener in listeners if self._what else ():
+                listener(self._what)
+            return True
+        if self._what and time.monotonic() - self._shown >= NOTICE_S:
+            self._shown = time.monotonic()
+            sys.stderr.write(f"Still waiting for {self._what} ({self._shown - self._begun:.0f} s)\n")
+        return False
+
+    def wait_readable(self, descriptor: int) -> None:
+        """Block until a file descriptor is readable or closed. Raises TimeoutError."""
+        poll = select.poll()
+        poll.register(descriptor, select.POLLIN)
+        while not poll.poll(STEP_S * 1000):
+            if self.is_over():
+                raise TimeoutError("timed out")
+
+
+def timeout(
+    seconds: float = HANG_S, what: str = "", is_working: Callable[[], bool] = lambda: False
+) -> contextlib.AbstractAsyncContextManager[object]:
+    """Like asyncio.timeout, with the arguments of Deadline."""
+    import asyncio
+
+    if _virtual_loop():
+        return asyncio.timeout(seconds)
+    return _until(Deadline(seconds, what, is_working), min(STEP_S, seconds))
+
+
+def timeout_at(when: float) -> contextlib.AbstractAsyncContextManager[object]:
+    """Like asyncio.timeout_at, for a time of ``now``."""
+    import asyncio
+
+    return asyncio.timeout_at(when) if _virtual_loop() else timeout(when - now())
+
+
+@contextlib.asynccontextmanager
+async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
+    import asyncio
+
+    loop = asyncio.get_running_loop()
+
+    def look() -> None:
+        nonlocal timer
+        if deadline.is_over():
+            limit.reschedule(loop.time())
+        else:
+            timer = loop.call_later(STEP_S, look)
+
+    async with asyncio.timeout(None) as limit:
+        timer = loop.call_later(first_s, look)
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+
+def run(command: Sequence[Any], deadline: Deadline, **options: Any) -> subprocess.CompletedProcess[str]:
+    """Run a command without input, and capture its output as text. Raises OSError, also TimeoutError."""
+    from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpired
+
+    with Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=PIPE, errors="replace", **options) as process:  # noqa: S603 - no shell
+        try:
+            while not deadline.is_over():
+                with contextlib.suppress(TimeoutExpired):
+                    output, errors = process.communicate(timeout=STEP_S)
+                    return CompletedProcess(command, process.returncode, output, errors)
+            raise TimeoutError("timed out")
+        finally:
+            process.kill()
