@@ -161,6 +161,7 @@ async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
     import asyncio
 
     loop = asyncio.get_running_loop()
+    timer: asyncio.TimerHandle
 
     def look() -> None:
         nonlocal timer

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdFailed, find_binary
@@ -15,11 +16,15 @@ from shoal.node.edge.tls.credentials import Credentials
 from shoal.node.edge.tls.handshake_errors import refusal
 
 
-def connect_node(config: NodeConfig, timeout_s: float = TIMEOUT_S) -> NodeClient:
+def connect_node(
+    config: NodeConfig, timeout_s: float = TIMEOUT_S, is_up: Callable[[], bool] | None = None
+) -> NodeClient:
     """Connect to a node over gRPC. Raises Unavailable if the certificate cannot be read."""
     if is_simulated(config):
         return NodeClient(f"unix:{config.directory / RPC_SOCKET}", timeout_s)
-    return NodeClient(f"{config.underlay_address}:{config.control_port}", timeout_s, _credentials(config))
+    return NodeClient(
+        f"{config.underlay_address}:{config.control_port}", timeout_s, _credentials(config), is_up
+    )
 
 
 def connect_store(cluster: Cluster) -> EtcdStore:

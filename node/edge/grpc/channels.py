@@ -9,6 +9,8 @@ from typing import Any
 
 import grpc
 
+from shoal import timeouts
+
 from ...interfaces import Clock
 from ..tls.credentials import Credentials
 
@@ -28,20 +30,26 @@ OPTIONS = (
     ("grpc.max_reconnect_backoff_ms", 1_000),
     # A frozen peer, or one whose machine has failed, does not close its connections.
     ("grpc.keepalive_time_ms", 10_000),
-    ("grpc.keepalive_timeout_ms", 5_000),
-    ("grpc.http2.ping_timeout_ms", 5_000),  # without this, gRPC waits a minute despite the line above
 )
+PING_S = 5.0
 
 
-def connect(address: str, credentials: Any = None) -> Any:
+def options(ping_s: float = PING_S) -> tuple[tuple[str, int], ...]:
+    """Return the options of a channel or server that closes a connection if a ping takes ``ping_s``."""
+    ping_ms = round(ping_s * timeouts.factor() * 1000)
+    # Without the second, gRPC waits a minute despite the first.
+    return (*OPTIONS, ("grpc.keepalive_timeout_ms", ping_ms), ("grpc.http2.ping_timeout_ms", ping_ms))
+
+
+def connect(address: str, credentials: Any = None, ping_s: float = PING_S) -> Any:
     """Return a channel to "IPv4 address:port" or "unix:PATH"; it connects when it is first used.
 
     With gRPC ``credentials`` it uses mutual TLS, and the peer's certificate must contain its address.
     """
     if credentials is None:
         target = address if address.startswith("unix:") else f"ipv4:{address}"
-        return grpc.aio.insecure_channel(target, options=OPTIONS)
-    return grpc.aio.secure_channel(f"ipv4:{address}", credentials, options=OPTIONS)
+        return grpc.aio.insecure_channel(target, options=options(ping_s))
+    return grpc.aio.secure_channel(f"ipv4:{address}", credentials, options=options(ping_s))
 
 
 @dataclass(slots=True)

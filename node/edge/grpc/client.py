@@ -27,7 +27,7 @@ from ...rpc.v1 import (
     log_pb2_grpc,
 )
 from ..tls.credentials import Credentials
-from .channels import connect
+from .channels import PING_S, connect
 from .errors import errors_raised
 from .messages import (
     active_fault,
@@ -57,13 +57,18 @@ class NodeClient:
     """
 
     def __init__(
-        self, address: str, timeout_s: float = TIMEOUT_S, credentials: Credentials | None = None
+        self,
+        address: str,
+        timeout_s: float = TIMEOUT_S,
+        credentials: Credentials | None = None,
+        is_up: Callable[[], bool] | None = None,
     ) -> None:
+        """While ``is_up`` knows that the node is only starved, a call waits up to timeouts.HANG_S."""
         self.address = address
         self._timeout_s = timeout_s
-        self.is_working: Callable[[], bool] = lambda: False
-        """Whether the node is known to be up. Then a call waits longer, as in timeouts.Deadline."""
-        self._channel = connect(address, credentials.for_calls() if credentials is not None else None)
+        self.is_up = is_up or (lambda: False)
+        ping_s = timeouts.HANG_S if is_up else PING_S
+        self._channel = connect(address, credentials.for_calls() if credentials is not None else None, ping_s)
         self._chaos = chaos_pb2_grpc.ChaosServiceStub(self._channel)
         self._log = log_pb2_grpc.LogServiceStub(self._channel)
         self._inspection = inspection_pb2_grpc.InspectionServiceStub(self._channel)
@@ -88,7 +93,7 @@ class NodeClient:
     @asynccontextmanager
     async def _in_time(self) -> AsyncIterator[None]:
         try:
-            async with timeouts.timeout(self._timeout_s, is_working=self.is_working):
+            async with timeouts.timeout(self._timeout_s, is_working=self.is_up):
                 yield
         except TimeoutError:
             raise Unreachable(f"no node answers at {self.address} in time") from None

@@ -27,9 +27,7 @@ def is_up(cluster: str, node: str) -> bool:
 
 def connect(cluster: str, config: NodeConfig) -> NodeClient:
     """Return a client that soon gives up a dead or paused node, but not one that is up."""
-    client = connect_node(config)
-    client.is_working = partial(is_up, cluster, config.name)
-    return client
+    return connect_node(config, is_up=partial(is_up, cluster, config.name))
 
 
 async def answering(node: str, client: NodeClient) -> None:

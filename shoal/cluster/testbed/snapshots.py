@@ -52,7 +52,7 @@ class ClusterStateReader:
             if before.revision == after.revision:
                 break
         silent = (client for client, answer in zip(clients.values(), answers, strict=True) if answer is None)
-        is_whole = not any(client.is_working() for client in silent)  # a starved node must not seem dead
+        is_whole = not any(client.is_up() for client in silent)  # a starved node must not seem dead
         is_consistent = reached and is_whole and before.revision == after.revision
         return self._snapshot(at, before, [one for one in answers if one is not None], is_consistent)
 

@@ -1,0 +1,39 @@
+"""A lease ends when a fault keeps its renewals away, and not when the node or the store is only slow."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from shoal.kvstore.errors import LeaseExpired
+from shoal.kvstore.memory import MemoryCluster
+from shoal.kvstore.store import Put, Transaction
+from shoal.node.edge.held_leases import HeldLeases
+from shoal.simulator import loop
+
+
+@pytest.mark.parametrize(
+    ("latency_s", "pause_s", "is_supervised", "stays"),
+    [(0, 2.5, True, True), (20, 1, True, True), (0, 3.1, True, False), (20, 1, False, False)],
+    ids=["in time", "slow store", "cut off", "no supervisor"],
+)
+def test_when_a_lease_of_three_seconds_ends(latency_s, pause_s, is_supervised, stays, tmp_path):
+    async def play():
+        cluster, latency = MemoryCluster(asyncio.get_running_loop().time), [0]
+        session = cluster.session("node-1", lambda: asyncio.sleep(latency[0]))
+        store = HeldLeases(session, ("127.0.0.1:2379",), tmp_path, lambda: is_supervised)
+        lease = await store.grant(3)
+        await store.commit(Transaction((), (Put("/member", b"", lease),)))
+        latency[0] = latency_s
+        await asyncio.sleep(pause_s)
+        if stays:
+            await store.renew(lease)
+        else:
+            with pytest.raises(LeaseExpired):
+                await store.renew(lease)
+        assert (await cluster.get("/member") is not None) == stays
+        assert any(tmp_path.iterdir()) == stays
+        await store.close()
+
+    loop.run(play())
