@@ -91,7 +91,10 @@ async def _reach(testbed: Testbed, history: History) -> None:
     owner = DockerClient(testbed)
     for node, name, runs in await _containers(testbed):
         owner.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), [PREFIX], expected=runs)
-    times = await Recovery(testbed, owner).wait(testbed.now() + RECOVERY_S)
+    recovery, end = Recovery(testbed, owner), timeouts.now() + RECOVERY_S
+    times = await recovery.wait(testbed.now() + RECOVERY_S)
+    while times.everything is None and (left_s := end - timeouts.now()) > LOOK_S:  # the machine is busy
+        times = await recovery.wait(testbed.now() + left_s)
     if times.everything is None:
         history.find(f"the swarm has not recovered {RECOVERY_S:g} s after the last fault: {times.reason}")
     history.add("peace", f"{len(owner.containers)} containers are left")

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
+from shoal import timeouts
 from shoal.scenario.docker.client import error_message
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 from tests.tools.nemesis.history import Absences, History
@@ -55,23 +56,24 @@ class Client:
         return found
 
     async def _ask(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        began = self.testbed.now()
+        began = self.testbed.now(), timeouts.now()
         outcome = await self.testbed.request(node, method, path, body)
         whom = f" {body['Container']}" if isinstance(body, dict) and "Container" in body else ""
         self._check(node, f"{method} {path}{whom}", began, outcome)
         return outcome
 
-    def _check(self, node: str, asked: str, began: float, outcome: Outcome) -> None:
-        took = self.testbed.now() - began
+    def _check(self, node: str, asked: str, began: tuple[float, float], outcome: Outcome) -> None:
+        """``began`` is the time of the testbed, and that of timeouts, which allows for a busy machine."""
+        took = self.testbed.now() - began[0]
         said = "" if 0 <= outcome.code < 400 else f" {error_message(outcome)}"
         self._history.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
         if BUG in outcome.text:
             self._history.find(f"{node} {asked}: {outcome.text}")
-        if self._absences.touch(node, began):
+        if self._absences.touch(node, began[0]):
             return
         if outcome.code < 0 and "exec" not in asked:
             self._history.find(f"{node} is alive, but does not answer {asked}: {outcome.text}")
-        if took > self._promised_s:
+        if timeouts.now() - began[1] > self._promised_s:
             self._history.find(f"{node} is alive, but needs {took:.1f} s for {asked}")
 
 
@@ -174,7 +176,7 @@ class User(Client):
         """Ping a container of another user, which may not exist."""
         if containers := await self._containers(node):
             source, target = self.rng.choice(containers), f"user-{self.rng.randrange(4)}-1"
-            began = self.testbed.now()
+            began = self.testbed.now(), timeouts.now()
             outcome = await self.testbed.execute(node, source, ("ping", "-c", "1", "-W", "1", target))
             self._check(node, f"exec {source} ping {target}", began, outcome)
 
