@@ -10,6 +10,7 @@ Every call has a deadline. No call is retried here.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -86,6 +87,9 @@ class EtcdConnection:
         self._name = name
         self._timeout_s = timeout_s
         self._closed = False
+        self._sent = self._answered = 0
+        """The numbers of the last call that was sent, and of the last that was answered."""
+        self._answered_at = -math.inf
         self.kv = rpc.KVStub(self._channel)
         self.lease = rpc.LeaseStub(self._channel)
         self.watch = rpc.WatchStub(self._channel)
@@ -125,9 +129,15 @@ class EtcdConnection:
     async def _call(
         self, method: Callable[..., Any], request: object, lost: type[StoreError], *, wait_for_ready: bool
     ) -> Any:
+        number = self._sent = self._sent + 1
+
+        def is_queued() -> bool:
+            """Whether the calls before this one are still being answered."""
+            return self._answered < number and timeouts.now() - self._answered_at < self._timeout_s
+
         try:
-            async with timeouts.timeout(self._timeout_s):
-                return await method(request, wait_for_ready=wait_for_ready)
+            async with timeouts.timeout(self._timeout_s, is_working=is_queued):
+                answer = await method(request, wait_for_ready=wait_for_ready)
         except (grpc.aio.AioRpcError, TimeoutError) as error:
             raise self._failure(error, lost) from error
         except asyncio.CancelledError:
@@ -136,6 +146,8 @@ class EtcdConnection:
                 # gRPC cancels the calls on a closed channel: the call was cancelled, not the caller's task.
                 raise lost(f"the connection to {self._name} was closed") from None
             raise
+        self._answered, self._answered_at = number, timeouts.now()
+        return answer
 
     def _failure(self, error: Exception, lost: type[StoreError]) -> StoreError:
         code = error.code() if isinstance(error, grpc.aio.AioRpcError) else None

@@ -178,6 +178,18 @@ async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
             timer.cancel()
 
 
+async def wait(futures: Sequence[asyncio.Future[Any]], seconds: float) -> None:
+    """Like asyncio.wait with a timeout: it cancels nothing, and raises nothing."""
+    import asyncio
+
+    if _virtual_loop():
+        await asyncio.wait(futures, timeout=seconds)
+        return
+    with contextlib.suppress(TimeoutError):
+        async with timeout(seconds):
+            await asyncio.wait(futures)
+
+
 def run(command: Sequence[Any], deadline: Deadline, **options: Any) -> subprocess.CompletedProcess[str]:
     """Run a command without input, and capture its output as text. Raises OSError, also TimeoutError."""
     from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpired

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import random
 from collections.abc import Callable, Mapping, Sequence
@@ -248,9 +247,7 @@ class Containers:
         instance.task.kill(signal)
         self._supervisor.emit(container, "kill", signal=str(signal))
         if signal == SIGKILL:
-            with contextlib.suppress(TimeoutError):
-                async with timeouts.timeout(KILL_TIMEOUT_S):
-                    await asyncio.wait([ended])
+            await timeouts.wait([ended], KILL_TIMEOUT_S)
         ended.cancel()
 
     async def restart(self, term: str, *, timeout_s: int | None, signal: int | None) -> None:

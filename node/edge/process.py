@@ -156,10 +156,7 @@ async def _start(
     parts.push_async_callback(own.close)
     credentials = credentials_of(config, clock.wall())
     shown = credentials.for_calls if credentials is not None else lambda: None
-    try:
-        store = open_store(config, config.store, shown, supervision.pid) if config.store else None
-    except ValueError as error:
-        raise InvalidParameter(f"the setting store is wrong: {error}") from None
+    store = _configured_store(config, shown, supervision.pid)
     if store is not None:
         parts.push_async_callback(store.close)
     ports = {Channel.DATA: config.data_port, Channel.CABLE: config.cable_port}
@@ -214,18 +211,22 @@ async def _start(
     engine = HttpServer(agent.app, config.socket_path, config.engine_address, config.certificates)
     parts.push_async_callback(engine.stop)
     await engine.start()
-    if supervision.members:
-        await _members_seen(agent, supervision.members)
+    await _members_seen(agent, supervision.members)
     return store
+
+
+def _configured_store(config: NodeConfig, credentials: Callable[[], Any], supervisor: int) -> Store | None:
+    try:
+        return open_store(config, config.store, credentials, supervisor) if config.store else None
+    except ValueError as error:
+        raise InvalidParameter(f"the setting store is wrong: {error}") from None
 
 
 async def _members_seen(agent: Agent, names: tuple[str, ...]) -> None:
     """Wait until the node has joined its cluster's swarm, unless it has left that. Raises TimedOut."""
     membership, deadline = agent.membership, timeouts.Deadline()
-    if (
-        agent.swarm_cache.is_present
-        and agent.formation.participation.join_listener.store == agent.config.store
-    ):
+    is_in_it = agent.formation.participation.join_listener.store == agent.config.store
+    if names and agent.swarm_cache.is_present and is_in_it:
         while not (membership.joined and all(map(membership.alive, names))):
             if deadline.is_over():
                 raise TimedOut(f"the swarm has not formed in time: {timeouts.REMEDY}")

@@ -19,6 +19,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
+from shoal.timeouts import now
 from tests.support.real_etcd import free_ports, pause, resume, running_etcd, writes_lost_max
 from tests.support.waiting import TIMEOUT_S
 
@@ -45,11 +46,6 @@ async def store(etcd: EtcdProcess) -> AsyncIterator[EtcdStore]:
 def put(key: str, value: bytes = b"") -> Transaction:
     """Set one key, whatever stands there."""
     return Transaction(operations=(Put(key, value),))
-
-
-def now() -> float:
-    """Seconds."""
-    return asyncio.get_running_loop().time()
 
 
 # -- away -----------------------------------------------------------------------------------------

@@ -121,9 +121,7 @@ class KernelTask:
     async def wait(self) -> int:
         code, self.out_of_memory = await asyncio.shield(self.ended)
         if self._copying:
-            with contextlib.suppress(TimeoutError):
-                async with timeouts.timeout(OUTPUT_S):
-                    await asyncio.wait(self._copying)
+            await timeouts.wait(self._copying, OUTPUT_S)
             for copying in self._copying:
                 copying.cancel()
         self._close_input()

@@ -65,6 +65,7 @@ class LeaseExpiry:
     def _be_child(self, process: ProcessIdentity, config: NodeConfig, paths: list[Path]) -> None:
         from shoal.node.edge.held_leases import LeaseNote
 
+        signal.set_wakeup_fd(-1)
         self._in_child()
         begun, notes = time.monotonic(), {}
         for path in paths:

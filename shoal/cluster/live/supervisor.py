@@ -74,7 +74,7 @@ class Supervisor:
         self.broker = BrokerProcess(cluster) if cluster.own_broker else None
         self.selector = selectors.DefaultSelector()
         self.children: dict[int, NodeEntry] = {}
-        self.leases = LeaseExpiry(self._leave_signals)
+        self.leases = LeaseExpiry(self._leave)
         self.stopping = False
 
     # -- starting ---------------------------------------------------------------------------------
@@ -148,18 +148,14 @@ class Supervisor:
         from shoal.node.edge.process import run
 
         os.close(reader)
-        self._leave_signals()
-        output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-        os.dup2(output, 1)
-        os.dup2(output, 2)
-        return run(entry.config, ready=lambda: os.close(ready), supervision=supervision)
-
-    def _leave_signals(self) -> None:
-        """Like ``_leave``, and restore the default handling of signals."""
         signal.set_wakeup_fd(-1)
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, signal.SIG_DFL)
         self._leave()
+        output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        os.dup2(output, 1)
+        os.dup2(output, 2)
+        return run(entry.config, ready=lambda: os.close(ready), supervision=supervision)
 
     def _leave(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
