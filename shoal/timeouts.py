@@ -161,6 +161,7 @@ async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
     import asyncio
 
     loop = asyncio.get_running_loop()
+    timer: asyncio.TimerHandle
 
     def look() -> None:
         nonlocal timer
@@ -175,6 +176,18 @@ async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
             yield
         finally:
             timer.cancel()
+
+
+async def wait(futures: Sequence[asyncio.Future[Any]], seconds: float) -> None:
+    """Like asyncio.wait with a timeout: it cancels nothing, and raises nothing."""
+    import asyncio
+
+    if _virtual_loop():
+        await asyncio.wait(futures, timeout=seconds)
+        return
+    with contextlib.suppress(TimeoutError):
+        async with timeout(seconds):
+            await asyncio.wait(futures)
 
 
 def run(command: Sequence[Any], deadline: Deadline, **options: Any) -> subprocess.CompletedProcess[str]:

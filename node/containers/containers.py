@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import random
 from collections.abc import Callable, Mapping, Sequence
@@ -11,6 +10,8 @@ from functools import partial
 from typing import Any
 
 import msgspec
+
+from shoal import timeouts
 
 from ..errors import (
     Conflict,
@@ -240,7 +241,7 @@ class Containers:
         instance.task.kill(signal)
         self._supervisor.emit(container, "kill", signal=str(signal))
         if signal == SIGKILL:
-            await asyncio.wait([ended], timeout=KILL_TIMEOUT_S)
+            await timeouts.wait([ended], KILL_TIMEOUT_S)
         ended.cancel()
 
     async def restart(self, term: str, *, timeout_s: int | None, signal: int | None) -> None:
