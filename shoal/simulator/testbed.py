@@ -168,6 +168,9 @@ class SimulatedTestbed(WorldListener):
     def load(self) -> float:
         return 0.0
 
+    def troubles(self) -> dict[str, None]:
+        return {}
+
     def take_crashes(self) -> Verdict:
         return self._world.log.crashes.take(self._start)
 

@@ -26,7 +26,7 @@ class CrashLogs:
         reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
         self.unchecked = Verdict(undecided=(reason,) if remote else ())
         self.troubles: dict[str, None] = {}
-        """Shoal's own timeouts and the replaced images of this run, until the verdict takes them."""
+        """Shoal's own timeouts and the replaced images of this run."""
         self.stand_ins: dict[tuple[str, str], str] = {}
         """A message for each node and image name that a built-in image has replaced, also before this run."""
         for node, log in () if is_new else self._logs.items():
@@ -59,8 +59,7 @@ class CrashLogs:
     def take(self, start: float) -> Verdict:
         """Return the crashes since the last call. ``start`` is a time of time.monotonic()."""
         self.follow()
-        troubles, self.troubles = tuple(self.troubles), {}
-        return self._crashes.take(start) + Verdict(undecided=troubles) + self.unchecked
+        return self._crashes.take(start) + Verdict(undecided=tuple(self.troubles)) + self.unchecked
 
     def close(self) -> None:
         """Close the logs."""

@@ -314,6 +314,10 @@ class LiveTestbed:
         self.crash_logs.follow()
         return await self._state.read(self.now(), dict(self.reachable()))
 
+    def troubles(self) -> dict[str, None]:
+        self.crash_logs.follow()
+        return self.crash_logs.troubles
+
     def take_crashes(self) -> Verdict:
         busy = "{} lost its power before it had finished all syncs: run it again, with less load"
         unfinished = Verdict(undecided=tuple(map(busy.format, self._unfinished)))

@@ -7,7 +7,7 @@ reason why the run is undecided.
 from __future__ import annotations
 
 import math
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -44,7 +44,8 @@ class Trouble:
 class Parties:
     """Keeps the troubles of one run, and takes from a verdict what the user's system cannot be blamed for."""
 
-    def __init__(self, named_invariants: Collection[str] = ()) -> None:
+    def __init__(self, named_invariants: Collection[str], of_testbed: Callable[[], Collection[str]]) -> None:
+        self._of_testbed = of_testbed
         self.troubles: list[Trouble] = []
         self.tests_programs = False
         """Whether a user's program is under test. If not, Shoal's swarm is."""
@@ -95,6 +96,8 @@ class Parties:
             is_recent = finding.at <= one.ended + RECENT_S and not is_history
             if one.began <= finding.at and (one.is_fault or is_recent):
                 return f"{one}: {one.remedy}. So {seen}"
+        for reason in self._of_testbed() if finding.kind != "crash" else ():
+            return f"{reason}. So {seen}"
         if self._is_shoals(finding):
             return f"the trouble is Shoal's, not your system's; please report it: {finding.sentence}"
         if self._first_bug <= finding.at and finding.subject not in self._named:

@@ -75,7 +75,7 @@ class Commands:
             return replace(outcome, text=f"{placed.node} is down")
         if outcome.code < 0:
             return replace(outcome, text=_BY_ID.sub(lambda found: found[1] + name, outcome.text))
-        return Outcome(-1, outcome.text) if outcome.text.endswith(LOST) else outcome
+        return Outcome(-1, outcome.text) if any(one.endswith(LOST) for one in outcome.streams) else outcome
 
     async def has_run(self, name: str, outcome: Outcome) -> bool:
         """Return whether a command really ran. If not, its failure says nothing about the network."""

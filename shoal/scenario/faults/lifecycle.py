@@ -13,7 +13,7 @@ from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_d
 from shoal.scenario.faults.counter import FaultCounter
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultRecord
 from shoal.scenario.schema import model
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import Testbed, problem_of
 
 CONFLICT = 409
 
@@ -88,7 +88,7 @@ class Lifecycle:
         try:
             return await (self._change_container(step) if step.container else self._change_node(step))
         except NodeError as error:
-            return str(error)
+            return problem_of(error, self._testbed)
 
     async def _change_node(self, step: model.LifecycleStep) -> str:
         node = step.node
@@ -140,7 +140,10 @@ class Lifecycle:
                 model.StartStep(at=step.at, node=step.node, container=step.container)
             )
         elif step.node:
-            await self._testbed.resume(step.node)
+            try:
+                await self._testbed.resume(step.node)
+            except NodeError as error:
+                refusal = problem_of(error, self._testbed)
         else:
             outcome = await self._docker.change(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text

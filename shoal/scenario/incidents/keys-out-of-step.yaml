@@ -37,6 +37,7 @@ containers:
   web: {on: node-1, network: safe}
   db: {on: node-2, network: safe}
 timeline:
+  - {at: 0s, do: update-node, node: node-2, role: worker}  # a leader without watch events turns no keys
   - {at: 1s, do: expect, from: web, to: db, reachable: true}
   - {at: 2s, do: watch-stalled, on: [node-2], for: 15s, id: lost-updates}
   - {at: 10s, do: expect, from: web, to: db, reachable: true}

@@ -15,9 +15,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from shoal import timeouts
 from shoal.judge.verdict import Finding, Undecided, Verdict
-from shoal.node.errors import TimedOut
 from shoal.node.tasks import TaskScope
 from shoal.scenario.checks.evidence import Check, Evidence
 from shoal.scenario.checks.parties import SWARM, Parties, Trouble
@@ -62,7 +60,7 @@ class Run:
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self._services = ServiceHistory(self._say)
-        self.parties = Parties(scenario.invariants)
+        self.parties = Parties(scenario.invariants, testbed.troubles)
         self.parties.tests_programs = has_programs(scenario)
         self.invariants = InvariantRunner((), self._broke, testbed.now, self._look)
         self.invariants.is_troubled = self.parties.is_troubled
@@ -175,10 +173,9 @@ class Run:
             said = await self._executor.do(number, step)
         except StepFailed as error:
             problem, said = str(error), error.output
-        except (Undecided, TimedOut) as error:
-            problem, is_shoals = str(error), isinstance(error, TimedOut)
-            what, remedy = f'"{describe(step)}" got no answer', timeouts.REMEDY if is_shoals else LONGER
-            self.parties.add(Trouble(began, self.testbed.now(), what, remedy, is_fault=is_shoals))
+        except Undecided as error:
+            problem = str(error)
+            self.parties.add(Trouble(began, self.testbed.now(), "a watch did not answer in time", LONGER))
         except Skipped as error:
             skipped = str(error)
         done = _result(number, step, began, self.testbed.now(), skipped=skipped)
@@ -221,7 +218,7 @@ class Run:
         """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
         try:
             await self._executor.heal(model.HealStep(at=Seconds()))
-        except (StepFailed, TimedOut) as error:
+        except StepFailed as error:
             self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
         has_recovered = await self.recover()
         self.log.add(await self.traffic.finish(self.watches.unsettled, self.log.say))

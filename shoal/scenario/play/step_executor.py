@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from shoal.node.errors import InvalidParameter, NodeError, TimedOut
+from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, error_message, is_done
 from shoal.scenario.docker.commands import COMMAND_S, TIMEOUT_S, last_line
@@ -20,7 +20,7 @@ from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.swarm_steps import SwarmStep
-from shoal.scenario.worlds.testbed import Outcome, Testbed, Unsupported
+from shoal.scenario.worlds.testbed import Outcome, Testbed, Unsupported, problem_of
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
@@ -65,7 +65,7 @@ class StepExecutor:
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Execute a step. Return its command's output, or a fault's warnings.
 
-        Raises StepFailed, Skipped and Unsupported; Undecided or TimedOut if nobody knows its result.
+        Raises StepFailed, Skipped and Unsupported; Undecided if a watch did not answer in time.
         """
         problem = ""
         match step:
@@ -104,9 +104,9 @@ class StepExecutor:
         except (NodeError, Unsupported) as error:
             if not fault.shares:
                 self.record.discard(fault)
-            if isinstance(error, Unsupported | TimedOut):
+            if isinstance(error, Unsupported):
                 raise
-            raise StepFailed(str(error)) from None
+            raise StepFailed(problem_of(error, self._testbed)) from None
         finally:
             fault.expires = self._testbed.now() + step.lasts
         return said
@@ -149,10 +149,8 @@ class StepExecutor:
                     self.record.close(fault, "heal")
             for fault in sorted(away, key=lambda one: not getattr(one.step, "node", "")):
                 await self.record.undo(fault, "heal")
-        except TimedOut:
-            raise
         except NodeError as error:
-            raise StepFailed(str(error)) from None
+            raise StepFailed(problem_of(error, self._testbed)) from None
 
     # -- what users do ----------------------------------------------------------------------------
 

@@ -10,10 +10,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from shoal import timeouts
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import Hop
+from shoal.node.errors import NodeError, TimedOut
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.exchanges import Exchange
@@ -174,6 +176,9 @@ class Testbed(Hosts, Protocol):
     def load(self) -> float:
         """Return the number of runnable threads for each core of the machine; 0 on virtual time."""
 
+    def troubles(self) -> dict[str, None]:
+        """Return Shoal's own timeouts and substitutes in this run. Whoever meets one adds it."""
+
     def take_crashes(self) -> Verdict:
         """Return the crashes in tasks and callbacks of nodes since the last call."""
 
@@ -182,3 +187,10 @@ class Testbed(Hosts, Protocol):
 
         ``closely``: hops and exchanges, if this world can; ``each_change``: a snapshot after each change.
         """
+
+
+def problem_of(error: NodeError, testbed: Testbed) -> str:
+    """Return the message of an error that a testbed has raised. Note a timeout as Shoal's own trouble."""
+    if isinstance(error, TimedOut):
+        testbed.troubles()[f"{error}: {timeouts.REMEDY}"] = None
+    return str(error)

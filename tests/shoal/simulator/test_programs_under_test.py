@@ -1,4 +1,4 @@
-"""Well-known libraries do nothing new in 20 seeds; planted bugs are found, and replayed byte for byte."""
+"""Well-known libraries do nothing new in three seeds; planted bugs are found, and replayed byte for byte."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.tools.programs_under_test.planted import BUGS, SEEDS_MAX
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", sampled(range(1, 21), "1"))
+@pytest.mark.parametrize("seed", [1, 2, 7])  # `make explore PROGRAMS=...` plays any number
 @pytest.mark.parametrize("name", LIBRARIES)
 @pytest.mark.exhaustive
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:

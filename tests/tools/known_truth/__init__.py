@@ -1,1 +1,1 @@
-"""Plays generated scenarios on a store whose mistakes are known, and compares Shoal's verdict with the truth."""
+"""Plays generated scenarios on a store with known mistakes, and compares the verdict with the truth."""

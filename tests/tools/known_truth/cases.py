@@ -1,4 +1,4 @@
-"""Draws a case from a seed: a store, a model, faults and their timing, and a stall of one of Shoal's hosts."""
+"""Draws a case from a seed: a store, a model, faults and their timing, and a stall of a host."""
 
 from __future__ import annotations
 

@@ -50,7 +50,7 @@ def _seen(simulation, result):
 
 
 def is_explained(model, calls):
-    """Return whether a right store could give these replies (Wing and Gong, 1993). True if that is too hard."""
+    """Return whether a right store could give these replies (Wing and Gong, 1993). True if too hard."""
     calls, steps = list(calls), iter(range(STEPS_MAX))
 
     @cache
