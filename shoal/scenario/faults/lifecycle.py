@@ -71,7 +71,13 @@ class Lifecycle:
             for other in (other for name in there for other in self.faults_of("", name)):
                 if isinstance(other.step, model.PauseStep):
                     self._record.close(other, "host")
-        if refusal := await self._change(step):
+        placed = self._docker.containers.get(step.container)
+        host = placed.node if placed and not self._record.is_away(placed.node) else ""
+        refusal = await self._change(step)
+        if refusal and host and self._record.is_away(host):
+            self._record.close(fault, "host")  # a later step has cut a slow restart short
+            return ""
+        if refusal:
             fault.warnings.append(refusal)
             self._record.close(fault, "refusal")
         elif isinstance(step, model.RestartStep):

@@ -11,7 +11,7 @@ from shoal.judge import Lock
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.results.workload_result import OperationResult
 
-RELEASES_MAX = 10
+RELEASES_MAX = 2
 """After this many failed releases a client acquires once: the user's `failed` may match "not the holder"."""
 
 

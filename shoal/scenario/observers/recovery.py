@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from shoal import timeouts
 from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.invariants.invariant import ConvergenceInvariant
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.names import Names
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import Tables
@@ -105,6 +105,17 @@ class Recovery:
                 return RecoveryTimes(None, tables, names, reason)
             await self._testbed.sleep_until(self._testbed.now() + pause_s)
             pause_s = min(PAUSE_S_MAX, 1.5 * pause_s)
+
+    async def spread(self) -> None:
+        """Wait until all hosts know the containers that were just set up, unless a fault is in force."""
+        deadline = timeouts.Deadline(SETTLE_S)
+        while self._user.containers and not deadline.is_over():
+            snapshot = await self._testbed.snapshot()
+            if not snapshot.members or snapshot.faults:
+                return
+            if not (self._convergence.tables(snapshot, snapshot.nodes) or self._convergence.names(snapshot)):
+                return
+            await self._testbed.sleep_until(self._testbed.now() + PAUSE_S)
 
     def _not_running(self, snapshot: SwarmSnapshot) -> str:
         for name, placed in self._user.containers.items():

@@ -50,6 +50,8 @@ class Timeline:
         run, is_whole = self._run, False
         try:
             problem = await set_up(self._scenario, self._testbed, run.docker, project)
+            if not problem:
+                await run.recovery.spread()
             self._testbed.begin()
             if problem:
                 run.stalls.look_at_load()

@@ -67,6 +67,7 @@ class Case:
 
     def scenario(self, *, live=False):
         """Return what a user would write to test this store."""
+        timeout_s = 20 if live else TIMEOUT_S  # Python starts for each operation
         program = ["python", "store.py"] if live else ["store"]
         place = {"network": "app", "restart": "always"} | (
             {"image": "python", "files": str(PROGRAM)} if live else {}
@@ -75,7 +76,7 @@ class Case:
         client = {**place, "command": ["sleep", "9999"]}
         servers = {"db": {"on": "node-1", **server}}
         servers |= {"db2": {"on": "node-2", **server}} if self.has_two else {}
-        workload = {"from": ["c1", "c2"], "model": self.model, "every": "400ms", "timeout": f"{TIMEOUT_S}s"}
+        workload = {"from": ["c1", "c2"], "model": self.model, "every": "400ms", "timeout": f"{timeout_s}s"}
         workload |= {name: self._command(program, name, live) for name in MODELS[self.model].functions}
         if self.model != "lock":
             workload |= {"reads": self.reads, "settle": f"{self.lag_s + 2}s"}
@@ -112,7 +113,7 @@ class Case:
         last = max(
             (float(one["at"][:-1]) + float(one.get("for", "0s")[:-1]) for one in self.faults), default=1
         )
-        yield {"at": f"{last + 0.01:.2f}s", "do": "exec", "container": "c2", "command": ["true"]}
+        yield {"at": f"{last + 0.01:.2f}s", "do": "exec", "container": "db", "command": ["true"]}
 
 
 def drawn(seed):
@@ -123,7 +124,7 @@ def drawn(seed):
     kinds = rng.sample(FAULTS, rng.choice((0, 1, 1, 2)))
     if mistake == "forgets":
         kinds[:1] = [rng.choice([one for one in FAULTS if one["do"] in WIPES])]
-    faults, at = [], rng.uniform(0, 0.3) if rng.random() < 0.04 else rng.uniform(1.2, 2)
+    faults, at = [], rng.uniform(0, 0.3) if rng.random() < 0.02 else rng.uniform(1.2, 2)
     for kind in kinds:
         lasts = 0 if kind["do"] == "restart" else rng.uniform(0.5, 1.2)
         faults.append({"at": f"{at:.2f}s", **kind, **({"for": f"{lasts:.2f}s"} if lasts else {})})
