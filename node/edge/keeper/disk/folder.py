@@ -32,8 +32,7 @@ class _Unsynced:
     def __init__(self, inodes: Inodes, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
         self.written_back = 0
-        """How often a limit of the log has made it keep changes."""
-        self._names: ChangedNames[Entry] = ChangedNames()
+        self.names: ChangedNames[Entry] = ChangedNames()
         self._removed: dict[int, int] = {}
         """The bytes of each file that stays in the trash only because its removal can be lost."""
         self._removed_bytes = 0
@@ -50,25 +49,25 @@ class _Unsynced:
 
     def _keep_names(self, number: int) -> None:
         log = self.log
-        if log.names and (entries := self._names.together(self._names.of(number))):
+        if log.names and (entries := self.names.together(self.names.of(number))):
             removed = {log.names[entry] for entry in entries}
             log.keep_names(entries)
             for entry in entries:
-                self._names.remove(entry)
+                self.names.remove(entry)
             for each in removed:
                 self._release(each)
 
     def sync_all(self) -> None:
         """Keep everything."""
         self.log.keep_all()
-        self._names = ChangedNames()
+        self.names = ChangedNames()
         for number in list(self.inodes.trashed):
             self._release(number)
 
     def release(self, number: int) -> None:
         """Delete an inode from the trash, unless the kernel uses it or a power failure can bring it back."""
         self._release(number)
-        self._limit_bytes()
+        self.limit_bytes()
 
     def _release(self, number: int) -> None:
         inodes = self.inodes
@@ -78,7 +77,7 @@ class _Unsynced:
             return
         found = os.stat(inode.name, dir_fd=inodes.fd(inodes.trash), follow_symlinks=False)
         is_last = inode.is_directory or found.st_nlink == 1
-        if self._names.can_return(number):
+        if self.names.can_return(number):
             if is_last:
                 self._removed[number] = found.st_blocks * 512
                 self._removed_bytes += self._removed[number]
@@ -89,7 +88,7 @@ class _Unsynced:
                 self.log.keep_owners()
         inodes.delete(inode, inodes.trash, inode.name)
 
-    def _limit_bytes(self) -> None:
+    def limit_bytes(self) -> None:
         """Keep the changes that cost most, if the log is full. An eighth is freed, so that this is rare."""
         log = self.log
         if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
@@ -105,14 +104,25 @@ class _Unsynced:
             else:
                 log.keep_file(number)
 
-    def _make_room(self) -> None:
+    def make_room(self) -> None:
+        """Keep everything, if the log has too many changes."""
         if len(self.log.files) + len(self.log.names) + len(self.log.owners) >= CHANGES_MAX:
             self.written_back += 1
             self.sync_all()
 
 
-class Folder(_Unsynced):
+class Folder:
     """The operations that change a watched folder. All raise OSError."""
+
+    def __init__(self, inodes: Inodes, log: UndoLog) -> None:
+        self.inodes, self.log = inodes, log
+        self._unsynced = unsynced = _Unsynced(inodes, log)
+        self.sync, self.sync_all, self.release = unsynced.sync, unsynced.sync_all, unsynced.release
+
+    @property
+    def written_back(self) -> int:
+        """How often a limit of the log has made it keep changes."""
+        return self._unsynced.written_back
 
     # -- content ----------------------------------------------------------------------------------
 
@@ -153,14 +163,14 @@ class Folder(_Unsynced):
         Behind the synced size the old blocks are zeros, which matter only if the call brings data.
         """
         log, size = self.log, os.lseek(file, 0, os.SEEK_END)
-        self._limit_bytes()
+        self._unsynced.limit_bytes()
         if (synced := log.files.get(number)) is None:
-            self._make_room()
+            self._unsynced.make_room()
             synced = log.file_changes(number, size)
         log.resized(number, size, size)  # the last call may have failed
         end = min(end, size, synced.size if is_cut else size)
         if end - start > BLOCK_BYTES_MAX:
-            self.written_back += 1
+            self._unsynced.written_back += 1
             log.keep_file(number)
         elif start < end:
             blocks = {
@@ -177,7 +187,7 @@ class Folder(_Unsynced):
     def set_owner(self, inode: Inode, mode: int, uid: int, gid: int) -> None:
         """Change mode and owner; -1 leaves one as it is."""
         if inode.number not in self.log.owners:
-            self._make_room()
+            self._unsynced.make_room()
             found = os.fstat(self.inodes.fd(inode))
             self.log.owner_changes(inode.number, (stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid))
         set_owner(self.inodes, inode, mode, uid, gid)
@@ -248,7 +258,7 @@ class Folder(_Unsynced):
     @contextlib.contextmanager
     def _changing(self, *places: tuple[Inode, bytes]) -> Iterator[None]:
         """Log entries before the block changes them, and look afterwards what they are."""
-        self._make_room()
+        self._unsynced.make_room()
         log, logged = self.log, []
         try:
             for directory, name in places:
@@ -262,13 +272,15 @@ class Folder(_Unsynced):
             for directory, name in logged:
                 entry, found = (directory.number, name), self.inodes.find(directory, name)
                 now = found.number if found else 0
-                self._names.put(entry, log.names[entry], now, is_directory=bool(found and found.is_directory))
+                self._unsynced.names.put(
+                    entry, log.names[entry], now, is_directory=bool(found and found.is_directory)
+                )
                 if now == log.names[entry]:
                     unchanged.append(entry)
             if unchanged:
                 log.keep_names(unchanged)
                 for entry in unchanged:
-                    self._names.remove(entry)
+                    self._unsynced.names.remove(entry)
 
 
 @contextlib.contextmanager
