@@ -25,10 +25,10 @@ def test_a_generated_run_has_a_true_verdict(seed):
 @pytest.mark.parametrize(
     ("case", "word", "said"),
     [
-        (replace(RIGHT, stall=("node-2", 1, 2)), "undecided", "node-2 stalled without a fault from"),
-        (replace(RIGHT, stall=("node-2", 1, 2), faults=(KILL,)), "passed", ""),
+        (replace(RIGHT, stall=("node-1", 1, 2)), "undecided", "node-1 stalled without a fault from"),
+        (replace(RIGHT, stall=("node-1", 1, 2), faults=(KILL,)), "passed", ""),
         (replace(RIGHT, stall=("node-2", 1, 9)), "undecided", "node-2 lost its lease without a fault"),
-        (replace(LOSES, stall=("node-2", 1, 2)), "failed", "confirmed writes were lost"),
+        (replace(LOSES, stall=("node-1", 1, 2)), "failed", "confirmed writes were lost"),
         (replace(LOSES, stall=("node-2", 1, 5)), "undecided", "this does not count"),
         (SLOW_ROLE, "undecided", "give the watch a longer `timeout`"),
         (replace(SLOW_ROLE, seed=1), "passed", ""),
@@ -77,13 +77,13 @@ def test_the_verdict_is_about_the_store(case, word, said):
             S + "observers.watches.WatchRecorder.unsettled",
             lambda self: two_leaders(self.answers),
         ),
-        (replace(RIGHT, lag_s=15), S + "schema.background.ScenarioTraffic.settle_s", 10.0),
+        (replace(RIGHT, lag_s=15), S + "schema.background.ScenarioTraffic.settle_s", 5.0),
         (
             replace(RIGHT, style="json"),
             S + "worlds.testbed.Outcome.streams",
             property(lambda self: (self.text, "")),
         ),
-        (replace(RIGHT, stall=("node-2", 1, 2)), S + "checks.parties.Parties._excuse", lambda *_, **__: ""),
+        (replace(RIGHT, stall=("node-1", 1, 2)), S + "checks.parties.Parties._excuse", lambda *_, **__: ""),
     ],
     ids=["an early fault", "another word for a leader", "a short settle", "one stream", "one party"],
 )

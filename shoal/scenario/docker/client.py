@@ -154,6 +154,12 @@ class DockerClient(Commands):
                 placed.expected = False
 
 
+async def is_restarting(docker: DockerClient, name: str) -> bool:
+    """Return whether a container waits for its restart policy to start it."""
+    answer = await docker.ask(name, "GET", "/json")
+    return ok(answer) and bool(json.loads(answer.text)["State"]["Restarting"])
+
+
 def ok(outcome: Outcome) -> bool:
     """Return whether a request succeeded."""
     return 200 <= outcome.code < 300

@@ -14,7 +14,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from shoal import timeouts
+from shoal.scenario.docker.client import is_restarting
 from shoal.scenario.docker.set_up import StartProject, set_up
+from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.observers.recovery_meter import RecoveryMeter
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.run import Run
@@ -140,6 +143,11 @@ class Timeline:
                 restarts = isinstance(away, model.RestartStep) and not isinstance(step, model.LifecycleStep)
                 if restarts or 0 < model.duration_of(away) <= step.at - away.at:
                     await run.faults.wait(fault)
+        deadline = timeouts.Deadline(SETTLE_S)
+        back = [node for node in run.docker.ended_nodes if not run.faults.is_away(node)]
+        for name in [name for name in names if run.docker.containers[name].node in back]:
+            while await is_restarting(run.docker, name) and not deadline.is_over():
+                await self._testbed.sleep_until(self._testbed.now() + timeouts.STEP_S)
         return self._testbed.now() - began
 
     async def _do(self, number: int, step: model.AnyStep) -> None:

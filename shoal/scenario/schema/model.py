@@ -91,7 +91,7 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     delay: Seconds = seconds(0.0)
     """The delay that is added to each fsync."""
     full: bool = False
-    """Each write and fsync fails with "No space left on device"."""
+    """Writes that need a new block fail with "No space left on device"."""
     failing: bool = False
     """Each write and fsync fails with "Input/output error"."""
 

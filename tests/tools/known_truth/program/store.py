@@ -100,7 +100,7 @@ def printed(style, reply):
     if word in ("ok", "values"):
         body = {"ok": True, "rows": [{"id": value} for value in values]}
     text = json.dumps(body)
-    return 0, [(1, text[:-4]), (2, 'fetching "id": 7 more rows\n'), (1, f"{text[-4:]}\n")]
+    return 0, [(1, text[:-4]), (2, 'fetching after "id": 1\n' * bool(values)), (1, f"{text[-4:]}\n")]
 
 
 def serve(model, mistake):
