@@ -18,17 +18,26 @@ from shoal.node.api.app import error_response
 from shoal.node.edge.keeper_client import start as keeper_start
 from shoal.node.edge.oci.runtime import CrunRuntime
 from shoal.node.errors import TimedOut
-from shoal.node.forming import participation
 from shoal.node.runtime import catalogue
 from shoal.node.state import keys
 from tests.support.waiting import TIMEOUT_S
 
-HURRIED = f"import {participation.__name__} as participation; participation.TIMEOUT_S = 0"
+SLOW_JOIN = """
+import asyncio
+from shoal.node.forming import participation
+from shoal.node.swarm.membership import Membership
+
+async def late(self, lease_s, join=Membership.join):
+    await asyncio.sleep(0.3)
+    await join(self, lease_s)
+
+Membership.join, participation.TIMEOUT_S = late, 0
+"""
 
 
 @pytest.mark.slow
 def test_ready_hosts_have_joined_and_only_a_fault_ends_a_lease(lab_home, tmp_path, monkeypatch):
-    (tmp_path / "sitecustomize.py").write_text(HURRIED)  # as if the store had not answered in time
+    (tmp_path / "sitecustomize.py").write_text(SLOW_JOIN)
     monkeypatch.syspath_prepend(tmp_path)
     cluster = start(ClusterOptions(name="starved", settings={"lease_s": "1"}, broker=""), lambda _: None)
 

@@ -37,7 +37,9 @@ def on_the_lan(tour: Tour) -> None:
         shown = engine.call("GET", f"/containers/{identity}/json")["NetworkSettings"]["Networks"]["floor"]
         macs.append(shown["MacAddress"])
         tour.show(f"{node}: shelf-{number} has {shown['IPAddress']} and {shown['MacAddress']}")
-    code, text = tour.engine("node-1").execute("shelf-1", ["ping", "-c", "1", PLACES[1][1]])
+    code, text = tour.repeated(
+        lambda: tour.engine("node-1").execute("shelf-1", ["ping", "-c", "1", PLACES[1][1]])
+    )
     tour.show(text)
     tour.check("containers on two hosts reach each other in VLAN 10", code == 0)
     (segment,) = call_node(tour.cluster.node("node-2"), lambda client: client.tables(f"lan.{VLAN}"))

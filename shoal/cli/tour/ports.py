@@ -33,9 +33,11 @@ def published_port(tour: Tour) -> None:
     tour.check("your machine reads a page from a container", "Server name" in page)
     shown = engine.call("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
     tour.check("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
-    _, text = tour.engine("node-2").run("alpine", ["ping", "-c", "1", lan])
+    _, text = tour.repeated(lambda: tour.engine("node-2").run("alpine", ["ping", "-c", "1", lan]))
     tour.show(text)
-    _, seen = tour.engine("node-2").run("alpine", ["wget", "-qO-", f"http://{lan}:{PORT}"])
+    _, seen = tour.repeated(
+        lambda: tour.engine("node-2").run("alpine", ["wget", "-qO-", f"http://{lan}:{PORT}"])
+    )
     tour.show(seen.partition("\n\n")[0])
     other = tour.cluster.node("node-2").config.lan_address.partition("/")[0]
     tour.check(

@@ -135,14 +135,14 @@ def bridges(tour: Tour) -> None:
     for name, network in (("one", "mine"), ("plain", "bridge")):
         identity = engine.create("alpine", ["sleep", "600"], network=network, name=name)
         engine.call("POST", f"/containers/{identity}/start")
-    code, text = engine.run("alpine", ["ping", "-c", "1", "one"], network="mine")
+    code, text = tour.repeated(lambda: engine.run("alpine", ["ping", "-c", "1", "one"], network="mine"))
     tour.show(text)
     tour.check("the name resolves on your own bridge", code == 0)
     code, text = engine.run("alpine", ["ping", "-c", "1", "plain"])
     tour.show(text)
     tour.check("the name does not resolve on the default bridge, as expected", code != 0)
     address = engine.call("GET", "/containers/plain/json")["NetworkSettings"]["IPAddress"]
-    code, _ = engine.run("alpine", ["ping", "-c", "1", address])
+    code, _ = tour.repeated(lambda: engine.run("alpine", ["ping", "-c", "1", address]))
     tour.check(f"but its address, {address}, works", code == 0)
 
 
@@ -262,7 +262,7 @@ def loss_of_a_host(tour: Tour) -> None:
     )
     code, _ = tour.engine("node-1").execute("web-1", ["nslookup", "web-3"])
     tour.check("the names of its containers are gone", code != 0)
-    code, _ = tour.engine("node-1").execute("web-1", ["ping", "-c", "1", "web-2"])
+    code, _ = tour.repeated(lambda: tour.engine("node-1").execute("web-1", ["ping", "-c", "1", "web-2"]))
     tour.check("containers on other hosts still work", code == 0)
     tour.title("The host starts again", tour.shoal("restart node-3"))
     restart(cluster.name, "node-3")

@@ -29,6 +29,7 @@ def test_when_a_lease_of_three_seconds_ends(latency_s, pause_s, is_supervised, s
         await asyncio.sleep(pause_s)
         if stays:
             await store.renew(lease)
+            await store.renew(lease)
         else:
             with pytest.raises(LeaseExpired):
                 await store.renew(lease)
