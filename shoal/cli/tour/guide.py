@@ -136,7 +136,7 @@ class Tour:
 
         A program such as ping has timeouts of its own, which a slow machine can miss.
         """
-        results = []
+        results: list[tuple[int, str]] = []
 
         def succeeds() -> bool:
             results[:] = [command()]
