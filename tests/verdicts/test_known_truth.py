@@ -83,7 +83,11 @@ def test_the_verdict_is_about_the_store(case, word, said):
             S + "worlds.testbed.Outcome.streams",
             property(lambda self: (self.text, "")),
         ),
-        (replace(RIGHT, stall=("node-1", 1, 2)), S + "checks.parties.Parties._excuse", lambda *_, **__: ""),
+        (
+            replace(RIGHT, stall=("node-1", 1, 2)),
+            S + "observers.parties.Parties._excuse",
+            lambda *_, **__: "",
+        ),
     ],
     ids=["an early fault", "another word for a leader", "a short settle", "one stream", "one party"],
 )

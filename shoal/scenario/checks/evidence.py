@@ -6,10 +6,10 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
 from shoal.judge.verdict import Verdict
-from shoal.scenario.checks.parties import Parties
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.observers.expectations import Expectations
 from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.parties import Parties
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import StepResult

@@ -16,6 +16,7 @@ from shoal.scenario.checks.workloads import workloads
 CHECKS: tuple[Check, ...] = (
     lambda run: run.expectations.verdict(),
     lambda run: run.invariants.gaps(run.scenario.invariants) if not run.is_cut else Verdict(),
+    lambda run: Verdict(undecided=tuple(f"{one}: {one.remedy}" for one in run.parties.lapses.values())),
     unreached_faults,
     idle_faults,
     never_started,

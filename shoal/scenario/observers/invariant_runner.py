@@ -28,8 +28,8 @@ REASONS_MAX = 3
 class InvariantRunner:
     """Passes snapshots, hops and operations to invariants (RunObserver in testbed.py).
 
-    ``report`` is called for every violation, and ``look`` for every snapshot. The last packets and exchanges
-    are kept for the report of a failure.
+    ``report`` is called for every violation, and ``readers`` for every snapshot. The last packets and
+    exchanges are kept for the report of a failure.
     """
 
     def __init__(
@@ -37,7 +37,6 @@ class InvariantRunner:
         invariants: Sequence[Invariant],
         report: Callable[[Finding], None],
         now: Callable[[], float],
-        look: Callable[[SwarmSnapshot], None] = lambda _: None,
     ) -> None:
         self.check(invariants)
         self.packets = PacketLog(now)
@@ -51,7 +50,7 @@ class InvariantRunner:
         """Whether the machine has kept the nodes from working. That starts the grace periods again."""
         self._seen_at, self._interval_s = 0.0, math.inf
         self._report = report
-        self._look = look
+        self.readers: list[Callable[[SwarmSnapshot], None]] = []
         self._now = now
 
     def check(self, invariants: Sequence[Invariant]) -> None:
@@ -68,7 +67,8 @@ class InvariantRunner:
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
         """Check a snapshot against all invariants, unless it is inconsistent."""
-        self._look(snapshot)
+        for read in self.readers:
+            read(snapshot)
         before, self._seen_at = self._seen_at, snapshot.at
         if snapshot.at - before > self._interval_s + UNSEEN_S or self.is_troubled(before):
             for invariant in self.invariants:

@@ -8,11 +8,11 @@ from collections.abc import Callable
 
 from shoal import timeouts
 from shoal.node.tasks import TaskScope
-from shoal.scenario.checks.parties import Parties, Trouble
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.observers.parties import Parties, Trouble
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 TICK_S = 0.25
@@ -44,7 +44,8 @@ class StallWatch:
         self._parties, self._say = parties, say
         self.away_s = 0.0
         """The time that a script has spent in its own code since the last tick."""
-        self.lapses: dict[str, Trouble] = {}
+        self.expects_members = False
+        """Whether each living host should stay a member of the swarm."""
         self._tick_s = TICK_S * max(1, len(testbed.nodes()) // NODES_PER_TICK)
         self._pings: dict[str, asyncio.Task[Outcome]] = {}
         self._silent: dict[str, int] = {}
@@ -55,6 +56,7 @@ class StallWatch:
 
     async def run(self, tasks: TaskScope) -> None:
         """Tick until cancelled."""
+        self.expects_members = True
         while True:
             for node in self._docker.living:
                 if node not in self._pings:
@@ -97,13 +99,14 @@ class StallWatch:
 
     def look(self, snapshot: SwarmSnapshot) -> None:
         """Note the hosts that have lost their lease, though no fault was near."""
-        if not snapshot.is_consistent:
+        if not (snapshot.is_consistent and self.expects_members):
             return
         gone, self._members = self._members - {*snapshot.members}, {*snapshot.members}
         since = snapshot.at - snapshot.lease_s - SETTLE_S
         if not gone or snapshot.faults or self._faults.was_disturbed(since):
             return
-        for node in sorted(gone.intersection(self._docker.living).difference(self.lapses)):
+        lapses = self._parties.lapses
+        for node in sorted(gone.intersection(self._docker.living).difference(lapses)):
             what, began = f"{node} lost its lease without a fault", snapshot.at - snapshot.lease_s
-            self.lapses[node] = self._parties.add(Trouble(began, snapshot.at, what, LESS_LOAD, is_fault=True))
+            lapses[node] = self._parties.add(Trouble(began, snapshot.at, what, LESS_LOAD, is_fault=True))
             self._say(what)

@@ -6,8 +6,8 @@ from collections import deque
 from collections.abc import Callable
 
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
-from shoal.scenario.checks.parties import Parties
 from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.parties import Parties
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema.model import AnyStep
 

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.checks.evidence import Check, Evidence
-from shoal.scenario.checks.parties import SWARM, Parties, Trouble
 from shoal.scenario.checks.started import ended_with_errors, has_programs
 from shoal.scenario.checks.table import CHECKS
 from shoal.scenario.compose.outages import ProjectHistory
@@ -26,10 +25,10 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import Subject
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.observers.expectations import dropped
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.leaders import rivals
+from shoal.scenario.observers.parties import SWARM, Parties, Trouble
 from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallWatch
@@ -59,13 +58,11 @@ class Run:
         self, scenario: model.Scenario, testbed: Testbed, seed: int = 0, emit: Emit = ignore
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
-        self._services = ServiceHistory(self._say)
-        self.parties = Parties(scenario.invariants, testbed.troubles)
-        self.parties.tests_programs = has_programs(scenario)
-        self.invariants = InvariantRunner((), self._broke, testbed.now, self._look)
+        self.parties = Parties(scenario.invariants, testbed.troubles, tests_programs=has_programs(scenario))
+        self.invariants = InvariantRunner((), self._broke, testbed.now)
         self.invariants.is_troubled = self.parties.is_troubled
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
-        self.docker = DockerClient(testbed)
+        self.docker, self._services = DockerClient(testbed), ServiceHistory(self.log.say)
         self.tasks = TaskScope(self._crashed)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say)
         self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
@@ -76,6 +73,7 @@ class Run:
         self.recovery = Recovery(testbed, self.docker)
         self._project = ProjectHistory(testbed, self.docker, self.log.say, self.faults.is_away)
         self.stalls = StallWatch(testbed, self.docker, self.faults, self.parties, self.log.say)
+        self.invariants.readers += self._services.look, self.stalls.look
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, or a task of the run has crashed."""
         self.crash: BaseException | None = None
@@ -138,7 +136,7 @@ class Run:
 
     def members_change(self) -> None:
         """Stop expecting that all running hosts agree, because one leaves the swarm or joins another."""
-        self._lease_s = None
+        self._lease_s, self.stalls.expects_members = None, False
         self.invariants.check([one for one in self.invariants.invariants if not one.within_s])
         self.log.say(
             "the members of the swarm change: recovery and agreement of hosts are not checked any more"
@@ -265,8 +263,7 @@ class Run:
         )
         log.add(testbed.take_crashes())
         checked = sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict())
-        lapses = tuple(f"{one}: {one.remedy}" for one in self.stalls.lapses.values())
-        verdict = log.verdict(checked + Verdict(undecided=lapses))
+        verdict = log.verdict(checked)
         printed = [*evidence.output.lines, *log.outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
         findings = (with_printed(one, printed) for one in sorted(verdict.findings, key=lambda one: one.at))
@@ -289,14 +286,6 @@ class Run:
             story=tuple(log.story),
             moments=self.invariants.snapshots,
         )
-
-    def _look(self, snapshot: SwarmSnapshot) -> None:
-        self._services.look(snapshot)
-        if self.testbed.can_stall and self._lease_s is not None:
-            self.stalls.look(snapshot)
-
-    def _say(self, what: str) -> None:
-        self.log.say(what)
 
     def _not_returned(self, fault: Fault, text: str) -> None:
         if getattr(fault.step, "optional", False):

@@ -25,7 +25,7 @@ _ACKNOWLEDGEMENT = re.compile(
 _REFUSAL = re.compile(r"FAILURE|false|f|\(nil\)|(\(integer\) |INSERT 0 |UPDATE |DELETE )?0")
 _ERROR = re.compile(r"^[A-Z]{3,}:? +[A-Za-z]|(?i:\b(error|fatal|refused|timeout|timed out)\b)", re.MULTILINE)
 """Matches an error message. Those of Redis and PostgreSQL begin with a word in capitals."""
-_COMPLAINT = re.compile(r"(?i)\b(warn|fail|cannot|can't|could not|unable|partial|truncat|incomplete)")
+_WARNING = re.compile(r"(?i)\b(warn|fail|cannot|can't|could not|unable|partial|truncat|incomplete)")
 """Matches a message that may or may not make an answer void. The user's `ok` decides."""
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 _SEPARATORS = re.compile(r'[\s,\[\]"]+')
@@ -81,7 +81,7 @@ class Counts:
 def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, stderr: str = "") -> Reply:
     """Interpret the end of a command. ``code`` is negative if it has no exit code.
 
-    The answer is on stdout, or on stderr if stdout is empty. Beside it, only a complaint on stderr counts.
+    The answer is on stdout, or on stderr if stdout is empty. Beside it, only errors and warnings count.
     """
     if not 0 <= code < INTERRUPTED:
         return Reply(Outcome.UNKNOWN)
@@ -92,7 +92,7 @@ def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, std
         return Reply(Outcome.UNKNOWN)
     if stdout and not is_ok and _ERROR.search(stderr):
         return Reply(Outcome.UNKNOWN)
-    if stdout and not is_ok and _COMPLAINT.search(stderr):
+    if stdout and not is_ok and _WARNING.search(stderr):
         return Reply(Outcome.UNKNOWN, is_unreadable=True)
     if shape in ("value", "values"):
         reply = _read(shape, command, text)

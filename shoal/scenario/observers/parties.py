@@ -44,11 +44,19 @@ class Trouble:
 class Parties:
     """Keeps the troubles of one run, and takes from a verdict what the user's system cannot be blamed for."""
 
-    def __init__(self, named_invariants: Collection[str], of_testbed: Callable[[], Collection[str]]) -> None:
+    def __init__(
+        self,
+        named_invariants: Collection[str],
+        of_testbed: Callable[[], Collection[str]],
+        *,
+        tests_programs: bool,
+    ) -> None:
         self._of_testbed = of_testbed
         self.troubles: list[Trouble] = []
-        self.tests_programs = False
+        self.tests_programs = tests_programs
         """Whether a user's program is under test. If not, Shoal's swarm is."""
+        self.lapses: dict[str, Trouble] = {}
+        """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self._named = named_invariants
         self._first_bug = math.inf
 
