@@ -82,7 +82,7 @@ class Container:
             return self._session.poll(found, timeout_s, f'{self.name} has not printed "{pattern}"')
         except TimeoutError as late:
             self._session.logs.whole(self.name)
-            raise TimeoutError(f"{late}{_ending(self)}") from None
+            raise type(late)(f"{late}{_ending(self)}") from None
 
     def wait(self, timeout_s: float = 30.0) -> int:
         """Wait for the main program to exit, as `docker wait` does; return its code. Raises TimeoutError."""

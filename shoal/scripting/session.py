@@ -67,6 +67,8 @@ class Session:
         """The time by which the other hosts know the newest container."""
         self.logs = Logs(self._output)
         self.runner = runner
+        self.has_wrong_history = False
+        """Whether a workload has failed. No delay excuses the `assert` that follows."""
         self._steps, self._calls = itertools.count(1), itertools.count(-1, -1)
         self._left_at = 0.0
         """When the last call returned. Until the next one, a live run sees nothing."""
@@ -181,7 +183,8 @@ class Session:
     def blamed(self, error: Exception) -> Exception:
         """Return an error, made also an Undecided if Shoal or the machine may have caused it."""
         failed = Verdict((Finding("step", str(error), self.testbed.now()),))
-        if isinstance(error, Undecided) or not (reasons := self.run.parties.attributed(failed).undecided):
+        reasons = self.run.parties.attributed(failed, is_history=self.has_wrong_history).undecided
+        if isinstance(error, Undecided) or not reasons:
             return error
         kinds = (type(error),) if isinstance(error, Refused | TimeoutError | AssertionError) else ()
         both: type[Undecided] = type("Undecided", (Undecided, *kinds), {})

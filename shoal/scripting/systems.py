@@ -52,6 +52,7 @@ class Workload:
             result, faults = self._clients.result(), run.judged(session.wait_for(run.effects()))
             faults = [one for one in faults if one.ended is None or one.ended > result.began]
             self._result = run.parties.of_workload(with_risks(result, faults))
+            session.has_wrong_history |= bool(self._result.verdict.findings)
             run.traffic.workloads.remove(self._clients)
             session.note(f"{self._result.name}: {self._result.sentence}")
         if not self._result.verdict.findings:

@@ -115,7 +115,12 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
     try:
         session.testbed.begin()
         session.wait_for(session.run.begin())
-        yield (swarm := Swarm(session, session.run.seed))
+        try:
+            yield (swarm := Swarm(session, session.run.seed))
+        except AssertionError as error:
+            if (blamed := session.blamed(error)) is error:
+                raise
+            raise blamed from error
         whole = swarm.finish()
         needed = session.verdict(leave_out=idle_faults) if whole.undecided else whole
     finally:

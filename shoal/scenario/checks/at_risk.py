@@ -27,6 +27,10 @@ def with_risks(
     early = [
         fault for fault, risk in risks.items() if not (risk.before or (risk.during and not _wipes(fault)))
     ]
+    if any(
+        risk.before and _wipes(fault) for fault, risk in risks.items()
+    ):  # so an early kill tests catching up
+        early = [fault for fault in early if not risks[fault].during]
     if sum(fault.is_drawn for fault in early) < sum(fault.is_drawn for fault in risks):
         early = [fault for fault in early if not fault.is_drawn]
     if not early or result.verdict.word != "passed":

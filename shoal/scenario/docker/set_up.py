@@ -6,11 +6,12 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal import timeouts
+from shoal.node.errors import TimedOut
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import Testbed, problem_of
 
 POLL_S = 0.02
 INGRESS = "ingress"
@@ -44,11 +45,11 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
                 return f"network {name} cannot be created on {node}: {error_message(outcome)}"
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
-    deadline = timeouts.Deadline()
+    deadline = timeouts.Deadline(what="the hosts to learn of the networks")
     for node in testbed.nodes() if shared else ():
         while not await docker.knows_network(node, shared[-1]):
             if deadline.is_over():
-                return f"{node} does not know network {shared[-1]} after {timeouts.HANG_S:g} s"
+                return problem_of(TimedOut(f"{node} has not learned of network {shared[-1]}"), testbed)
             await testbed.sleep_until(testbed.now() + POLL_S)
     return ""
 
@@ -69,7 +70,7 @@ async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
         outcome = await swarm.create_service(name, service)
         if not ok(outcome):
             return f"service {name} cannot be created: {error_message(outcome)}"
-    deadline = timeouts.Deadline()
+    deadline = timeouts.Deadline(what="the services")
     for name in scenario.services:
         while problem := await swarm.why_not_running(name):
             if deadline.is_over():

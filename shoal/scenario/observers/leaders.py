@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from shoal.scenario.results.result import Answer, Rivals
 
@@ -36,19 +36,26 @@ def rivals(answers: Sequence[Answer], roles: Iterable[str] = ()) -> tuple[Rivals
     return tuple(found)
 
 
-def two_leaders(answers: Sequence[Answer], roles: Iterable[str] = ()) -> str:
+def two_leaders(answers: Sequence[Answer], roles: Collection[str] = ()) -> str:
     """Return a message if several containers last said that they lead, or have one of ``roles``; else ""."""
     last = {(one.watch, one.container): one for one in answers}.values()
     for role in _leading(answers, roles):
         names = [one.container for one in last if one.ok and f"{one.watch}={one.said}" == role]
         if len(names) > 1:
-            return f"{' and '.join(names)} still have {role}"
+            return f"{' and '.join(names)} still have {role}" + (
+                "" if _is_leader(role) else ", which a step expects of only one,"
+            )
     return ""
 
 
-def _leading(answers: Sequence[Answer], aimed: Iterable[str]) -> list[str]:
+def _leading(answers: Sequence[Answer], aimed: Collection[str]) -> list[str]:
     """Return the roles of leaders. One that several containers have from the start is one of shards."""
     first = {(one.watch, one.container): one for one in reversed(answers) if one.ok}.values()
     at_first = [f"{one.watch}={one.said}" for one in first]
-    roles = (f"{one.watch}={one.said}" for one in answers if one.container and one.said.lower() in LEADERS)
-    return [role for role in dict.fromkeys((*aimed, *roles)) if at_first.count(role) <= 1]
+    said = (f"{one.watch}={one.said}" for one in answers if one.container)
+    sole = [role for role in dict.fromkeys((*aimed, *filter(_is_leader, said))) if at_first.count(role) <= 1]
+    return [*sole, *filter(_is_leader, aimed)]  # as Redis servers are, before they become replicas
+
+
+def _is_leader(role: str) -> bool:
+    return role.partition("=")[2].lower() in LEADERS

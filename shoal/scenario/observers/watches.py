@@ -42,6 +42,8 @@ class WatchRecorder:
         """The roles that the user's steps expect of only one container."""
         self._late: set[str] = set()
         """The keys of watches and containers whose last command has timed out."""
+        self.is_away: Callable[[str], bool] = lambda _node: False
+        """Whether a fault keeps a node from answering."""
         self._testbed = testbed
         self._docker = docker
         self._say = say
@@ -89,7 +91,9 @@ class WatchRecorder:
     async def _ask(self, name: str, container: str) -> Answer:
         spec, at, key = self.specs[name], self._testbed.now(), _never(name, container)
         outcome = await self._docker.execute(container, spec.command, spec.timeout)
-        (self._late.add if outcome.is_late else self._late.discard)(key)
+        placed = self._docker.containers.get(container)
+        is_slow = outcome.is_late and not (placed and self.is_away(placed.node))
+        (self._late.add if is_slow else self._late.discard)(key)
         is_ok = outcome.code == 0
         streams = [one for one in outcome.streams if one.strip() and is_ok] or [outcome.text]
         said = last_line(streams[0])

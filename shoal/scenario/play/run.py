@@ -40,7 +40,7 @@ from shoal.scenario.results.output_excerpt import with_printed
 from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
-from shoal.scenario.schema.roles import NotAimed, roles_of
+from shoal.scenario.schema.roles import NotAimed
 from shoal.scenario.schema.step import with_id
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
@@ -67,6 +67,7 @@ class Run:
         self.watches = WatchRecorder(testbed, self.docker, self.log.say)
         self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
         self.faults = self._executor.record
+        self.watches.is_away = self.faults.is_away
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
@@ -82,7 +83,6 @@ class Run:
         self.is_random: Callable[[], bool] = lambda: False
         """Whether a script draws its steps. Then one fault that acts is enough, as with `chaos`."""
         self.seen_exits: set[str] = set()
-        self._roles: set[str] = set()
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
         self._lease_s: float | None = None
@@ -146,8 +146,7 @@ class Run:
 
     async def aim(self, number: int, step: model.AnyStep, within_s: float = 0.0) -> model.AnyStep | None:
         """Return a step with names for its roles. If a role has no holder, skip the step, and return None."""
-        began, roles = self.testbed.now(), roles_of(step)
-        self._roles.update(roles)
+        began = self.testbed.now()
         try:
             aimed, self._aims[number] = await self.watches.aim(step, within_s)
         except NotAimed as error:
@@ -275,7 +274,7 @@ class Run:
             steps=tuple(evidence.steps),
             samples=tuple(self.traffic.samples),
             workloads=tuple(evidence.histories),
-            rivals=rivals(self.watches.answers, self._roles),
+            rivals=rivals(self.watches.answers, self.watches.sole_roles),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,

@@ -139,8 +139,9 @@ class Timeline:
         for fault in run.faults.in_force():
             away = fault.step
             if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (*nodes, *names):
-                # A kill can be meant to hit a restart.
-                restarts = isinstance(away, model.RestartStep) and not isinstance(step, model.LifecycleStep)
+                # Other steps can be meant to meet a restart, and a command to meet another fault.
+                restarts = isinstance(away, model.RestartStep) and isinstance(step, model.ExecStep)
+                restarts &= not any(model.duration_of(one.step) for one in run.faults.in_force())
                 if restarts or 0 < model.duration_of(away) <= step.at - away.at:
                     await run.faults.wait(fault)
         deadline = timeouts.Deadline(SETTLE_S)

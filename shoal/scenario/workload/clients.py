@@ -38,6 +38,8 @@ ELEMENTS_MAX = 10_000_000
 OPEN_MAX = 96
 """For the commands of all clients of a run. Docker cannot end a command, so one outlives its timeout."""
 SAID_MAX = 200
+FINAL_READ_S = 10.0
+"""The least timeout of a final read, which can be large."""
 ROUND_S = 0.5
 """The pause between two rounds of final reads."""
 BLOCK, BLOCKS = 1_000_000, 2_000
@@ -216,7 +218,11 @@ class Workload:
             word.replace("{value}", value).replace("{old}", old).replace("{client}", client)
             for word in command.command
         )
-        timeout_s = max(self.spec.timeout_s, self.spec.settle_s if phase == "final" else 0.0)
+        timeout_s = (
+            max(self.spec.timeout_s, FINAL_READ_S, self.spec.settle_s)
+            if phase == "final"
+            else self.spec.timeout_s
+        )
         ended = await self._execute(client, container, words, timeout_s)
         reply = counts.checked(reply_of(self._model.functions[function], command, ended.code, *ended.streams))
         reply = Reply(Known.FAILED) if ended.is_unsent else reply

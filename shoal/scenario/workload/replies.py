@@ -25,7 +25,10 @@ _ACKNOWLEDGEMENT = re.compile(
 _REFUSAL = re.compile(r"FAILURE|false|f|\(nil\)|(\(integer\) |INSERT 0 |UPDATE |DELETE )?0")
 _ERROR = re.compile(r"^[A-Z]{3,}:? +[A-Za-z]|(?i:\b(error|fatal|refused|timeout|timed out)\b)", re.MULTILINE)
 """Matches an error message. Those of Redis and PostgreSQL begin with a word in capitals."""
-_WARNING = re.compile(r"(?i)\b(warn|fail|cannot|can't|could not|unable|partial|truncat|incomplete)")
+_WARNING = re.compile(
+    r"(?i)error|exception|\b(warn|fail|cannot|can't|unable|partial|truncat|incomplete|reset|broken|closed|lost)"
+    r"|\b(no|not|unavailable|unreachable)\b"
+)
 """Matches a message that may or may not make an answer void. The user's `ok` decides."""
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 _SEPARATORS = re.compile(r'[\s,\[\]"]+')
@@ -85,17 +88,18 @@ def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, std
     """
     if not 0 <= code < INTERRUPTED:
         return Reply(Outcome.UNKNOWN)
-    text, is_ok = stdout or stderr, bool(command.ok and _matches(command.ok, stdout, stderr))
+    text, aside = (stdout, stderr) if stdout.strip() else (stderr or stdout, "")
+    is_ok = bool(command.ok and _matches(command.ok, stdout, stderr))
     if command.failed and _matches(command.failed, stdout, stderr):
         return Reply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
     if code or (command.ok and not is_ok):
         return Reply(Outcome.UNKNOWN)
-    if stdout and not is_ok and _ERROR.search(stderr):
-        return Reply(Outcome.UNKNOWN)
-    if stdout and not is_ok and _WARNING.search(stderr):
-        return Reply(Outcome.UNKNOWN, is_unreadable=True)
+    if not is_ok and (_ERROR.search(aside) or _WARNING.search(aside)):
+        return Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(aside))
     if shape in ("value", "values"):
         reply = _read(shape, command, text)
+        if reply and not reply.result and aside.strip() and not is_ok:
+            reply = None  # a pipeline prints 0 or nothing after any error
     else:
         reply = Reply(Outcome.OK) if is_ok else _written(shape, text)
     return reply or Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))

@@ -39,3 +39,20 @@ from shoal.scenario.workload.replies import reply_of
 def test_replies(shape, patterns, code, text, outcome, result):
     reply = reply_of(shape, ScenarioCommand(command=("x",), **patterns), code, text)
     assert (reply.outcome, reply.result) == (Known(outcome), result)
+
+
+@pytest.mark.parametrize(
+    ("shape", "stdout", "stderr", "outcome", "result"),
+    [
+        ("values", "1\n2\n", "fetched 2 rows in 7 ms\n", "ok", (1, 2)),
+        ("values", "1\n", "Connection reset by peer\n", "unknown", None),
+        ("values", "\n", "1\n2\n", "ok", (1, 2)),
+        ("value", "0\n", "try later\n", "unknown", None),
+        ("write", "INSERT 0 1\n", "WARNING:  canceling wait for synchronous replication\n", "unknown", None),
+        ("write", "OK\n", "503\n", "ok", None),
+        ("write", "", "connecting\n", "unknown", None),
+    ],
+)
+def test_the_answer_is_on_one_stream(shape, stdout, stderr, outcome, result):
+    reply = reply_of(shape, ScenarioCommand(command=("x",)), 0, stdout, stderr)
+    assert (reply.outcome, reply.result) == (Known(outcome), result)

@@ -11,8 +11,8 @@ from shoal.node.edge.keeper.requests import ProgramRequests
 from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
 
 
-async def test_a_timeout_error_names_the_timeout_of_its_request() -> None:
+async def test_a_keeper_that_does_not_answer_is_an_error_with_a_remedy() -> None:
     ours, silent_keeper = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    message = r"no answer within 0\.01 s"
+    message = "has not answered in time: .* raise SHOAL_TIMEOUT_FACTOR"
     with silent_keeper, closing(KeeperClient(ours, "")) as keeper, pytest.raises(KeeperError, match=message):
         await keeper.exchange(ProgramRequests.controllers, (), 0.01)

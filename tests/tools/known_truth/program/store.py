@@ -92,7 +92,11 @@ def printed(style, reply):
         if word in ("refused", "error"):
             return 1, [(2, "ERROR:  read-only transaction\n" if word == "refused" else "FATAL:  closed\n")]
         text = {"ok": "UPDATE 1\r\n", "no": "UPDATE 0\r\n"}.get(word, lines)
-        return 0, [(1, text[:1]), (2, "connected to server 15\n"), (1, text[1:])]
+        return 0, [
+            (1, text[:1]),
+            (2, "connected to server 15\n" * (word == "ok" or any(values))),
+            (1, text[1:]),
+        ]
     if style == "status":
         status = {"no": 409, "refused": 409, "error": 503}.get(word, 200)
         return 0, [(1, "".join(f"v{value}\n" for value in values) + f"{status}")]

@@ -1,0 +1,104 @@
+"""The user's own faults excuse nothing. Trouble of Shoal or of the machine does, also in scripts."""
+
+import pytest
+
+import shoal
+from shoal.scenario.files.load import parse
+from shoal.scenario.observers.parties import Trouble
+from shoal.simulator.play import play
+
+PAIR = """
+title: t
+nodes: 2
+networks: {app: {}}
+containers:
+  aa: {on: node-1, network: app, command: [sh, -c, "touch /tmp/log; echo master >/tmp/r; sleep 999"]}
+  bb: {on: node-2, network: app, command: [sh, -c, "echo slave >/tmp/r; sleep 999"]}
+"""
+ROLE = "watch: {role: {containers: [aa, bb], command: [cat, /tmp/r]}}\n"
+SET = """
+lasts: 6s
+traffic:
+  - from: aa
+    model: set
+    settle: 2s
+    add: [sh, -c, "sleep 0.2; echo {value} >>/tmp/log"]
+    read: [cat, /tmp/log]
+"""
+EARLY = "{at: 0s, do: kill, container: bb, for: 2s}"
+CASES = {
+    "no failover from a paused host": (
+        PAIR + ROLE,
+        "{at: 1s, do: pause, node: role=master, for: 20s},{at: 2s, do: wait, until: role=master, within: 9s}",
+        "no container has it",
+        "failed",
+    ),
+    "two masters at the start and at the end": (
+        PAIR.replace("echo slave", "echo master >/tmp/r; sleep 1; echo slave >/tmp/r; sleep 3; echo master")
+        + ROLE
+        + SET,
+        "{at: 0.5s, do: wait, until: role=master, count: 1}",
+        "aa and bb still have role=master",
+        "undecided",
+    ),
+    "an expectation meets its fault during a restart": (
+        PAIR,
+        "{at: 1s, do: partition, groups: [[node-1], [node-2]], for: 5s},"
+        "{at: 1s, do: restart, container: aa},"
+        "{at: 2s, do: expect, from: aa, to: bb, reachable: false}",
+        "",
+        "passed",
+    ),
+    "the only kill is early": (PAIR + SET, EARLY, "before the first write was confirmed", "undecided"),
+    "a member joins late": (PAIR + SET, EARLY + ", {at: 3s, do: kill, container: aa, for: 1s}", "", "passed"),
+}
+
+
+@pytest.mark.parametrize(("head", "steps", "said", "word"), CASES.values(), ids=CASES)
+def test_a_scenario_gets_its_verdict(head, steps, said, word):
+    verdict = play(parse(f"{head}timeline: [{steps}]")).result.verdict
+    assert (verdict.word, said in str(verdict)) == (word, True), verdict
+
+
+@pytest.mark.parametrize(("files", "word"), [("", "failed"), (ROLE, "undecided")])
+def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monkeypatch):
+    monkeypatch.setattr(
+        "shoal.scenario.invariants.leaks.Leaks.check", lambda self, now: [self.violation(now.at, "planted")]
+    )
+    verdict = play(parse(f"{PAIR}{files}lasts: 2s")).result.verdict
+    assert (verdict.word, "leaks is broken" in str(verdict)) == (word, True)
+
+
+def stalled(swarm):
+    swarm._session.run.parties.add(Trouble(swarm.now - 1, swarm.now, "node-1 stalled", "run it again"))
+
+
+def asserts(_swarm, _app):
+    raise AssertionError("too late")
+
+
+def waits(_swarm, app):
+    app.wait_for_log("ready", 1)
+
+
+def loses(swarm, app):
+    load = swarm.workload("set", [app], add=["true", "{value}"], read=["true"], settle=1)
+    swarm.sleep(1)
+    result = load.finish()
+    assert result.verdict, result.sentence
+
+
+@pytest.mark.parametrize(
+    ("script", "kind", "is_undecided"),
+    [(asserts, AssertionError, True), (waits, TimeoutError, True), (loses, AssertionError, False)],
+)
+def test_a_stall_excuses_a_script_but_no_lost_write(script, kind, is_undecided):
+    def run():
+        with shoal.simulated(nodes=1) as swarm:
+            app = swarm.run("app", "sleep", "999", on="node-1")
+            stalled(swarm)
+            script(swarm, app)
+
+    with pytest.raises(kind) as raised:
+        run()
+    assert isinstance(raised.value, shoal.Undecided) == is_undecided
