@@ -111,9 +111,8 @@ class Recovery:
         deadline = timeouts.Deadline(SETTLE_S)
         while self._user.containers and not deadline.is_over():
             snapshot = await self._testbed.snapshot()
-            if not snapshot.members or snapshot.faults:
-                return
-            if not (self._convergence.tables(snapshot, snapshot.nodes) or self._convergence.names(snapshot)):
+            is_behind = any(node.revision < snapshot.revision for node in snapshot.nodes.values())
+            if snapshot.faults or not (snapshot.members and is_behind):
                 return
             await self._testbed.sleep_until(self._testbed.now() + PAUSE_S)
 
