@@ -12,15 +12,16 @@ from scapy.layers.l2 import Ether
 from scapy.layers.vxlan import VXLAN
 from scapy.utils import rdpcap, wrpcap
 
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S
 
 FIELDS = ("vxlan.vni", "_ws.malformed", "_ws.expert.message")
 
 
-def capture(tshark: str, path: Path, udp_port: int = 4789) -> subprocess.Popen[bytes]:
-    """tshark, capturing VXLAN on the loopback; it captures when this returns."""
-    command = [tshark, "-i", "lo", "-f", f"udp port {udp_port}", "-w", str(path), "-q"]
+def capture(tshark: str, path: Path, host: str) -> subprocess.Popen[bytes]:
+    """tshark, capturing the VXLAN of one host: other clusters share the loopback. It has begun on return."""
+    command = [tshark, "-i", "lo", "-f", f"udp port 4789 and host {host}", "-w", str(path), "-q"]
     process = subprocess.Popen(command, stderr=subprocess.PIPE)
     assert process.stderr is not None
     while line := process.stderr.readline():
@@ -46,7 +47,7 @@ def read(tshark: str, path: Path, *options: str) -> list[list[str]]:
 
 @pytest.mark.exhaustive
 def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
-    docker: Docker, tshark: str, needs_root: None, tmp_path: Path
+    cluster: Cluster, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:
     docker("node-1", "network", "create", "-d", "overlay", "--attachable", "seen")
     docker("node-1", "run", "-d", "--name", "seen-1", "--network", "seen", "alpine", "sleep", "100000")
@@ -54,7 +55,7 @@ def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
     simulated = ("--runtime", "simulated", "alpine", "sleep", "100000")
     docker("node-2", "run", "-d", "--name", "seen-2", "--network", "seen", *simulated)
     path = tmp_path / "wire.pcapng"
-    running = capture(tshark, path)
+    running = capture(tshark, path, cluster.node("node-2").config.underlay_address)
     try:
         ping = docker("node-2", "exec", "seen-2", "ping", "-c", "3", "-i", "0.1", "-s", "1000", "seen-1")
         assert ping.code == 0

@@ -17,6 +17,7 @@ from tests.e2e.test_shoal_capture import Shoal, end, read
 PROGRAMS = Path(__file__).parents[1] / "shoal/maelstrom/programs"
 
 
+@pytest.mark.long
 def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(
     cluster: Cluster, real: Docker, tshark: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

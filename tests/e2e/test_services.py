@@ -42,6 +42,7 @@ def shown(docker_on: Docker) -> Iterator[Docker]:
         assert docker_on("node-1", kind, "rm", name).code == 0
 
 
+@pytest.mark.long
 def test_a_secret_is_in_the_container_and_nowhere_else(shown: Docker, lab_home: Path) -> None:
     logs = shown("node-1", "service", "logs", "--raw", "shown").out.splitlines()
     assert [line.split()[0] + " " + line.split()[2] for line in logs[:2]] == ["-r--r--r-- 0", "-r-------- 7"]

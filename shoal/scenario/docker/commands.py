@@ -8,6 +8,7 @@ import re
 import signal
 from dataclasses import dataclass, field, replace
 
+from shoal import timeouts
 from shoal.node.runtime.console import LOST
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.worlds.testbed import Outcome, Testbed
@@ -61,13 +62,18 @@ class Commands:
         """Return whether the run has killed the host of a container."""
         return self.containers[name].node not in self.living
 
-    async def execute(self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S) -> Outcome:
-        """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost."""
+    async def execute(
+        self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S, *, is_own: bool = False
+    ) -> Outcome:
+        """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost.
+
+        ``is_own``: the limit is Shoal's choice, not the user's, so it grows on a slow machine.
+        """
         placed = self.containers.get(name)
         if placed is None:
             return Outcome(-1, f"container {name} does not run", is_unsent=True)
         try:
-            async with asyncio.timeout(limit_s):
+            async with (timeouts.timeout if is_own else asyncio.timeout)(limit_s):
                 outcome = await self._testbed.execute(placed.node, name, command, max(limit_s, COMMAND_S))
         except TimeoutError:
             return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True)
@@ -80,24 +86,24 @@ class Commands:
     async def has_run(self, name: str, outcome: Outcome) -> bool:
         """Return whether a command really ran. If not, its failure says nothing about the network."""
         if outcome.is_late:  # it hangs, or its host does
-            return (await self.execute(name, ("true",), self._timeout_s)).code >= 0
+            return (await self.execute(name, ("true",), self._timeout_s, is_own=True)).code >= 0
         return 0 <= outcome.code < NOT_EXECUTABLE
 
     async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
         """Send one ICMP echo request from container ``source`` to a name or address."""
         command = ("ping", "-c", "1", "-W", self._limit(timeout_s), to)
-        return await self.execute(source, command, timeout_s + self._timeout_s)
+        return await self.execute(source, command, timeout_s + self._timeout_s, is_own=True)
 
     async def resolve(self, source: str, name: str, timeout_s: float = 5.0) -> Outcome:
         """Resolve a name with nslookup in container ``source``."""
-        return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S)
+        return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S, is_own=True)
 
     async def fetch(self, source: str, address: str, timeout_s: float = 2.0) -> Outcome:
         """Fetch a URL with wget in container ``source``. The scheme defaults to http."""
         url = address if "://" in address else f"http://{address}"
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
         command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
-        outcome = await self.execute(source, command, timeout_s + self._timeout_s)
+        outcome = await self.execute(source, command, timeout_s + self._timeout_s, is_own=True)
         if outcome.code in TIMED_OUT:
             return Outcome(outcome.code, f"{NO_ANSWER} {self._limit(timeout_s)} s")
         return outcome

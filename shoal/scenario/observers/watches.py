@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
+from shoal import timeouts
 from shoal.judge.printed import compiled
 from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.tasks import TaskScope
@@ -126,13 +127,13 @@ class WatchRecorder:
 
     async def holder(self, role: str, within_s: float = 0.0) -> str:
         """Return the one container that has a role now, or within ``within_s``. Raises NotAimed."""
-        deadline = self._testbed.now() + within_s
+        deadline = timeouts.Deadline(within_s)
         self.sole_roles[role] = None
         while True:
             holders, answers = await self._look_up(role)
             if len(holders) == 1 and holders[0] in self._docker.containers:
                 return holders[0]
-            if self._testbed.now() >= deadline:
+            if deadline.is_over():
                 raise NotAimed(f"{_having(holders)} {role} ({answers})")
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 

@@ -27,6 +27,7 @@ from tests.tools.machines import on
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, docker_cli: str) -> None:
     windows = {
         name: b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n")

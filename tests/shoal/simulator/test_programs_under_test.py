@@ -25,6 +25,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
     assert {kind: text for kind, text in library.judge(run).items() if kind not in library.known} == {}
 
 
+@pytest.mark.long
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("name", sampled(BUGS, "counted-twice"))
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:

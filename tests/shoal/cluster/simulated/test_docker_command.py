@@ -35,6 +35,7 @@ def test_the_same_seed_gives_the_same_ids_and_times(type_in: Type) -> None:
     assert type_in(story).split()[0] != first.split()[0]
 
 
+@pytest.mark.long
 def test_time_passes_only_while_somebody_waits(type_in: Type) -> None:
     type_in("docker run -d --name clock alpine sh -c 'while true; do echo tick; sleep 1; done'")
     now = "docker info -f {{.SystemTime}}"
