@@ -19,9 +19,10 @@ from tests.support.waiting import TIMEOUT_S
 FIELDS = ("vxlan.vni", "_ws.malformed", "_ws.expert.message")
 
 
-def capture(tshark: str, path: Path, host: str) -> subprocess.Popen[bytes]:
+def capture(tshark: str, path: Path, cluster: Cluster, udp_port: int = 4789) -> subprocess.Popen[bytes]:
     """tshark, capturing the VXLAN of one host: other clusters share the loopback. It has begun on return."""
-    command = [tshark, "-i", "lo", "-f", f"udp port 4789 and host {host}", "-w", str(path), "-q"]
+    host = cluster.node("node-1").config.underlay_address
+    command = [tshark, "-i", "lo", "-f", f"udp port {udp_port} and host {host}", "-w", str(path), "-q"]
     process = subprocess.Popen(command, stderr=subprocess.PIPE)
     assert process.stderr is not None
     while line := process.stderr.readline():
@@ -55,7 +56,7 @@ def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
     simulated = ("--runtime", "simulated", "alpine", "sleep", "100000")
     docker("node-2", "run", "-d", "--name", "seen-2", "--network", "seen", *simulated)
     path = tmp_path / "wire.pcapng"
-    running = capture(tshark, path, cluster.node("node-2").config.underlay_address)
+    running = capture(tshark, path, cluster)
     try:
         ping = docker("node-2", "exec", "seen-2", "ping", "-c", "3", "-i", "0.1", "-s", "1000", "seen-1")
         assert ping.code == 0

@@ -84,10 +84,10 @@ def tagged_pings(tshark: str, path: Path) -> list[list[str]]:
 
 @pytest.mark.long
 def test_the_frames_between_two_hosts_carry_the_tag(
-    vlan: None, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
+    vlan: None, cluster: Cluster, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:
     path = tmp_path / "vlan.pcapng"
-    running = capture(tshark, path, CABLE_PORT)
+    running = capture(tshark, path, cluster, CABLE_PORT)
     try:
         done = docker("node-1", "exec", "floor-1", "ping", "-c", "3", "-i", "0.2", "192.168.80.96")
         assert done.code == 0, done

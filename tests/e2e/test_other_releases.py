@@ -46,7 +46,7 @@ def passes(*arguments):
 @pytest.mark.parametrize(("suite", "version"), [("bullseye", (0, 17)), ("trixie", (1, 21))])
 def test_containers_run_with_the_crun_of(suite, version, first_on_path, docker_cli, namespaces):
     first_on_path(suite, "crun", "crun", version)
-    passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py")
+    passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py", "-m", "not (long or exhaustive)")
 
 
 def test_javascript_runs_with_node_js_12(first_on_path):
@@ -54,6 +54,8 @@ def test_javascript_runs_with_node_js_12(first_on_path):
     passes(
         "tests/shoal/maelstrom",
         "tests/shoal/course/test_labs.py",
+        "-m",
+        "not exhaustive",
         "-k",
         "javascript or node_js or never_lets",
     )

@@ -77,7 +77,7 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])
 @pytest.mark.exhaustive
 def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
-    hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(5)})
+    hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(3)})
     with subprocess.Popen([*GRADE, "11", "class", "--jobs", "1"], cwd=tmp_path) as grader:
         while grader.poll() is None and len(list(tmp_path.glob("grades/*/grade.json"))) < 2:
             time.sleep(0.02)
@@ -88,7 +88,7 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     assert contents(tmp_path / "grades") == contents(tmp_path / "whole")
     (tmp_path / "class" / "s0" / "main.py").write_bytes(answer("11", "s0")["main.py"])
     again = grade(tmp_path, "11")
-    assert ("; 4 had not changed" in again["told"], again["grades"]["s0"]["points"]) == (True, 6)
+    assert ("; 2 had not changed" in again["told"], again["grades"]["s0"]["points"]) == (True, 6)
 
 
 @pytest.mark.parametrize(

@@ -33,10 +33,16 @@ def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
     assert len({load(find("8")).values(seed)["cause"] for seed in SEEDS}) == 4
 
 
-@pytest.mark.parametrize("seed", sampled(SEEDS, "0"))
+@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0"))
 @pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay", others="long"))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
+
+
+@pytest.mark.parametrize("seed", SEEDS[2:])
+@pytest.mark.exhaustive
+def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cli: str) -> None:
+    assert verify(find("8"), seed) == []
 
 
 @pytest.mark.parametrize("seed", sampled(range(2), "0"))
