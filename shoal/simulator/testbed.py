@@ -67,7 +67,7 @@ class SimulatedTestbed(WorldListener):
         self._state = WorldStateReader(world)
         self._start = 0.0
         self._observer: RunObserver | None = None
-        self._closely = self._each_change = False
+        self._closely = False
         self._is_planned = False
         """Whether a snapshot is already scheduled on the loop."""
         self._earlier: deque[tuple[float, Exchange]] = deque(maxlen=EARLIER_MAX)
@@ -174,10 +174,9 @@ class SimulatedTestbed(WorldListener):
     def take_crashes(self) -> Verdict:
         return self._world.log.crashes.take(self._start)
 
-    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
+    def watch(self, observer: RunObserver, *, closely: bool) -> None:
         self._observer = observer
         self._closely = closely
-        self._each_change = each_change
         for at, exchange in self._earlier if closely else ():
             observer.earlier_exchange(exchange, round(at - self._start, 9))
         self._earlier.clear()
@@ -220,7 +219,7 @@ class SimulatedTestbed(WorldListener):
 
     def _changed(self) -> None:
         """Schedule one snapshot for all changes in this iteration of the loop."""
-        if self._observer is not None and self._each_change and not self._is_planned:
+        if self._observer is not None and not self._is_planned and self._observer.each_change():
             self._is_planned = True
             self._world.loop.call_soon(self._show, self._observer, context=NO_NODE.context)
 

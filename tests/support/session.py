@@ -46,6 +46,9 @@ NEEDS_ROOT = "run it as root"
 DOCKER_VERSION = 28
 NEEDS_NEW_DOCKER = resources.files("tests") / "support/needs-docker-28.txt"
 
+LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py")
+"""The files that take longest without a live cluster."""
+
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
 
 # A shell lets commands in the background ignore Ctrl-C. Programs that tests start would do so, too.
@@ -188,13 +191,19 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     many short tests then keep all processes busy until the end.
     """
     if _is_worker(config):
-        items.sort(key=lambda item: {"images": 0, "e2e": 1}.get(item.path.parent.name, 2))
+        items.sort(
+            key=lambda item: {"images": 0, "e2e": 1}.get(
+                item.path.parent.name, 3 - (item.path.name in LONGEST)
+            )
+        )
     _skip_for_old_docker(items)
     _leave_out_passed(config, items)
     for item in items:
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
+        if item.path.name in LONGEST and item.get_closest_marker("exhaustive"):
+            group += item.name.partition("[")[0]  # or one process would still work when the others are done
         item.add_marker(pytest.mark.xdist_group("cluster" if uses_cluster else group))
         for fixture, marker in (("docker_cli", "docker_cli"), ("tshark", "tshark"), ("needs_root", "root")):
             if fixture in getattr(item, "fixturenames", ()):

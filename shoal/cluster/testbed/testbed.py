@@ -324,7 +324,7 @@ class LiveTestbed:
         self._unfinished.clear()
         return self.crash_logs.take(self._start) + self._disks.take_deaths() + unfinished
 
-    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
+    def watch(self, observer: RunObserver, *, closely: bool) -> None:
         """Report packets to the observer. A live cluster reports no state changes: take snapshots."""
         if closely and self._observes:
             self._observers.start(observer)

@@ -48,6 +48,7 @@ class InvariantRunner:
         """Whether it gets hops and operations, and not only snapshots."""
         self.is_troubled: Callable[[float], bool] = lambda _since: False
         """Whether the machine has kept the nodes from working. That starts the grace periods again."""
+        self.each_change: Callable[[], bool] = lambda: True
         self._seen_at, self._interval_s = 0.0, math.inf
         self._report = report
         self.readers: list[Callable[[SwarmSnapshot], None]] = []

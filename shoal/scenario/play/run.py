@@ -106,9 +106,9 @@ class Run:
             self.invariants.has_events = testbed.world == "simulated" and not is_guest
             if not is_guest:
                 self._lease_s = first.lease_s
-                # With a judge, users' programs are under test: the swarm itself is only checked regularly.
-                is_judged = scenario.judge or any(one.model for one in scenario.traffic)
-                testbed.watch(self.invariants, closely=True, each_change=not is_judged)
+                # While users' programs are under test, the swarm itself is only checked regularly.
+                self.invariants.each_change = lambda: not self.parties.tests_programs
+                testbed.watch(self.invariants, closely=True)
             self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
         if testbed.can_stall and not is_guest:  # others may pause the hosts of a guest
             self.tasks.start(self.stalls.run(self.tasks), "stalls")

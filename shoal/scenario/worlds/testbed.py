@@ -59,6 +59,9 @@ class DataLoss:
 class RunObserver(Protocol):
     """Callbacks for the events on a testbed: snapshots, packet hops and exchanges."""
 
+    each_change: Callable[[], bool]
+    """Whether it wants a snapshot after each change, if this world can give one."""
+
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
         """Receive a snapshot of the swarm, taken after a change or periodically."""
 
@@ -182,11 +185,8 @@ class Testbed(Hosts, Protocol):
     def take_crashes(self) -> Verdict:
         """Return the crashes in tasks and callbacks of nodes since the last call."""
 
-    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
-        """Register an observer for the events of this testbed.
-
-        ``closely``: hops and exchanges, if this world can; ``each_change``: a snapshot after each change.
-        """
+    def watch(self, observer: RunObserver, *, closely: bool) -> None:
+        """Register an observer. ``closely``: it also gets hops and exchanges, if this world has them."""
 
 
 def problem_of(error: NodeError, testbed: Testbed) -> str:

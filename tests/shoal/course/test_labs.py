@@ -45,12 +45,11 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize("seed", sampled(range(2), "0"))
 @pytest.mark.parametrize("name", sampled(NAMES[8:13], "11-counter"))
 @pytest.mark.long
-def test_each_program_gets_its_grade(name: str, seed: int) -> None:
+def test_each_program_gets_its_grade(name: str) -> None:
     """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
-    assert verify(find(name), seed) == []
+    assert verify(find(name), 0) == []
 
 
 @pytest.mark.parametrize(

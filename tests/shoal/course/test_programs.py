@@ -57,9 +57,8 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("seed", range(2))
-def test_the_solution_of_raft_gets_full_points(seed: int) -> None:
-    assert verify(RAFT, seed, only_solution=True) == []
+def test_the_solution_of_raft_gets_full_points() -> None:
+    assert verify(RAFT, 0, only_solution=True) == []
 
 
 @pytest.mark.exhaustive

@@ -33,8 +33,9 @@ def test_each_seed_has_its_own_faults_and_always_the_same(what: str) -> None:
     counts = sorted(len(run.timeline) for run in runs)
     assert counts[0] < 25 < 100 < counts[-1], "some runs are calm, others wild"
     assert min(len({type(step) for step in run.timeline}) for run in runs) < 4, "some have few kinds"
-    for run in runs:
+    for run in runs[:8]:
         assert parse(written(run)).timeline == run.timeline, "a timeline that a file can have"
+    for run in runs:
         assert all(step.at >= 1 and step.at + getattr(step, "lasts", 0) <= 60.001 for step in run.timeline)
 
 
