@@ -163,15 +163,16 @@ async def _until(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
     loop = asyncio.get_running_loop()
     timer: asyncio.TimerHandle
 
-    def look() -> None:
+    # It is handed to itself: as a closure, it would be a cycle that keeps the task and its connections.
+    def look(again: Callable[..., None]) -> None:
         nonlocal timer
         if deadline.is_over():
             limit.reschedule(loop.time())
         else:
-            timer = loop.call_later(STEP_S, look)
+            timer = loop.call_later(STEP_S, again, again)
 
     async with asyncio.timeout(None) as limit:
-        timer = loop.call_later(first_s, look)
+        timer = loop.call_later(first_s, look, look)
         try:
             yield
         finally:

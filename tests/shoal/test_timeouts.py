@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import sys
+import weakref
 
 import pytest
 
@@ -66,3 +68,25 @@ def test_a_simulation_knows_no_factor(monkeypatch):
 def test_a_command_that_hangs_is_ended():
     with pytest.raises(TimeoutError):
         timeouts.run([sys.executable, "-c", "import signal; signal.pause()"], Deadline(0.01))
+
+
+async def test_a_cancelled_wait_frees_what_it_held_without_the_garbage_collector() -> None:
+    """A gRPC call keeps its connection open until it is freed, and an idle process collects nothing."""
+    held = weakref.WeakSet()
+
+    async def wait() -> None:
+        held.add(call := asyncio.Event())
+        async with timeouts.timeout():
+            await call.wait()
+
+    gc.disable()
+    try:
+        task = asyncio.create_task(wait())
+        await asyncio.sleep(0)
+        task.cancel()
+        await asyncio.wait([task])
+        del task
+        await asyncio.sleep(0)
+        assert not held
+    finally:
+        gc.enable()
