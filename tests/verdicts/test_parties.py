@@ -3,8 +3,9 @@
 import pytest
 
 import shoal
+from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.files.load import parse
-from shoal.scenario.observers.parties import Trouble
+from shoal.scenario.observers.parties import Parties, Trouble
 from shoal.simulator.play import play
 
 PAIR = """
@@ -67,6 +68,17 @@ def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monk
     )
     verdict = play(parse(f"{PAIR}{files}lasts: 2s")).result.verdict
     assert (verdict.word, "leaks is broken" in str(verdict)) == (word, True)
+
+
+@pytest.mark.parametrize(
+    ("is_load", "at", "is_excused"),
+    [(True, 11, True), (True, 13, False), (False, 22, True), (False, 24, False)],
+)
+def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
+    parties = Parties((), tuple, tests_programs=True)
+    parties.add(Trouble(4, 8, "trouble", "run it again", is_load=is_load))
+    verdict = parties.attributed(Verdict((Finding("traffic", "no answer", at),)))
+    assert verdict.word == ("undecided" if is_excused else "failed")
 
 
 def stalled(swarm):

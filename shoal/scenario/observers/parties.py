@@ -34,6 +34,14 @@ class Trouble:
     remedy: str
     is_fault: bool = False
     """It was a fault that nobody asked for, and can explain all that follows. Otherwise it only delayed."""
+    is_load: bool = False
+    """Everything went on, but slowly."""
+
+    def explains(self, at: float, *, is_history: bool) -> bool:
+        """Return whether a finding at this time may be its effect. No delay explains a wrong history."""
+        # Work that was slowed down is late by the trouble's length at most. A stall can set off more.
+        after_s = min(RECENT_S, self.ended - self.began) if self.is_load else RECENT_S
+        return self.began <= at and (self.is_fault or (at <= self.ended + after_s and not is_history))
 
     def __str__(self) -> str:
         if round(self.began, 1) == round(self.ended, 1):
@@ -66,6 +74,7 @@ class Parties:
             self.troubles.append(trouble)
         last = self.troubles[-1]
         last.ended, last.is_fault = trouble.ended, last.is_fault or trouble.is_fault
+        last.is_load &= trouble.is_load
         return last
 
     def is_troubled(self, since: float) -> bool:
@@ -101,8 +110,7 @@ class Parties:
         seen = f"this does not count: {finding.sentence}"
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
         for one in self.troubles if finding.kind not in ("crash", "invariant") else ():
-            is_recent = finding.at <= one.ended + RECENT_S and not is_history
-            if one.began <= finding.at and (one.is_fault or is_recent):
+            if one.explains(finding.at, is_history=is_history):
                 return f"{one}: {one.remedy}. So {seen}"
         for reason in self._of_testbed() if finding.kind != "crash" else ():
             return f"{reason}. So {seen}"

@@ -93,7 +93,9 @@ class StallWatch:
             if not any(one.what == what for one in self._parties.troubles):
                 self._say(what)
             began = now - for_s - self._tick_s
-            self._open[what] = self._parties.add(Trouble(began, now, what, LESS_LOAD))
+            self._open[what] = self._parties.add(
+                Trouble(began, now, what, LESS_LOAD, is_load=what is BUSY_TEXT)
+            )
         self._open[what].ended = now
         return self._open[what]
 
