@@ -104,6 +104,7 @@ SEEN = {
         "tasks.web",
         "Hostname",
         "CONNECTIONS",
+        '"NanoCPUs":4000000000',
     ),
     "docs/services.md#stacks": (
         "Creating service shop_web",
