@@ -59,6 +59,10 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
     certain: list[str] = []
     unknown: list[str] = []
     try:
+        async with asyncio.timeout(TIMEOUT_S):
+            while True not in states:  # etcd may still be starting
+                await asyncio.sleep(0.02)
+        states.clear()
         for number in range(WRITES):
             if number == WRITES // 3:
                 etcd.kill()
@@ -87,7 +91,6 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
     assert len(seen) == len(set(seen)), "seen twice"
     assert seen == sorted(seen), "out of order"
     assert set(seen) <= set(certain) | set(unknown)
-    assert states[0] is True
     assert False in states, "the follower noticed that etcd was away"
 
 
