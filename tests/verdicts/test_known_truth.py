@@ -68,7 +68,7 @@ def test_the_verdict_is_about_the_store(case, word, said):
     ("case", "target", "planted"),
     [
         (
-            replace(RIGHT, mistake="forgets", start_s=0.5, faults=(KILL | {"at": "0.1s"},)),
+            replace(RIGHT, mistake="forgets", answer_s=0.3, faults=(KILL | {"at": "0.1s"},)),
             S + "checks.workloads.with_risks",
             lambda result, _: result,
         ),

@@ -36,7 +36,7 @@ class Simulation:
         self.case, self.calls = case, []
         self.stores = {"db": Store(case.model, case.mistake)}
         self._states = [(-math.inf, ())]
-        self._servers = set()
+        self._servers, self._started = set(), set()
 
     def play(self):
         """Return Shoal's result."""
@@ -71,6 +71,7 @@ class Simulation:
             await process.clock.sleep(self.case.start_s)
         if name in self.stores:
             self.stores[name].start()
+        self._started.add(name)
         port = process.sandbox.udp_socket()
         port.bind("0.0.0.0", PORT)
         while True:
@@ -92,7 +93,8 @@ class Simulation:
 
     async def _role(self, process):
         await process.clock.sleep(self.case.role_s)
-        process.stdout.write(f"{self.case.leader if self._name(process) in self.stores else 'follower'}\n")
+        leads = self._name(process) in self.stores and self._name(process) in self._started
+        process.stdout.write(f"{self.case.leader if leads else 'follower'}\n")
         return 0
 
     async def _ask(self, process, style, client, *request):
