@@ -9,13 +9,13 @@ bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
 SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
 LEFT_OUT := long or exhaustive
-WITH_ENGINES := differential compose-test
-# $1 narrows the choice by markers, and $2 by paths. Many tests wait for something, so two cores can run three.
+IGNORED := --ignore tests/checks
+# LEFT_OUT narrows the choice by markers, and $1 by paths. Many tests wait for something, so two cores can run three.
 # Tests in real time run last, and alone, also if others have failed.
 # With PASSED_LIST=FILE, the tests in that file are left out, and those that pass are added.
 PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=25) $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST))
-in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone $1" $2; first=$$?; \
-	$(PYTEST) -m "alone $1" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
+in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $1; first=$$?; \
+	$(PYTEST) -m "alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \
@@ -29,12 +29,13 @@ test: dev ## test every part, in about eight minutes and without a network; only
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(call in_two_phases,and not ($(LEFT_OUT)),--ignore tests/checks)
+	@$(call in_two_phases,$(IGNORED))
 endif
 
+test-all: LEFT_OUT :=
 test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
 	@failed=0; ($(call in_two_phases)) || failed=1; \
-	if [ "$$(id -u)" = 0 ]; then make --keep-going $(WITH_ENGINES) || failed=1; \
+	if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test || failed=1; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 

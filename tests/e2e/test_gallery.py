@@ -16,6 +16,7 @@ import pytest
 
 from tests.e2e.gallery_images import PATRONI, saved
 from tests.node.images.terminal import Terminal
+from tests.support.choice import sampled
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(600)]
 
@@ -80,7 +81,7 @@ def leaders(result, role):
     return [*dict.fromkeys(one["container"] for one in result["answers"] if one["said"] == role)]
 
 
-@pytest.mark.parametrize("system", ["redis", "postgres"])
+@pytest.mark.parametrize("system", sampled(["redis", "postgres"], "redis", others="further"))
 def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
     result = play(f"{system}/power-failure.yaml", fails=True)
     before = [one for one in confirmed(result) if one["began"] < step_of(result, "kill")["ended"]]
@@ -92,7 +93,11 @@ def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
 
 
 @pytest.mark.parametrize(
-    ("system", "setting"), [("redis", "APPENDFSYNC=always"), ("postgres", "SYNCHRONOUS_COMMIT=on")]
+    ("system", "setting"),
+    [
+        ("redis", "APPENDFSYNC=always"),
+        pytest.param("postgres", "SYNCHRONOUS_COMMIT=on", marks=pytest.mark.further),
+    ],
 )
 def test_a_power_failure_loses_no_synced_write(fuse, play, system, setting):
     result = play(f"{system}/power-failure.yaml", setting, fails=False)
@@ -135,16 +140,19 @@ def test_sentinel_loses_what_a_master_confirmed_while_it_was_cut_off(play):
     assert old in result["rivals"][0]["containers"]
 
 
+@pytest.mark.further
 def test_sentinel_loses_nothing_without_a_fault(play):
     assert leaders(play("sentinel/no-fault.yaml", fails=False), "master") == ["redis1"]
 
 
+@pytest.mark.further
 def test_asynchronous_patroni_loses_the_last_commits_of_its_old_leader(play):
     result = play("patroni/leader-cut-off.yaml", fails=True)
     assert leaders(result, "primary") == ["pg1", "pg2"]
     assert {one["client"] for one in lost(result)} == {"pg1"}
 
 
+@pytest.mark.further
 def test_synchronous_patroni_fails_over_and_loses_nothing(play):
     result = play("patroni/leader-cut-off.yaml", "SYNCHRONOUS_MODE=on", fails=False)
     assert leaders(result, "primary") == ["pg1", "pg2"]

@@ -11,6 +11,7 @@ import pytest
 
 from shoal.scenario.incidents.incident import Command, Page, incident, names
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.support.choice import sampled
 from tests.support.waiting import TIMEOUT_S
 
 BIN = Path(__file__).parents[2] / ".venv" / "bin"
@@ -179,6 +180,8 @@ def walks(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str) -> It
         yield coming
 
 
-@pytest.mark.parametrize("name", PAGES)
+@pytest.mark.parametrize(
+    "name", sampled(PAGES, "blocked-data-port", "frozen-host", "stale-dns", others="further")
+)
 def test_an_incident_can_be_made_diagnosed_and_fixed(name: str, walks: Said) -> None:
     check_order(walks[name].result(), SEEN[name])

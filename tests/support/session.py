@@ -199,6 +199,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     _skip_for_old_docker(items)
     _leave_out_passed(config, items)
     for item in items:
+        if item.get_closest_marker("further"):
+            item.add_marker(pytest.mark.exhaustive)
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
@@ -308,6 +310,8 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
     for process in left:
         with contextlib.suppress(ProcessLookupError):
             os.kill(process, signal.SIGKILL)
+    if session.config.getoption("passed_list") and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+        session.exitstatus = pytest.ExitCode.OK  # all have passed before
     if left and session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
         session.exitstatus = pytest.ExitCode.TESTS_FAILED
 

@@ -33,14 +33,14 @@ def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
     assert len({load(find("8")).values(seed)["cause"] for seed in SEEDS}) == 4
 
 
-@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0"))
+@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0", others="further"))
 @pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay", others="long"))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
 
 @pytest.mark.parametrize("seed", SEEDS[2:])
-@pytest.mark.exhaustive
+@pytest.mark.further
 def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cli: str) -> None:
     assert verify(find("8"), seed) == []
 
@@ -56,10 +56,8 @@ def test_each_program_gets_its_grade(name: str) -> None:
     ("name", "option"),
     [
         ("01-pieces", ""),
-        *(
-            pytest.param(name, option, marks=pytest.mark.exhaustive)
-            for name, option in [*((name, "") for name in NAMES[1:8]), ("05-overlay", "--live")]
-        ),
+        *(pytest.param(name, "", marks=pytest.mark.further) for name in NAMES[1:8]),
+        pytest.param("05-overlay", "--live", marks=pytest.mark.exhaustive),
     ],
 )
 @pytest.mark.long

@@ -15,7 +15,7 @@ from tests.tools.programs_under_test.planted import BUGS, SEEDS_MAX
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", [1, 2, 7])  # `make explore PROGRAMS=...` plays any number
+@pytest.mark.parametrize("seed", sampled([1, 2, 7], "7", others="further"))
 @pytest.mark.parametrize("name", LIBRARIES)
 @pytest.mark.exhaustive
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
@@ -27,7 +27,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", sampled(BUGS, "counted-twice"))
+@pytest.mark.parametrize("name", sampled(BUGS, "counted-twice", others="further"))
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:
     bug = BUGS[name]
     seed = bug.find()

@@ -189,7 +189,7 @@ def call(watched: folder.Folder, model: Model, rng: random.Random) -> None:
     table.trim(2)
 
 
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 40), marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 40), marks=pytest.mark.further)])
 def test_a_power_failure_leaves_only_what_a_disk_may(tmp_path: Path, monkeypatch, seeds: range) -> None:
     power, seen = Power(monkeypatch), Counter()
     monkeypatch.setattr(undo_log, "GARBAGE_BYTES_MAX", 2000)

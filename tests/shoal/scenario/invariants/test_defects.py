@@ -48,7 +48,7 @@ def test_in_ordinary_use_a_race_shows_only_in_some_seeds() -> None:
     assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), range(1, 13))) < 12
 
 
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.further)])
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.exhaustive
 def test_without_a_defect_nothing_is_found(name: str, seed: int) -> None:
