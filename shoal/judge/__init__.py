@@ -2,11 +2,14 @@
 
     history.py          records the clients' requests and responses, with their times
     lines.py            parses a history from lines that clients print in containers
+    jepsen.py           reads and writes histories in Jepsen's JSON form
     models.py           sequential specifications: registers, sets, queues, locks, counters, or your own
     linearizability.py  is there one order of all operations that explains all responses?
     sets.py, counters.py, queues.py   fast checkers for these models, helped by witness.py
     search.py           the general search for any model, with step and memory limits
     transactions.py     aborted reads, contradicting lists, lost appends
+    isolation/          cycles of transactions, and the levels of isolation that a history allows
+    logs.py             lost, skipped, doubled and reordered messages of logs with offsets
     printed.py          "at most one container prints `leader of term N` for each N"
     explanations.py     turns contradicting responses into a message
     verdict.py          the result: passed, failed or undecided, with its findings
@@ -17,6 +20,7 @@ Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any t
 from __future__ import annotations
 
 from shoal.judge.history import Call, History, HistoryFull, Operation, Outcome
+from shoal.judge.isolation.levels import Isolation, judge_isolation
 from shoal.judge.linearizability import linearizable
 from shoal.judge.lines import BadLine, read_history
 from shoal.judge.models import IMPOSSIBLE, CasRegister, Counter, Lock, Model, Queue, Register, Set
@@ -34,6 +38,7 @@ __all__ = [
     "Finding",
     "History",
     "HistoryFull",
+    "Isolation",
     "Lock",
     "Model",
     "Operation",
@@ -44,6 +49,7 @@ __all__ = [
     "Verdict",
     "at_least",
     "at_most",
+    "judge_isolation",
     "judge_lists",
     "judge_registers",
     "linearizable",

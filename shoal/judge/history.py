@@ -13,7 +13,7 @@ from __future__ import annotations
 import enum
 import itertools
 import math
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
@@ -56,6 +56,11 @@ class Operation:
     def unanswered(self) -> Operation:
         """Return a copy of this operation as if no response had arrived."""
         return replace(self, result=None, end=math.inf, outcome=Outcome.UNKNOWN)
+
+
+def answered(operations: Iterable[Operation], function: str) -> list[Operation]:
+    """Return the successful operations with this function name."""
+    return [one for one in operations if one.function == function and one.outcome is Outcome.OK]
 
 
 class HistoryFull(Exception):

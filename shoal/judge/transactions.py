@@ -5,7 +5,7 @@
 
 Each value is written to a key at most once, so a value identifies its writer. The anomalies checked are those
 that every isolation level above "read uncommitted" forbids (Adya, 1999: G1a and G1b), and for lists also
-incompatible orders and lost appends (Kingsbury and Alvaro, 2020). This module does not search for cycles.
+incompatible orders and lost appends (Kingsbury and Alvaro, 2020). isolation/ adds the cycles.
 """
 
 from __future__ import annotations
@@ -128,9 +128,13 @@ def _contradicting(reads: Sequence[_Read]) -> Iterator[Finding]:
 
 def _lost(writes: Writes, by_key: dict[Hashable, list[_Read]]) -> Iterator[Finding]:
     """Yield a finding for each confirmed append that no later read shows."""
+    last = {
+        key: {*(max(reads, key=lambda one: one.transaction.begin).value or ())}
+        for key, reads in by_key.items()
+    }
     for (key, value), write in writes.items():
         writer = write.transaction
-        if writer.outcome is not Outcome.OK:
+        if writer.outcome is not Outcome.OK or value in last.get(key, ()):
             continue
         later = [read for read in by_key.get(key, ()) if read.transaction.begin > writer.end]
         if later and all(value not in (read.value or ()) for read in later):
@@ -166,7 +170,7 @@ def _writes(operations: Iterable[Operation], function: str) -> Writes:
 def _reads(operations: Iterable[Operation], function: str) -> Iterator[_Read]:
     """Yield all reads of transactions that were answered."""
     for one in operations:
-        if one.outcome is not Outcome.OK or not _fits(one):
+        if one.outcome is not Outcome.OK or not fits(one):
             continue
         own: dict[Hashable, tuple[Any, ...]] = {}
         for name, key, value in one.result:
@@ -176,7 +180,7 @@ def _reads(operations: Iterable[Operation], function: str) -> Iterator[_Read]:
                 yield _Read(one, key, value, own.get(key, ()))
 
 
-def _fits(operation: Operation) -> bool:
+def fits(operation: Operation) -> bool:
     """Return whether a response has the same steps as its request, apart from the values read."""
     try:
         answered = [(name, key, None if name == "r" else value) for name, key, value in operation.result]
@@ -189,7 +193,7 @@ def _fits(operation: Operation) -> bool:
 
 def _malformed(operations: Iterable[Operation]) -> Iterator[Finding]:
     for one in operations:
-        if one.outcome is Outcome.OK and not _fits(one):
+        if one.outcome is Outcome.OK and not fits(one):
             what = f"{one.client} asked for {one.argument} and was answered {one.result} at {one.end:.2f} s"
             yield _finding("malformed answer", f"{what}{_from(one)}: the steps are not the same", one)
 

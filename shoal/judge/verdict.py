@@ -28,7 +28,7 @@ FindingKind = Literal[
     "invented value", "refused value", "doubled value", "lost value", "missing value",
     "two messages", "doubled message", "lost message", "skipped message", "backwards",
     "doubled append", "lost append", "own write ignored", "aborted read", "intermediate read",
-    "contradicting lists", "malformed answer", "not strict-serializable",
+    "contradicting lists", "malformed answer", "not strict-serializable", "anomaly",
     "wrong echo", "doubled id",
     "printed", "printed too often", "printed too seldom",
 ]  # fmt: skip

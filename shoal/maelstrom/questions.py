@@ -9,11 +9,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, MaelstromKind
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Body
-from shoal.maelstrom.services import key_of
 from shoal.node.interfaces import Clock
 
 ANSWER_S = 2.0

@@ -8,8 +8,7 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-import msgspec
-
+from shoal.judge.values import key_of
 from shoal.maelstrom.messages import Body, Message, error
 from shoal.maelstrom.network import Network
 
@@ -35,11 +34,6 @@ class Stored:
 
 
 Pairs = Mapping[Hashable, Stored]
-
-
-def key_of(value: object) -> str:
-    """Serialize a JSON value canonically, so that a value of any type can be a dict key."""
-    return msgspec.json.encode(value, order="sorted").decode()
 
 
 def change(pairs: Pairs, request: Body, time: int = 0) -> tuple[Stored | None, Body]:

@@ -5,20 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.judge.history import Operation
+from shoal.judge.history import Operation, answered
 from shoal.judge.subset_sums import SubsetSums
+from shoal.judge.values import moment
 from shoal.judge.verdict import Finding
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.workload import (
-    Judgement,
-    Request,
-    Workload,
-    answered,
-    field_of,
-    indefinite,
-    moment,
-    unjudged,
-)
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, indefinite, unjudged
 
 DELTA_MAX = 5
 

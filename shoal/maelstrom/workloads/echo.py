@@ -4,19 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.judge.history import Operation
+from shoal.judge.history import Operation, answered
+from shoal.judge.values import key_of, moment, short
 from shoal.judge.verdict import Finding
-from shoal.maelstrom.services import key_of
-from shoal.maelstrom.workloads.workload import (
-    Judgement,
-    Request,
-    Workload,
-    answered,
-    field_of,
-    moment,
-    short,
-    unjudged,
-)
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, unjudged
 
 
 class Echo(Workload):

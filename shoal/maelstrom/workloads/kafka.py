@@ -9,9 +9,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from shoal.judge.history import Operation
+from shoal.judge.logs import judge_logs
+from shoal.judge.values import short
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.kafka_judge import judge
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, short
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, unjudged
 
 KEY_COUNT = 4
 """How many logs are in use at a time: the default of --key-count."""
@@ -23,7 +24,7 @@ Records = dict[str, list[list[Any]]]
 
 
 class Kafka(Workload):
-    """The kafka workload: generates sends, polls and offset commits, which kafka_judge.py checks."""
+    """The kafka workload: generates sends, polls and offset commits, which judge/logs.py checks."""
 
     has_last_requests = True
 
@@ -72,7 +73,9 @@ class Kafka(Workload):
         return _poll(self._positions[client]) if self._last_polls[client] else None
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        return judge(operations)
+        verdict, count = judge_logs(operations)
+        undecided = () if verdict.findings else unjudged(operations, "send", "poll") or verdict.undecided
+        return Judgement(verdict.findings, undecided, {"messages in the logs": f"{count:,}"})
 
     def _send(self) -> Request:
         key = self.rng.choice(self._keys)

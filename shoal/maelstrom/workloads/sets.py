@@ -6,22 +6,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge.history import Operation, Outcome
+from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.values import key_of, moment, short
 from shoal.judge.verdict import Finding
 from shoal.maelstrom.messages import Body
-from shoal.maelstrom.services import key_of
 from shoal.maelstrom.workloads.topologies import TOPOLOGIES
-from shoal.maelstrom.workloads.workload import (
-    Judgement,
-    Request,
-    Workload,
-    answered,
-    field_of,
-    listed,
-    moment,
-    short,
-    unjudged,
-)
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, listed, unjudged
 
 
 class GrowingSet(Workload):

@@ -8,26 +8,35 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Hashable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
-from shoal.judge.cycles import find_cycle
 from shoal.judge.explanations import NAMED_MAX
 from shoal.judge.history import Operation, Outcome
+from shoal.judge.isolation.levels import STRICT, Isolation, judge_isolation
 from shoal.judge.linearizability import linearizable
 from shoal.judge.models import IMPOSSIBLE, Model
 from shoal.judge.transactions import judge_lists, judge_registers
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.values import short
+from shoal.judge.verdict import Finding, FindingKind, Verdict
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, short
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of
 
 KEY_COUNT = 5
 """How many keys are in use at a time: the default of --key-count."""
 
-STRICT = frozenset({"strict-serializable", "strong-serializable"})
-"""Two names for the strongest consistency model, which implies all others."""
 UNCOMMITTED = "read-uncommitted"
-WEAK = frozenset({UNCOMMITTED, "read-committed"})
-"""The models that can be checked without searching for a serial order."""
+BETWEEN = {
+    "strong-serializable": (STRICT, STRICT),
+    "strong-session-serializable": ("serializable", STRICT),
+    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-snapshot-isolation"),
+    "cursor-stability": ("read-committed", "serializable"),
+    **dict.fromkeys(
+        ("consistent-view", "monotonic-atomic-view", "monotonic-view", "read-atomic"),
+        ("read-committed", "snapshot-isolation"),
+    ),
+}
+"""For each model that is no level of the judge: a level that it implies, and one that implies it."""
 STEPS_MAX = 300_000
 """The step limit of the search for a serial order of all transactions."""
 FINDINGS_MAX = 3
@@ -113,24 +122,23 @@ class Transactions(Workload):
         return Request("txn", {"type": "txn", "txn": steps}, argument=steps, read_answer=completed)
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """Check the values read, then dependency cycles or a serial order, as the models require."""
-        models = frozenset(self.options.consistency_models)
-        is_dirty = models == {UNCOMMITTED}
+        """Check the values read, and then the level of isolation that each model needs."""
+        models = self.options.consistency_models
+        is_dirty = {*models} == {UNCOMMITTED}
         verdict = self.judge_by_value(operations)
         findings = tuple(one for one in verdict.findings if not (is_dirty and one.kind in DIRTY_READS))
         verdict = Verdict(findings[:FINDINGS_MAX], verdict.undecided)
-        checked = "values that were read"
+        notes = {"checked": "values that were read"}
         if verdict and next(_reads(operations), None) is None:
             verdict = Verdict(
                 undecided=("no transaction that reads was answered, so there is nothing to judge",)
             )
-        if verdict and not models & STRICT:
-            verdict = _without_cycles(operations, with_reads=not is_dirty)
-            checked += "; cycles of dependencies"
-        if verdict and models - WEAK:
-            verdict = _in_one_order(operations, models)
-            checked += f"; strict-serializable {'not decided' if verdict.undecided else 'too'}"
-        return Judgement(verdict.findings, verdict.undecided, {"checked": checked})
+        if verdict:
+            found = judge_isolation(operations, has_lists=self.write == "append")
+            verdict = sum((_of_model(model, found, operations) for model in models), Verdict())
+            notes["checked"] += f"; {', '.join(models)}{' not decided' * bool(verdict.undecided)}"
+            notes |= {"the history allows": " and ".join(found.strongest)} if found.strongest else {}
+        return Judgement((*dict.fromkeys(verdict.findings),)[:FINDINGS_MAX], verdict.undecided, notes)
 
     def _choose(self) -> Step:
         at = self.rng.randrange(len(self._keys))
@@ -159,20 +167,14 @@ class RegisterTransactions(Transactions):
     judge_by_value = staticmethod(judge_registers)
 
 
-def _without_cycles(operations: Sequence[Operation], *, with_reads: bool) -> Verdict:
-    if not (cycle := find_cycle(operations, with_reads=with_reads)):
+def _of_model(model: str, found: Isolation, operations: Sequence[Operation]) -> Verdict:
+    """Judge one consistency model. Where the reads leave it open, search for a strictly serial order."""
+    least, enough = BETWEEN.get(model, (model, model))
+    if findings := found.verdict(least).findings:
+        kind: FindingKind = "not strict-serializable" if least == STRICT else "contradiction"
+        return Verdict((replace(findings[0], kind=kind),))
+    if enough in found.allowed:
         return Verdict()
-    more = f", and {len(cycle) - FINDINGS_MAX} more" if len(cycle) > FINDINGS_MAX else ""
-    named = ", ".join(map(_describe, cycle[:FINDINGS_MAX]))
-    text = (
-        f"each of these transactions must come before the next, and the last before the first: {named}{more}"
-    )
-    at = max(one.end if one.outcome is Outcome.OK else one.begin for one in cycle)
-    return Verdict((Finding("contradiction", text, at, cycle),))
-
-
-def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Verdict:
-    """Check strict serializability. Success proves every model; failure refutes only the strict one."""
     strict = linearizable(operations, Database(operations), steps_max=STEPS_MAX)
     if strict.undecided:
         count = len(operations)
@@ -180,14 +182,10 @@ def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Ve
             f"the search for one order of all {count:,} transactions gave up: lower --rate or --concurrency"
         )
         return Verdict(undecided=(reason,))
-    findings = tuple(map(_explained, strict.findings))
-    if findings and not models & STRICT:
-        reason = (
-            f"Shoal can prove {', '.join(sorted(models - WEAK))} only for a run that is strict-serializable, "
-            f"and this one is not: {findings[0].sentence}"
-        )
-        return Verdict(undecided=(reason,))
-    return Verdict(findings)
+    if strict.findings and least != STRICT:
+        shown = " and ".join(found.strongest) or "no level"
+        return Verdict(undecided=(f"no anomaly breaks {model}, but the reads prove only {shown}",))
+    return Verdict(tuple(map(_explained, strict.findings)))
 
 
 def _explained(found: Finding) -> Finding:

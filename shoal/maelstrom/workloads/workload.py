@@ -12,7 +12,8 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from shoal.judge.history import Operation, Outcome
+from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.values import short
 from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Body, Malformed
 
@@ -116,11 +117,6 @@ def field_of(body: Body, name: str, kind: type | tuple[type, ...] = object) -> A
     return value
 
 
-def answered(operations: Sequence[Operation], function: str) -> list[Operation]:
-    """Return the successful operations with this function name."""
-    return [one for one in operations if one.function == function and one.outcome is Outcome.OK]
-
-
 def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...]:
     """Return a reason for "undecided" if one of these functions has no successful operation.
 
@@ -135,19 +131,8 @@ def indefinite(operations: Sequence[Operation], function: str) -> list[Operation
     return [one for one in operations if one.function == function and one.outcome is Outcome.UNKNOWN]
 
 
-def short(value: object) -> str:
-    """Return the repr of a value, truncated to 100 characters."""
-    text = repr(value)
-    return text if len(text) <= 100 else f"{text[:97]}..."
-
-
 def listed(values: Sequence[object]) -> str:
     """Format the first SHOWN_MAX values, followed by "and N more" if there are others."""
     rest = len(values) - SHOWN_MAX
     text = ", ".join(short(value) for value in values[:SHOWN_MAX])
     return f"{text} and {rest} more" if rest > 0 else text
-
-
-def moment(seconds: float) -> str:
-    """Format a time in the run, such as "1.25 s"."""
-    return f"{seconds:.2f} s"

@@ -10,12 +10,7 @@ from shoal.judge.subset_sums import SubsetSums
 from shoal.maelstrom.messages import Message, is_definite
 from shoal.maelstrom.network import Latency, Network
 from shoal.maelstrom.programs.jails import readable_folder
-from shoal.maelstrom.services import (
-    LastWriteWinsStore,
-    LinearizableStore,
-    SequentialStore,
-    TimestampOracle,
-)
+from shoal.maelstrom.services import LastWriteWinsStore, LinearizableStore, SequentialStore, TimestampOracle
 from shoal.maelstrom.workloads.topologies import TOPOLOGIES
 from shoal.simulator import loop
 

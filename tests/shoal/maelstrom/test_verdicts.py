@@ -42,9 +42,9 @@ def test_a_search_that_gives_up_is_no_pass(monkeypatch):
 @pytest.mark.parametrize("model", MODELS)
 def test_each_consistency_model_is_checked(model):
     assert workload("txn-rw-register", model).judge(RIGHT)
-    words = {"read-uncommitted": "passed", "read-committed": "passed"}
-    words |= {"strict-serializable": "failed", "strong-serializable": "failed"}
-    assert workload("txn-rw-register", model).judge(STALE).word == words.get(model, "undecided")
+    words = {"strict-serializable": "failed", "strong-serializable": "failed"}
+    stale = words.get(model, "undecided" if model.startswith("strong") else "passed")
+    assert workload("txn-rw-register", model).judge(STALE).word == stale
     each_reads_the_other = [txn(1, ("w", 0, 1), ("r", 1, 1)), txn(1, ("w", 1, 1), ("r", 0, 1))]
     verdict = workload("txn-rw-register", model).judge(each_reads_the_other)
     assert verdict.word == ("passed" if model == "read-uncommitted" else "failed")
@@ -54,6 +54,15 @@ def test_each_consistency_model_is_checked(model):
         txn(2, ("r", 0, (1, 2)), ("r", 1, (2, 1))),
     ]
     assert workload("txn-list-append", model).judge(crossed_writes).word == "failed"
+
+
+@pytest.mark.parametrize(("name", "write"), [("txn-rw-register", "w"), ("txn-list-append", "append")])
+def test_write_skew_and_a_lost_update_tell_two_levels_apart(name, write):
+    skew = [txn(1, ("r", 0, None), (write, 1, 1)), txn(1, ("r", 1, None), (write, 0, 1))]
+    lost = [txn(1, ("r", 0, None), (write, 0, 1)), txn(1, ("r", 0, None), (write, 0, 2))]
+    models = ("read-committed", "snapshot-isolation", "serializable")
+    assert [workload(name, one).judge(skew).word for one in models] == ["passed", "passed", "failed"]
+    assert [workload(name, one).judge(lost).word for one in models] == ["passed", "failed", "failed"]
 
 
 def test_transactions_on_thousands_of_keys_are_decided():

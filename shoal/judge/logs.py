@@ -11,10 +11,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from shoal.judge.history import Operation
-from shoal.judge.verdict import Finding, FindingKind
-from shoal.maelstrom.services import key_of
-from shoal.maelstrom.workloads.workload import Judgement, answered, moment, short, unjudged
+from shoal.judge.history import Operation, answered
+from shoal.judge.values import key_of, moment, short
+from shoal.judge.verdict import Finding, FindingKind, Verdict
 
 Place = tuple[str, int]
 """A key and an offset."""
@@ -32,8 +31,12 @@ class Record:
     by: Operation
 
 
-def judge(operations: Sequence[Operation]) -> Judgement:
-    """Judge the history of a kafka workload."""
+def judge_logs(operations: Sequence[Operation]) -> tuple[Verdict, int]:
+    """Judge sends and polls, and count the messages in the logs.
+
+    A send has the message as its argument, and its offset, if that is known, as its result. A poll has the
+    first offset for each key as its argument, and pairs of offset and message for each key as its result.
+    """
     sends, polls = answered(operations, "send"), answered(operations, "poll")
     known: dict[Place, Record] = {}
     mistakes: Mistakes = {}
@@ -46,8 +49,7 @@ def judge(operations: Sequence[Operation]) -> Judgement:
     _find_lost(known, shown, mistakes)
     _find_disorder(polls, {place: known[place] for place in shown}, mistakes)
     _find_invented(operations, known.values(), mistakes)
-    undecided = () if mistakes else unjudged(operations, "send", "poll") or _never_shown(known, shown)
-    return Judgement(tuple(mistakes.values()), undecided, {"messages in the logs": f"{len(known):,}"})
+    return Verdict(tuple(mistakes.values()), () if mistakes else _never_shown(known, shown)), len(known)
 
 
 def _never_shown(known: dict[Place, Record], shown: set[Place]) -> tuple[str, ...]:
@@ -76,7 +78,8 @@ def _add(mistakes: Mistakes, kind: FindingKind, text: str, by: Operation) -> Non
 
 def _records(sends: Iterable[Operation], polls: Iterable[Operation]) -> Iterable[Record]:
     for one in sends:
-        yield Record(str(one.key), one.result, one.argument, one)
+        if one.result is not None:
+            yield Record(str(one.key), one.result, one.argument, one)
     for one in polls:
         for key, pairs in one.result.items():
             for offset, message in pairs:

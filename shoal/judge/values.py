@@ -1,0 +1,21 @@
+"""Compares and shows the JSON values of a history."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+def key_of(value: object) -> str:
+    """Serialize a JSON value canonically, so that a value of any type can be a dict key."""
+    return msgspec.json.encode(value, order="sorted").decode()
+
+
+def short(value: object) -> str:
+    """Return the repr of a value, truncated to 100 characters."""
+    text = repr(value)
+    return text if len(text) <= 100 else f"{text[:97]}..."
+
+
+def moment(seconds: float) -> str:
+    """Format a time in the run, such as "1.25 s"."""
+    return f"{seconds:.2f} s"

@@ -1,0 +1,161 @@
+"""Makes histories of list-append transactions, and judges small ones by trying every order.
+
+`python -m tests.tools.transactions 50000` compares that with Shoal's judge. They share no code.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+import sys
+from collections import Counter
+from dataclasses import replace
+
+from shoal.judge import Operation, Outcome, judge_isolation
+
+LEVELS = (
+    "read-committed",
+    "snapshot-isolation",
+    "strong-snapshot-isolation",
+    "serializable",
+    "strict-serializable",
+)
+
+
+def played(rng, count, *, width=3, sloppy=0.0, stale=0.0, snapshots=True):
+    """Return what the clients of a database see. By default it has snapshot isolation.
+
+    ``width`` is the number of clients, and of keys in use. ``sloppy`` is the chance that it ignores a
+    conflict, and ``stale`` that a snapshot is an old one.
+    """
+    lists, sizes, active, values = {}, Counter(), [*range(width)], itertools.count(1)
+    history, running, commits = [], {}, 0
+    for now in itertools.count():
+        client = rng.randrange(max(3, width))
+        if client not in running and len(history) + len(running) < count:
+            steps = []
+            for _ in range(rng.randint(1, 4)):
+                key = active[place := rng.randrange(width)]
+                steps.append(("r", key, None) if rng.random() < 0.5 else ("append", key, next(values)))
+                sizes[key] += steps[-1][0] == "append"
+                active[place] = max(active) + 1 if sizes[key] >= 32 else key
+            running[client] = now, steps, [], rng.randint(0, commits) if rng.random() < stale else commits
+        elif client in running:
+            begin, steps, done, snapshot = running[client]
+            if len(done) < len(steps):
+                function, key, value = steps[len(done)]
+                own = [one for did, name, one in done if (did, name) == ("append", key)]
+                seen = [one for at, one in lists.get(key, ()) if at <= snapshot or not snapshots]
+                done.append((function, key, (*seen, *own) if function == "r" else value))
+                continue
+            written = [(key, value) for function, key, value in steps if function == "append"]
+            conflicts = snapshots and any(at > snapshot for key, _ in written for at, _ in lists.get(key, ()))
+            is_done = not conflicts or rng.random() < sloppy
+            commits += is_done
+            for key, value in written if is_done else ():
+                lists.setdefault(key, []).append((commits, value))
+            outcome, result = (Outcome.OK, tuple(done)) if is_done else (Outcome.FAILED, None)
+            history.append(Operation(f"c{client}", "txn", "", tuple(steps), result, begin, now, outcome))
+            del running[client]
+        elif not running:
+            reads = tuple(("r", key, tuple(one for _, one in lists.get(key, ()))) for key in sizes)
+            asked = tuple(("r", key, None) for key in sizes)
+            return [*history, Operation("last", "txn", "", asked, reads, now, now + 1, Outcome.OK)]
+    raise AssertionError
+
+
+def small(seed):
+    """Return a history of at most six transactions. Some have a changed read or outcome."""
+    rng = random.Random(seed)
+    options = {
+        "sloppy": rng.choice((0, 0, 1)),
+        "stale": rng.choice((0, 0.6)),
+        "snapshots": rng.random() < 0.7,
+    }
+    history = played(rng, rng.randint(2, 5), width=rng.randint(1, 4), **options)
+    history = history[: -1 if rng.random() < 0.3 else None]
+    for _ in range(rng.choice((0, 0, 1, 2))):
+        one = history[place := rng.randrange(len(history))]
+        reads = [at for at, step in enumerate(one.result or ()) if step[0] == "r" and step[2]]
+        if reads and rng.random() < 0.6:
+            _, key, values = one.result[at := rng.choice(reads)]
+            values = rng.choice((values[:-1], values[1:], values[::-1], (), (*values, rng.randint(1, 9))))
+            history[place] = replace(
+                one, result=(*one.result[:at], ("r", key, values), *one.result[at + 1 :])
+            )
+        elif rng.random() < 0.7 or one.outcome is not Outcome.OK:
+            history[place] = one.unanswered()
+        else:
+            history[place] = replace(one, outcome=Outcome.FAILED, result=None)
+    return history
+
+
+def allowed_by_search(history):
+    """Return the levels for which some order of commits, with some snapshots, gives all answers."""
+    sure = [one for one in history if one.outcome is Outcome.OK]
+    unknown = [one for one in history if one.outcome is Outcome.UNKNOWN]
+    began = {step[1:]: one.begin for one in history for step in one.argument if step[0] == "append"}
+    reads = [
+        (one, key, value) for one in sure for did, key, read in one.result if did == "r" for value in read
+    ]
+    if any(began.get((key, value), 0) > one.end for one, key, value in reads):
+        return set()
+    subsets = [[*some] for size in range(len(unknown) + 1) for some in itertools.combinations(unknown, size)]
+    return {level for level in LEVELS if any(_goes_on(level, [], [{}], sure + some) for some in subsets)}
+
+
+def _goes_on(level, order, states, left):
+    for one in left:
+        rest = [other for other in left if other is not one]
+        if level.startswith("str") and any(other.end < one.begin for other in rest):
+            continue
+        if _can_commit(level, one, order, states):
+            state = dict(states[-1])
+            for function, key, value in one.argument:
+                state[key] = state.get(key, ()) + (value,) * (function == "append")
+            if _goes_on(level, [*order, one], [*states, state], rest):
+                return True
+    return not left
+
+
+def _can_commit(level, one, order, states):
+    reads, own = [], {}
+    for function, key, value in one.result or one.argument:
+        if function == "append":
+            own[key] = (*own.get(key, ()), value)
+        elif one.result:
+            reads.append((key, own.get(key, ()), value))
+    if level == "read-committed":
+        return all(
+            any(state.get(key, ()) + mine == value for state in (states[-1:] if mine else states))
+            for key, mine, value in reads
+        )
+    for taken in range(0 if "snapshot" in level else len(order), len(states)):
+        if level.startswith("str") and any(other.end < one.begin for other in order[taken:]):
+            continue
+        is_first = all(states[taken].get(key, ()) == states[-1].get(key, ()) for key in own)
+        if is_first and all(states[taken].get(key, ()) + mine == value for key, mine, value in reads):
+            return True
+    return False
+
+
+def compared(seeds):
+    """Return the seeds on which the judge is wrong, and how often it gave each word and anomaly."""
+    wrong, counts = [], Counter()
+    for seed in seeds:
+        history = small(seed)
+        if not any(one.outcome is Outcome.OK for one in history):
+            continue
+        found, allowed = judge_isolation(history), allowed_by_search(history)
+        counts.update(one.name for one in found.anomalies)
+        for level in LEVELS:
+            counts[word := found.verdict(level).word] += 1
+            if word == ("failed" if level in allowed else "passed"):
+                wrong.append((seed, level))
+    return wrong, counts
+
+
+if __name__ == "__main__":
+    differing, words = compared(range(int(sys.argv[1])))
+    print(*(f"{count:9,} {word}" for word, count in words.most_common()), f"wrong: {differing}", sep="\n")
+    sys.exit(bool(differing))
