@@ -112,10 +112,17 @@ class SimulatedTask:
 
     async def wait(self) -> int:
         """Wait until the program ends; return its exit code."""
-        code = await asyncio.shield(self._work)
+        try:
+            code = await asyncio.shield(self._work)
+        except asyncio.CancelledError:  # its node goes down
+            self._work.add_done_callback(lambda _: self._kill_others())
+            raise
+        self._kill_others()
+        return code
+
+    def _kill_others(self) -> None:
         for other in list(self.others):
             other.kill(SIGKILL)
-        return code
 
     def kill(self, signal: int) -> None:
         """Deliver a signal."""
