@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from ..model.output import Output
 
@@ -31,6 +31,16 @@ def system_error(text: str, *, tty: bool) -> bytes:
     """Encode an error message from the engine itself. The docker CLI exits with it as its error."""
     data = text.encode()
     return data if tty else _HEAD.pack(SYSTEM_ERROR, len(data)) + data
+
+
+def take_frames(data: bytearray) -> Iterator[tuple[int, bytes]]:
+    """Remove the whole frames from the beginning of a buffer, and yield their streams and contents."""
+    while len(data) >= _HEAD.size:
+        stream, size = _HEAD.unpack_from(data)
+        if len(data) < (end := _HEAD.size + size):
+            return
+        yield stream, bytes(data[_HEAD.size : end])
+        del data[:end]
 
 
 def text_of(data: bytes | bytearray, streams: Collection[int] = range(SYSTEM_ERROR + 1)) -> str:

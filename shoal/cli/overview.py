@@ -40,6 +40,7 @@ SECTIONS = {
     "Test with scenarios and workloads": {
         "sim": "Play a scenario in a simulation.",
         "play": "Play a scenario on a live cluster.",
+        "judge": "Judge a kept history again, or one of Jepsen.",
         "scenario": "Validate scenario files, and list their steps and invariants.",
         "maelstrom": "Test programs that speak Maelstrom's protocol.",
     },

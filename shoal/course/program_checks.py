@@ -13,6 +13,7 @@ import msgspec
 
 from shoal.course.grade import Outcome, unmet
 from shoal.course.lab import Condition, Lab, LabError, Run
+from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
 from shoal.maelstrom.messages import Message, is_client
@@ -22,7 +23,6 @@ from shoal.maelstrom.programs.choose import Choice, find_interpreter
 from shoal.maelstrom.questions import SILENT, WRONG
 from shoal.maelstrom.result import Result
 from shoal.maelstrom.script import step_name
-from shoal.maelstrom.services import key_of
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
 from shoal.report.difference import first_difference

@@ -8,8 +8,11 @@ from urllib.parse import quote
 
 import msgspec
 
+from shoal.judge import Operation, jepsen
 from shoal.report.summary import failure, moment, summary
+from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.transcript import Printed
 
@@ -33,6 +36,9 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
             for one in workload.operations
         )
         _write(folder / "history.jsonl", history)
+    for number, workload in enumerate(result.workloads, 1):
+        if workload.basis is not None:
+            _write(folder / f"jepsen-{number}-{workload.model}.json", jepsen.lines(_for_jepsen(workload)))
     logs: dict[str, list[str]] = {program.container: [] for program in printed.programs}
     for line in printed.lines:
         logs.setdefault(line.who, []).append(moment(line.at, line.what))
@@ -40,6 +46,18 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
     for name, lines in logs.items():
         gaps = (f"shoal: {gap}" for gap in printed.gaps_of([name]))
         _write(folder / "logs" / f"{quote(name, safe='')}.log", [*lines, *gaps])
+
+
+def _for_jepsen(workload: WorkloadResult) -> list[Operation]:
+    """Return the operations with whole reads. Earlier final reads may be stale, so only the last count."""
+    model = MODELS[workload.model]
+    last = {(one.container, one.key): one for one in workload.operations if one.phase == "final"}
+    kept = (
+        one if one.values is None else msgspec.structs.replace(one, result=one.values)
+        for one in workload.operations
+        if one.phase != "final" or model.read_takes or last[one.container, one.key] is one
+    )
+    return model.in_jepsens_form([one.judged() for one in kept])
 
 
 def _write(file: Path, lines: Iterable[str]) -> None:

@@ -47,13 +47,16 @@ def about_run(scenario: Scenario, result: Result, again: str, origin: float = 0.
     }
 
 
-def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
-    """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text)."""
+def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool | None, str]]]:
+    """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text).
+
+    ok is None for a watch that was only slow.
+    """
     names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
-    changes = [
+    changes: list[tuple[float, str, bool | None, str]] = [
         (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
     ]
-    changes += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
+    changes += [(one.at, one.subject, None if one.is_slow else one.ok, one.said) for one in result.answers]
     for service in result.services:
         name = f"{service.name} on {service.node}"
         changes.append((0.0, name, True, "runs"))
@@ -61,7 +64,7 @@ def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bo
             changes += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
             if outage.ended is not None:
                 changes.append((outage.ended, name, True, "runs"))
-    lanes: dict[str, list[tuple[float, bool, str]]] = {}
+    lanes: dict[str, list[tuple[float, bool | None, str]]] = {}
     for at, name, ok, said in sorted(changes, key=lambda one: one[0]):
         lane = lanes.setdefault(name, [])
         if not lane or lane[-1][1:] != (ok, said):

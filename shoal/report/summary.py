@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
+from shoal.judge.verdict import Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.scenario.checks.started import has_programs
@@ -40,7 +41,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     if result.headline:
         yield result.headline
     for workload in result.workloads:
-        yield from _workload(workload, is_alone=len(result.workloads) == 1)
+        yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
     for number, traffic in enumerate(scenario.traffic):
         samples = [sample for sample in result.samples if sample.traffic == number]
         if not samples:
@@ -60,15 +61,20 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from result.troubles[:OUTAGES_SHOWN]
     if more := result.troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
-    yield f"{result.verdict.word.upper()}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
-    reasons = [f"at {one.at:z.3f} s: {one.sentence}" for one in result.verdict.findings]
-    for some in (reasons, [f"not decided: {reason}" for reason in result.undecided]):
+    yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
+
+
+def verdict_lines(verdict: Verdict, title: str) -> Iterator[str]:
+    """Yield the verdict, and its first reasons."""
+    yield f"{verdict.word.upper()}: {title}"
+    reasons = [f"at {one.at:z.3f} s: {one.sentence}" for one in verdict.findings]
+    for some in (reasons, [f"not decided: {reason}" for reason in verdict.undecided]):
         yield from (f"  {_first_line(reason)}" for reason in some[:REASONS_SHOWN])
         if len(some) > REASONS_SHOWN:
             yield f"  and {len(some) - REASONS_SHOWN} more: --json has all"
 
 
-def _workload(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]:
+def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]:
     """Yield the outcomes of a workload's operations, and the most frequent reason for an unknown one."""
     if not is_alone:
         yield f"{workload.name}: {workload.sentence}"
@@ -83,6 +89,10 @@ def _workload(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]:
                 f"{counts['unknown']:,} unknown{why}"
             )
     yield from (f"{workload.name}: {note}" for note in workload.notes)
+    for anomaly in workload.anomalies:
+        yield f"{anomaly.name}{'' if anomaly.is_forbidden else ' (allowed)'}: {anomaly.sentence}"
+        for number, (who, steps) in enumerate(anomaly.transactions, 1):
+            yield f"  T{number} = {'; '.join(steps)} ({who})"
 
 
 def _first_line(text: str) -> str:

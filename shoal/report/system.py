@@ -8,6 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias
 
+import msgspec
+
+from shoal.judge.isolation.anomalies import steps_of
+from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.observers.leaders import LEADERS
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
@@ -29,6 +33,9 @@ def about_system(scenario: model.Scenario, result: Result) -> dict[str, Any] | N
         "faults": [*_bands(result)],
         "plots": [*plots, *_traffic_plots(scenario, result)],
         "notes": [note for workload in result.workloads for note in _notes(workload, result)],
+        "anomalies": [
+            msgspec.to_builtins(one) for workload in result.workloads for one in workload.anomalies
+        ],
         "leaders": sorted({*LEADERS, *(value.lower() for value in aimed)}),
     }
 
@@ -59,9 +66,15 @@ def _bands(result: Result) -> Iterator[dict[str, Any]]:
             notes.append(
                 "it touched nothing that was counted" if effect.is_lower_bound else "it touched nothing"
             )
-        notes += filter(None, (effect.unreached, *effect.notes))
+        notes += filter(None, (effect.unreached,))
         until = result.lasted_s if effect.ended is None else effect.ended
-        yield {"from": effect.at, "until": until, "text": effect.what, "notes": notes}
+        yield {
+            "from": effect.at,
+            "until": until,
+            "text": effect.what,
+            "notes": notes,
+            "details": effect.notes,
+        }
 
 
 def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[str, Any]]:
@@ -77,8 +90,8 @@ def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[s
             "title": f"{kind.capitalize()}s{name}",
             "noun": kind,
             "is_minor": all(one.phase != "run" for one in operations),
-            "points": [_point(one, (one.client, one.began) in wrong) for one in operations],
-            "silences": [(one.began, one.ended) for one in workload.outages if one.kind == kind],
+            "points": [_point(one, (one.client, round(one.began, 6)) in wrong) for one in operations],
+            "silences": [(one.began, one.ended, one.is_slow) for one in workload.outages if one.kind == kind],
         }
 
 
@@ -86,7 +99,8 @@ def _point(one: OperationResult, is_wrong: bool) -> tuple[float, float | None, M
     """Return (began, latency in seconds or None without an end, mark, who, what, said)."""
     mark: Mark = "lost" if one.is_lost else "wrong" if is_wrong and one.outcome == "ok" else one.outcome
     has_end = one.outcome != "unknown" or one.ended > one.began
-    what = one.function + _value(" ", one.argument) + _value(" → ", one.result) + PHASES[one.phase]
+    what = one.function + _value(" key ", one.key) + _value(" ", one.argument) + _value(" → ", one.result)
+    what = ("; ".join(steps_of(one.judged())) if one.function == TRANSACTION else what) + PHASES[one.phase]
     took_s = round(one.ended - one.began, 6) if has_end else None
     return round(one.began, 4), took_s, mark, one.client, what, one.said
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
+import random
 import re
 import sys
 from collections import deque
@@ -20,13 +21,15 @@ from shoal.node.errors import NodeError
 from shoal.scenario.checks.evidence import Check
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.files.load import explain_error, explain_step, span, with_folders
-from shoal.scenario.play.run import Run
+from shoal.scenario.play.run import Run, at_one_instant
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.roles import roles_of, wrong_aims
+from shoal.scenario.schema.targets import are_at_once, has_several, singles
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.faults import wrong_step
 from shoal.scenario.validation.problems import all_programs, is_python, live_only, nodes_of, wrong_expectation
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 from shoal.scenario.worlds.transcript import Printed
@@ -141,6 +144,11 @@ class Session:
     def do(self, action: str, options: dict[str, Any]) -> str:
         """Run a scenario step. ``options`` are its fields. Raises ValueError, and as ``play`` does."""
         step = _step(action, options)
+        for _, reason in wrong_step(step):
+            raise ValueError(f"{action}: {reason}")
+        if has_several(step):
+            rng = random.Random(f"{self.run.seed}/targets/{next(self._calls)}")
+            return self._play_together(singles(step, self.testbed.nodes(), rng))
         for reason in wrong_aims(step, self.run.watches.specs):
             raise ValueError(reason)
         for _, reason in wrong_expectation(step) if isinstance(step, model.ExpectStep) else ():
@@ -159,12 +167,7 @@ class Session:
             await run.do(number, step)
             return self._taken(number)
 
-        if roles_of(step):
-            if (
-                aimed := self.wait_for(run.aim(number := next(self._calls), step), ignores_crashes=True)
-            ) is None:
-                raise Undecided(f"{describe(step)} was {self._taken(number).said}")
-            step = aimed
+        step = _aimed(self, step, next(self._calls)) if roles_of(step) else step
         try:
             step = self._checked(step)
             if name := _started_by(step):
@@ -179,6 +182,20 @@ class Session:
         if done.problem:
             raise self.blamed(Refused(done.problem))
         return done.said
+
+    def _play_together(self, steps: list[AnyStep]) -> str:
+        """Run the steps of several targets: kills and pauses at one instant. Raises as ``play`` does."""
+        if not (steps[1:] and are_at_once(*steps[:2])):
+            return "".join(map(self.play, steps))
+        checked = [self._checked(_aimed(self, step, next(self._calls))) for step in steps]
+
+        async def attempt() -> list[StepResult]:
+            done = await at_one_instant(self.run, {next(self._steps): step for step in checked})
+            return [self._taken(one.number) for one in done]
+
+        for problem in filter(None, (one.problem for one in self.wait_for(attempt()))):
+            raise self.blamed(Refused(problem))
+        return ""
 
     def blamed(self, error: Exception) -> Exception:
         """Return an error, made also an Undecided if Shoal or the machine may have caused it."""
@@ -235,6 +252,13 @@ class Session:
                 for host in tuple(self.docker.living):
                     while not await self.docker.knows_network(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
+
+
+def _aimed(session: Session, step: AnyStep, number: int) -> AnyStep:
+    """Return a step with names for its roles. Raises Undecided."""
+    if (aimed := session.wait_for(session.run.aim(number, step), ignores_crashes=True)) is None:
+        raise Undecided(f"{describe(step)} was {session._taken(number).said}")
+    return aimed
 
 
 def check_no_loop() -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import traceback
-from collections.abc import Coroutine
-from contextlib import closing
+from collections.abc import Callable, Coroutine
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any
 
@@ -13,8 +13,11 @@ import msgspec
 
 from shoal.node.api.frames import text_of
 from shoal.node.api.http import Hijack, Request, Response
+from shoal.node.errors import NodeError
 from shoal.scenario.worlds import engine_api
+from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.testbed import Outcome
+from shoal.simulator.task_owner import NO_NODE
 from shoal.simulator.world import World
 
 TIMEOUT_S = 60.0
@@ -41,6 +44,31 @@ class EngineClients:
     ) -> Outcome:
         send = partial(self._send, node)
         return await self._as_client(node, engine_api.execute(send, container, command), timeout_s)
+
+    async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
+        """Start a command as `docker exec -i` does. Raises EngineError."""
+        identity = engine_api.exec_id(await self.request(node, *engine_api.new_exec(container, command)))
+        if (agent := self._world.hosts[node].agent) is None:
+            raise engine_api.NotStarted(f"{node} went down")
+
+        async def talk() -> None:
+            request = Request.of(
+                "POST", f"/exec/{identity}/start", {"content-type": "application/json"}, b"{}"
+            )
+            if isinstance(answer := await agent.app.handle(request), Hijack):
+                with closing(answer), suppress(NodeError):  # the program has closed its stdin
+                    await answer.talk(connection)
+
+        def ended(_: object) -> None:
+            mine.pop(task, None)
+            connection.channel.end()
+            if not task.cancelled() and (error := task.exception()) is not None:
+                self._bug(node, error)
+
+        task, mine = self._world.inside(node, talk()), self._waiting.setdefault(node, {})
+        connection, mine[task] = _Talker(task.cancel), None
+        task.add_done_callback(ended, context=NO_NODE.context)
+        return connection.channel
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
         """Return what `docker logs --timestamps --tail LINES` prints. The code is 0."""
@@ -116,3 +144,17 @@ class _Listener:
     async def gone(self) -> None:
         """Wait forever: this client never closes the connection."""
         await asyncio.get_running_loop().create_future()
+
+
+class _Talker(_Listener):
+    """The hijacked connection of a Channel."""
+
+    def __init__(self, hang_up: Callable[[], object]) -> None:
+        self._sent: asyncio.Queue[bytes] = asyncio.Queue()
+        self.channel = Channel(self._sent.put_nowait, hang_up)
+
+    async def read(self) -> bytes:
+        return await self._sent.get()
+
+    async def write(self, data: bytes) -> None:
+        self.channel.feed(data)

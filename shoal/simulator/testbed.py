@@ -16,6 +16,7 @@ from shoal.node.datapath.hop import Hop
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep
+from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.exchanges import Exchange
 from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed, Transcript
@@ -93,6 +94,9 @@ class SimulatedTestbed(WorldListener):
     ) -> Outcome:
         return await self.clients.execute(node, container, command, timeout_s)
 
+    async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
+        return await self.clients.attach(node, container, command)
+
     # -- nodes and faults -------------------------------------------------------------------------
 
     def nodes(self) -> tuple[str, ...]:
@@ -103,6 +107,9 @@ class SimulatedTestbed(WorldListener):
         self._transcript.node_ended(node, self._world.clock.now())
         self.clients.hang_up(node)
         self._changed()
+
+    async def halt(self, nodes: Sequence[str]) -> None:
+        """Do nothing: kills and pauses take no virtual time."""
 
     async def start(self, node: str) -> None:
         await self._world.start(node)

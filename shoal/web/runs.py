@@ -124,9 +124,9 @@ async def recorded_live(
     collecting = asyncio.create_task(collector.run())
     try:
         yield
+    finally:
         if recording.keeps_output:
             recording.printed = await testbed.output()
-    finally:
         recording.origin = collector.now - testbed.now()
         collecting.cancel()
         await asyncio.wait([collecting])

@@ -33,7 +33,7 @@ ALLOWED: dict[str, str] = {
     "node/edge/netns/host_network.py: HostNetwork has methods": "a KernelSandbox, which it specializes",
     "node/programs/archive.py: SimulatedFiles has methods": "those of Files, and those of `docker cp`",
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
-    "shoal/cluster/testbed/play.py: play has parameters": "four of them are optional callbacks",
+    "shoal/cluster/testbed/play.py: play has parameters": "five of them are optional callbacks",
     "shoal/cluster/testbed/testbed.py: LiveTestbed has methods": "those of the interface Testbed",
     "shoal/cluster/testbed/testbed.py: LiveTestbed has lines": "likewise",
     "shoal/scenario/docker/client.py: DockerClient has methods": "one for each docker command of a step",

@@ -90,7 +90,7 @@ def run(store, more="", meanwhile=lambda: None, unsettled=lambda: ""):
         tasks.start(workload.run(lambda: spec.client_count), "workload")
         await asyncio.sleep(5.02)
         meanwhile()
-        await workload.finish(unsettled, lambda _: None)
+        await workload.finish(lambda: asyncio.sleep(0, unsettled()), lambda _: None)
         await tasks.close()
         assert not crashes
         return workload.result()

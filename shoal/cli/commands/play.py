@@ -48,8 +48,9 @@ def command(
     from shoal.cluster.testbed.compose import read_model, variables_of
     from shoal.cluster.testbed.play import play
     from shoal.report.summary import moment
-    from shoal.scenario.faults.chaos import drawn
+    from shoal.scenario.faults.chaos import drawn, is_random
     from shoal.scenario.files.load import ScenarioError, load
+    from shoal.scenario.results.result import Result
     from shoal.scenario.worlds.testbed import Unsupported
 
     starting = StartProgress()
@@ -63,6 +64,13 @@ def command(
         starting.clear()
         click.echo(what, err=True)
 
+    def again() -> str:
+        given = {"--name": name, "--seed": is_random(written) and str(seed), "--python": python.get("python")}
+        words = [word for option, value in given.items() if value for word in (option, value)]
+        variables = variables_of(Path(written.compose)) if written.compose else ()
+        return " ".join([*variables, suggested(f"play {shlex.join([str(file), *words])}")])
+
+    interrupted: list[Result] = []
     try:
         written = load(file, read_model=read_model)
         written = structs.replace(written, settings={**written.settings, **python})
@@ -78,15 +86,15 @@ def command(
             progress=starting.show,
             log=log,
             beside=partial(reports.record, scenario),
+            on_interrupt=interrupted.append if reports.folder else None,
         )
+    except KeyboardInterrupt:
+        for result in interrupted:
+            reports.write(scenario, result, again())
+        raise
     except (ScenarioError, Unsupported) as error:
         print_error(str(error))
         return 2
-    given = {"--name": name, "--seed": written.chaos and str(seed), "--python": python.get("python")}
-    words = [word for option, value in given.items() if value for word in (option, value)]
-    again = suggested(f"play {shlex.join([str(file), *words])}")
-    if written.compose:
-        again = " ".join([*variables_of(Path(written.compose)), again])
-    print_result(scenario, result, again, as_json=as_json)
-    reports.write(scenario, result, again)
+    print_result(scenario, result, again(), as_json=as_json)
+    reports.write(scenario, result, again())
     return result.verdict.exit_code

@@ -42,27 +42,28 @@ def is_up(process: ProcessIdentity | None, config: NodeConfig) -> bool:
     return alive(process) and not (process and is_stopped(process) and (config.directory / PAUSED).exists())
 
 
-def freeze(node: NodeEntry) -> bool:
-    """Send SIGSTOP to all processes of a node; return False if the node is not running."""
-    fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
-    with suppress(OSError):  # the disk is full
-        (node.config.directory / PAUSED).touch()
-    if not send_signal(node.process, signal.SIGSTOP):
-        return False
-    freeze_programs(node)
-    return True
+def freeze(*nodes: NodeEntry) -> bool:
+    """Send SIGSTOP to all processes of nodes; return False if one is not running."""
+    for node in nodes:
+        fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
+        with suppress(OSError):  # the disk is full
+            (node.config.directory / PAUSED).touch()
+    running = [node for node in nodes if send_signal(node.process, signal.SIGSTOP)]
+    freeze_programs(*running)
+    return len(running) == len(nodes)
 
 
-def freeze_programs(node: NodeEntry) -> None:
-    """Send SIGSTOP to a node's keeper and container processes, but not its agent. ``resume`` undoes it."""
-    for keeper in _keepers(node):
-        # Look them up first: a server that outlives its clients would sync what a power failure is to lose.
-        stopped, new = set[int](), [keeper.pid, *_descendants(keeper.pid)]
-        while new:
-            for process in [identify(pid) for pid in new]:
-                send_signal(process, signal.SIGSTOP)
-            stopped.update(new)
-            new = [*_descendants(keeper.pid) - stopped]  # running processes may have forked meanwhile
+def freeze_programs(*nodes: NodeEntry) -> None:
+    """Send SIGSTOP to the keepers and container processes of nodes, not the agents. ``resume`` undoes it."""
+    # Look them up first: a server that outlives its clients would sync what a power failure is to lose, and
+    # one that outlives its peers would react.
+    keepers = [keeper.pid for node in nodes for keeper in _keepers(node)]
+    stopped, new = set[int](), [*keepers, *_descendants(keepers)] if keepers else []
+    while new:
+        for process in [identify(pid) for pid in new]:
+            send_signal(process, signal.SIGSTOP)
+        stopped.update(new)
+        new = [*_descendants(keepers) - stopped]  # running processes may have forked meanwhile
 
 
 def resume(node: NodeEntry) -> bool:
@@ -114,8 +115,8 @@ def _keepers(node: NodeEntry) -> Iterator[ProcessIdentity]:
             yield process
 
 
-def _descendants(ancestor: int) -> set[int]:
-    """Return the PIDs of all descendants of a process."""
+def _descendants(ancestors: list[int]) -> set[int]:
+    """Return the PIDs of all descendants of some processes."""
     children: dict[int, list[int]] = {}
     for entry in Path("/proc").glob("[0-9]*/stat"):
         try:
@@ -124,7 +125,7 @@ def _descendants(ancestor: int) -> set[int]:
             continue
         children.setdefault(parent, []).append(int(entry.parent.name))
     found: set[int] = set()
-    waiting = [ancestor]
+    waiting = [*ancestors]
     while waiting:
         new = children.get(waiting.pop(), [])
         found.update(new)

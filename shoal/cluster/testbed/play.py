@@ -36,20 +36,28 @@ def play(
     progress: lifecycle.Progress = lambda _: None,
     log: Log | None = None,
     beside: Beside = lambda _name, _testbed: nullcontext(),
+    on_interrupt: Callable[[Result], None] | None = None,
 ) -> Result:
     """Play a scenario on the named cluster or, without a name, on a temporary one.
 
     ``seed`` determines the random faults of `chaos`. ``progress`` is called while the cluster starts, and
-    ``log`` while a Compose project starts. Without ``log``, Compose's warnings become Python warnings. The
+    ``log`` while a Compose project starts. Without ``log``, Compose's warnings become Python warnings.
+    ``on_interrupt`` gets the result so far before KeyboardInterrupt is raised. The
     cluster is always restored at the end. Raises Unsupported up front if the cluster cannot play this
     scenario, and ClusterError.
     """
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise Unsupported(f"this scenario cannot be played here: {reason}")
     scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
+
+    def timeline(whole: Scenario, testbed: LiveTestbed) -> Timeline:
+        made = Timeline(whole, testbed, seed, emit=emit)
+        made.on_interrupt = on_interrupt
+        return made
+
     with nullcontext(name) if name else own_cluster(scenario, progress) as cluster:
         try:
-            return asyncio.run(_play(scenario, seed, cluster, emit, log, beside))
+            return asyncio.run(_play(scenario, cluster, log, beside, timeline))
         except asyncio.CancelledError:  # by SIGTERM or SIGHUP
             raise KeyboardInterrupt from None
 
@@ -79,7 +87,11 @@ def _own_name() -> str:
 
 
 async def _play(
-    scenario: Scenario, seed: int, name: str, emit: Emit, log: Log | None, beside: Beside
+    scenario: Scenario,
+    name: str,
+    log: Log | None,
+    beside: Beside,
+    timeline: Callable[[Scenario, LiveTestbed], Timeline],
 ) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
@@ -99,4 +111,4 @@ async def _play(
             running = RunningProject(project, testbed, output.log, output.warn)
             testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await Timeline(scenario, testbed, seed, emit=emit).play(project=start)
+        return await timeline(scenario, testbed).play(project=start)

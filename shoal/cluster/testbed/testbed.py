@@ -22,6 +22,7 @@ from shoal.cluster.engine_client import TIMED_OUT, Engine, EngineError
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import ignore_interrupts
 from shoal.cluster.record import ClusterError, ClusterTimedOut, NodeEntry, existing, live
+from shoal.cluster.testbed import attached
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.injected_faults import InjectedFaults
@@ -40,7 +41,8 @@ from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema import model
-from shoal.scenario.worlds.engine_api import NotStarted
+from shoal.scenario.worlds.channel import Channel
+from shoal.scenario.worlds.engine_api import NotStarted, exec_id, new_exec
 from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed
 
@@ -165,6 +167,11 @@ class LiveTestbed:
         )
         self._output.killed(node)
 
+    async def halt(self, nodes: Sequence[str]) -> None:
+        await self._hold_output(*nodes)
+        self._paused |= dict.fromkeys(nodes)
+        await self._signal(lambda: node_processes.freeze(*map(self.entry, nodes)))
+
     async def start(self, node: str) -> None:
         """Start or restart a node, and wait until it answers. Raises Unavailable."""
         await self._disks.going(node)
@@ -187,9 +194,7 @@ class LiveTestbed:
 
     async def pause(self, node: str) -> None:
         await self._disks.going(node)
-        await self._hold_output(node)
-        self._paused[node] = None
-        await self._signal(lambda: node_processes.freeze(self.entry(node)))
+        await self.halt((node,))
 
     async def resume(self, node: str) -> None:
         """Resume a frozen node, and send the heals that it missed. Raises NodeError if a fault remains."""
@@ -200,15 +205,15 @@ class LiveTestbed:
         await self._signal(lambda: node_processes.resume(self.entry(node)))
         await self._faults[node].send_heals()
 
-    async def _hold_output(self, node: str) -> None:
-        """Freeze a node's programs and read their output, so that a kill or pause loses none of it."""
-        if not self._output.must_hold(node):
+    async def _hold_output(self, *nodes: str) -> None:
+        """Freeze the programs of nodes and read their output, so that a kill or pause loses none of it."""
+        if not (held := [*filter(self._output.must_hold, nodes)]):
             return
         try:
-            await self._signal(lambda: node_processes.freeze_programs(self.entry(node)))
-            await self._output.hold(node)
+            await self._signal(lambda: node_processes.freeze_programs(*map(self.entry, held)))
+            await asyncio.gather(*map(self._output.hold, held))
         except asyncio.CancelledError:
-            await self._signal(lambda: node_processes.resume(self.entry(node)))
+            await self._signal(lambda: [node_processes.resume(self.entry(node)) for node in held])
             raise
 
     async def _signal(self, work: Callable[[], Result]) -> Result:
@@ -287,6 +292,10 @@ class LiveTestbed:
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
         return await self._answer(node, lambda: self._engines[node].outcome(container, command, timeout_s))
+
+    async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
+        identity = exec_id(await self._send(node, *new_exec(container, command)))
+        return await attached.attach(self.configs[node].socket_path, identity)
 
     async def output(self, *, others: bool = False) -> Printed:
         if not self._follows:

@@ -33,7 +33,7 @@ NAME = "play"
 CLIENT = "client"
 _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
 """Matches what may be an image name in a Dockerfile: after FROM, --from= or ARG name=."""
-_NAMING = ("container", "containers", "to", "source", "addresses")
+_NAMING = ("container", "containers", "to", "source", "addresses", "runs_in")
 """The fields of a scenario that can name containers."""
 
 Part = TypeVar("Part")

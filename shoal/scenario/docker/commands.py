@@ -83,6 +83,17 @@ class Commands:
             return replace(outcome, text=_BY_ID.sub(lambda found: found[1] + name, outcome.text))
         return Outcome(-1, outcome.text) if any(one.endswith(LOST) for one in outcome.streams) else outcome
 
+    async def succeed(self, name: str, command: tuple[str, ...], within_s: float = 0.0) -> str:
+        """Run a command until it exits with 0, for at most ``within_s``. Return its last error, or ""."""
+        deadline = timeouts.Deadline(within_s)
+        while (outcome := await self.execute(name, command, max(within_s, COMMAND_S), is_own=True)).code:
+            if deadline.is_over():
+                return f"exit code {outcome.code}: " * (outcome.code > 0) + " ".join(
+                    outcome.text[-400:].split()
+                )
+            await self._testbed.sleep_until(self._testbed.now() + timeouts.GAP_S)
+        return ""
+
     async def has_run(self, name: str, outcome: Outcome) -> bool:
         """Return whether a command really ran. If not, its failure says nothing about the network."""
         if outcome.is_late:  # it hangs, or its host does

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal import timeouts
@@ -32,6 +33,15 @@ async def set_up(
         or await _run_containers(scenario, docker)
         or await _create_services(scenario, testbed)
     )
+
+
+async def run_setup(scenario: Scenario, docker: DockerClient) -> str:
+    """Run the commands of `setup` in their order. Return the first error, or ""."""
+    for one in scenario.setup:
+        for name in one.containers:
+            if problem := await docker.succeed(name, one.command, one.within):
+                return f"the setup command {shlex.join(one.command)} fails in {name}: {problem}"
+    return ""
 
 
 async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerClient) -> str:

@@ -22,6 +22,7 @@ from shoal.scenario.schema.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.roles import is_role
+from shoal.scenario.schema.targets import count_of, has_several, with_single_targets
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import Variant
 
@@ -34,16 +35,28 @@ RATE_MIN, RATE_MAX = 0.02, 0.5
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
-    """Return the scenario with its `chaos` entries expanded into timeline steps for this seed."""
+    """Return the scenario with its `chaos` entries expanded into timeline steps for this seed.
+
+    Each of its steps has one target.
+    """
     if not scenario.chaos:
-        return scenario
+        return with_single_targets(scenario, seed)
     steps: list[model.AnyStep] = []
     for number, chaos in enumerate(scenario.chaos):
         steps += _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps()
     steps = [replace(step, id=f"chaos-{number}") for number, step in enumerate(steps)]
     timeline = sorted([*scenario.timeline, *steps], key=lambda step: step.at)
     ids = frozenset(step.id for step in steps)
-    return replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=ids)
+    return with_single_targets(
+        replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=ids), seed
+    )
+
+
+def is_random(scenario: Scenario) -> bool:
+    """Return whether the seed decides something about the faults of a scenario."""
+    return bool(scenario.chaos) or any(
+        has_several(one) or isinstance(one, model.DamageStep) for one in scenario.timeline
+    )
 
 
 class _Drawing:
@@ -78,6 +91,12 @@ class _Drawing:
                 return self._cut(at, lasts, one_way=kind == "one-way")
             case "kill" | "restart" | "lose-files" | "pause":
                 return self._life(kind, at, lasts)
+            case "ring" | "bridge":
+                members = tuple(self._rng.sample(self._targets, len(self._targets)))
+                on, containers = (members, ()) if self._chaos.nodes else ((), members)
+                return PartitionStep(at=at, lasts=lasts, on=on, containers=containers, shape=kind)
+            case "command":
+                return self._command(at, lasts)
         rate = round(self._rng.uniform(RATE_MIN, RATE_MAX), 2)
         late = Seconds(round(self._rng.uniform(0.001, DELAY_S_MAX), 3))
         one = (self._rng.choice(self._targets),)
@@ -113,18 +132,37 @@ class _Drawing:
             return PartitionStep(at=at, lasts=lasts, groups=(cut, rest), one_way=one_way)
         return PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
 
+    def _command(self, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
+        """Return the user's own fault for a random running target; None if none runs."""
+        chaos = self._chaos
+        if not (running := [name for name in self._targets if self._busy_until[name] < at]):
+            return None
+        self._busy_until[name := self._rng.choice(running)] = at + lasts
+        command, undo = (
+            tuple(word.replace("{target}", name) for word in one) for one in (chaos.command, chaos.undo)
+        )
+        lasts = lasts if undo else Seconds()
+        return model.CommandStep(
+            at=at, container=chaos.runs_in or name, command=command, undo=undo, lasts=lasts, optional=True
+        )
+
     def _life(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
-        """Return a step that kills, restarts or pauses a random running target; None if none runs."""
+        """Return a step that kills, restarts or pauses random running targets; None if too few run."""
         running = [name for name in self._targets if self._busy_until[name] < at]
         if not running:
             return None
-        name = self._rng.choice(running)
-        self._busy_until[name] = at + lasts
-        node, container = (name, "") if self._chaos.nodes else ("", name)
+        picks = self._chaos.pick
+        count = count_of(self._rng.choice(picks) if picks[1:] else picks[0], len(self._targets))
+        if count > len(running):
+            return None
+        names = (self._rng.choice(running),) if count == 1 else tuple(self._rng.sample(running, count))
+        self._busy_until |= dict.fromkeys(names, at + lasts)
+        field = "node" if self._chaos.nodes else "container"
+        targets: dict[str, Any] = {f"{field}s": names} if names[1:] else {field: names[0]}
         match kind:
             case "kill":
-                return model.KillStep(at=at, node=node, container=container, lasts=lasts, optional=True)
+                return model.KillStep(at=at, lasts=lasts, optional=True, **targets)
             case "pause":
-                return model.PauseStep(at=at, node=node, container=container, lasts=lasts, optional=True)
+                return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
         loses = kind == "lose-files"
-        return model.RestartStep(at=at, node=node, container=container, loses_files=loses, optional=True)
+        return model.RestartStep(at=at, loses_files=loses, optional=True, **targets)

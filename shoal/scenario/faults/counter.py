@@ -153,6 +153,9 @@ def _of_others(fault: Fault, subject: Subject) -> FaultEffect:
     step, touched = fault.step, fault.touched()
     if isinstance(step, model.DiskStep):
         return _effect(fault, "disk call", touched, _NO_DISK_CALL)
+    if isinstance(step, model.DamageStep | model.CommandStep):
+        unit: Unit = "file" if isinstance(step, model.DamageStep) else "container"
+        return _effect(fault, unit, 0 if fault.warnings else 1, "; ".join(fault.warnings))
     if not isinstance(step, model.LifecycleStep):
         return _effect(fault, "store member", touched, "")
     if fault.warnings:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import asyncio
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import cast
 
@@ -16,10 +18,12 @@ from shoal.scenario.schema import model
 from shoal.scenario.worlds.testbed import Testbed, problem_of
 
 CONFLICT = 409
+UNDO_S = 30.0
+"""How long a failing `undo` is tried again: the system may still be changing its members."""
 
 
 class Lifecycle:
-    """Executes the steps `kill`, `start`, `pause` and `restart`, and records them as faults.
+    """Executes the steps `kill`, `start`, `pause`, `restart` and `command`, and records them as faults.
 
     ``not_returned`` gets the fault and a message if a node or container fails to come back.
     """
@@ -35,6 +39,28 @@ class Lifecycle:
     ) -> None:
         self._testbed, self._docker, self._record, self._counter = testbed, docker, record, counter
         self._tasks, self._not_returned = tasks, not_returned
+        self._halted: dict[str, float] = {}
+        """The nodes that go down together, with the time at which they did."""
+        self._all_down = asyncio.Event()
+        self._all_down.set()
+
+    @asynccontextmanager
+    async def halted(self, nodes: Sequence[str]) -> AsyncIterator[None]:
+        """Stop nodes at one instant. Their kills or pauses follow in the context, and none ends before it."""
+        nodes = [node for node in dict.fromkeys(nodes) if node in self._docker.living]
+        await asyncio.gather(*map(self._look_last, nodes))
+        self._all_down.clear()
+        try:
+            self._halted = dict.fromkeys(nodes, self._testbed.now())
+            await self._testbed.halt(nodes)
+            yield
+        finally:
+            self._halted = {}
+            self._all_down.set()
+
+    async def _look_last(self, node: str) -> None:
+        await self._testbed.inspect_disks(node)
+        await self._counter.read(node)
 
     async def do(self, number: int, step: model.LifecycleStep) -> str:
         """Execute a step, and schedule its undoing if it has `for`. Return an error message, or ""."""
@@ -48,6 +74,24 @@ class Lifecycle:
             self._record.close(fault, "step")
         return refusal
 
+    async def command(self, number: int, step: model.CommandStep) -> str:
+        """Run the user's own fault, and schedule its `undo`. Return an error message, or ""."""
+
+        async def undo() -> None:
+            if problem := await self._docker.succeed(step.container, step.undo, UNDO_S):
+                self._not_returned(fault, f"its undo has failed: {problem}")
+
+        fault = self._record.begin(number, step)
+        if problem := await self._docker.succeed(step.container, step.command):
+            fault.warnings.append(problem)
+            self._record.close(fault, "refusal")
+        elif step.undo:
+            fault.undo = undo
+            self._tasks.start(self._return_at(fault, fault.began + step.lasts), f"undo of step {number}")
+        else:
+            self._record.close(fault, "time")
+        return problem
+
     def faults_of(self, node: str, container: str) -> list[Fault]:
         """Return the kills and pauses of a node or of a container that are in force."""
         return [
@@ -58,11 +102,11 @@ class Lifecycle:
         ]
 
     async def _disturb(self, number: int, step: model.LifecycleStep) -> str:
-        if step.node:
-            await self._testbed.inspect_disks(step.node)
-            await self._counter.read(step.node)
+        if step.node and step.node not in self._halted:
+            await self._look_last(step.node)
         there = [name for name, placed in self._docker.containers.items() if placed.node == step.node]
         fault, lasts = self._record.begin(number, step), model.duration_of(step)
+        fault.began = self._halted.get(step.node, fault.began)
         fault.touched = lambda: len(there) if step.node else 1
         if lasts:  # before the change: the run can be interrupted during it
             fault.undo = partial(self._return, fault, step)
@@ -134,6 +178,7 @@ class Lifecycle:
 
     async def _return_at(self, fault: Fault, at: float) -> None:
         await self._testbed.sleep_until(at)
+        await self._all_down.wait()
         await self._record.undo(fault, "time")
 
     async def _return(self, fault: Fault, step: model.LifecycleStep) -> None:

@@ -4,15 +4,32 @@ from __future__ import annotations
 
 import itertools
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, ClassVar, Literal, NamedTuple, TypeAlias
 
-from shoal.judge import Model
+from shoal.judge import Isolation, Model, Operation, Verdict, linearizable
+from shoal.judge.jepsen import TRANSACTION as TRANSACTION
 from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.results.workload_result import OperationResult
+from shoal.scenario.results.workload_result import Kind, OperationResult
 
 Shape: TypeAlias = Literal["write", "conditional", "value", "values"]
 """What a command prints: an acknowledgement, that or a refusal, at most one number, or any number of them."""
+
+
+class Request(NamedTuple):
+    """What a client asks for."""
+
+    function: str
+    argument: Any = None
+    key: Hashable = None
+
+
+class Judged(NamedTuple):
+    """The verdict on a history, with a sentence for it if the usual one does not fit."""
+
+    verdict: Verdict
+    sentence: str = ""
+    isolation: Isolation | None = None
 
 
 class Missing(NamedTuple):
@@ -30,6 +47,15 @@ class WorkloadModel:
     """The judge's model of a correct object."""
     functions: ClassVar[dict[str, Shape]]
     """The keys of its commands, and what each prints. The first is the first write."""
+    optional: ClassVar[dict[str, Shape]] = {}
+    """The commands that can be left out."""
+    clients: ClassVar[int] = 2
+    """The default number of clients in each container."""
+    keys: ClassVar[int | None] = None
+    """The default of `keys`; None if the model cannot have several, and 0 if it has none by default."""
+    first_key: ClassVar[Hashable] = None
+    """The key of the first read."""
+    judges_isolation: ClassVar[bool] = False
     read: ClassVar[str] = "read"
     """The function that shows what the system keeps; "" if there is none."""
     reads: ClassVar[float] = 0.5
@@ -43,7 +69,16 @@ class WorkloadModel:
     prints_counts: ClassVar[bool] = False
     """Whether a write usually answers with the new size."""
 
-    def __init__(self, rng: random.Random, reads: float | None = None) -> None:
+    def __init__(
+        self,
+        rng: random.Random,
+        reads: float | None = None,
+        *,
+        keys: int = 0,
+        isolation: str = "",
+        has_transactions: bool = False,
+    ) -> None:
+        self.key_count, self.isolation, self.has_transactions = keys, isolation, has_transactions
         self.values: Iterator[int] = itertools.count(1)
         self.latest: int | None = None
         """The value of the last confirmed write."""
@@ -54,11 +89,43 @@ class WorkloadModel:
         """Return what the command of a function can take, beside {client}."""
         return set() if function == cls.read else {"{value}"}
 
-    def next(self, client: str) -> tuple[str, Any]:
-        """Choose the function and the argument of a client's next operation."""
+    def next(self, client: str) -> Request:
+        """Choose a client's next operation."""
         if (self.latest is not None or self.begins_empty) and self._rng.random() < self._reads:
-            return self.read, None
-        return next(iter(self.functions)), next(self.values) if self.has_own_values else 1
+            return Request(self.read)
+        return Request(next(iter(self.functions)), next(self.values) if self.has_own_values else 1)
+
+    def kind_of(self, function: str, argument: Any) -> Kind:
+        """Return whether an operation counts as a read or as a write."""
+        return "read" if function == self.read else "write"
+
+    def keys_of(self, write: OperationResult) -> Sequence[Hashable]:
+        """Return the keys that a write changes."""
+        return (write.key,)
+
+    def final_keys(self, operations: Sequence[OperationResult]) -> list[Hashable]:
+        """Return the keys of the final reads."""
+        return [*dict.fromkeys(key for one in confirmed_writes(operations) for key in self.keys_of(one))]
+
+    def lacking(self, operations: Sequence[OperationResult], reads: Sequence[OperationResult]) -> Missing:
+        """Return the confirmed writes that the final reads of one container lack."""
+        if reads[0].key is None:
+            return self.missing(operations, reads[0])
+        writes: dict[Hashable, list[OperationResult]] = {}
+        for one in operations:
+            for key in self.keys_of(one) if one.kind == "write" else ():
+                writes.setdefault(key, []).append(one)
+        lacked = {id(one): one for read in reads for one in self.missing(writes[read.key], read).writes}
+        return Missing(len(lacked), tuple(lacked.values()))
+
+    @classmethod
+    def in_jepsens_form(cls, history: Sequence[Operation]) -> list[Operation]:
+        """Return the operations with the functions that Jepsen has for this model."""
+        return list(history)
+
+    def judge(self, history: Sequence[Operation]) -> Judged:
+        """Judge all operations, with the final reads if they have all writes."""
+        return Judged(linearizable(history, self.checker(), must_read=True))
 
     def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         """Learn how an operation has ended, and return what to record. ``is_refused``: the system said no."""

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from shoal.judge import Counter, Queue, Set
-from shoal.scenario.models.base import Missing, WorkloadModel, confirmed_writes
+from shoal.judge import Counter, Finding, Operation, Outcome, Queue, Set, Verdict
+from shoal.judge.history import answered
+from shoal.scenario.models.base import Judged, Missing, WorkloadModel, confirmed_writes
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.workload_result import OperationResult
 
@@ -61,6 +62,29 @@ class QueueModel(WorkloadModel):
             f"nobody got {counted(items, 'confirmed item')}, which unknown dequeues may have taken: "
             "give dequeue a pattern in failed, or set reads to 0"
         )
+
+
+class TotalQueueModel(QueueModel):
+    """A queue that delivers each item at least once, in any order."""
+
+    name = "total-queue"
+
+    def judge(self, history: Sequence[Operation]) -> Judged:
+        enqueues = {one.argument: one for one in history if one.function == "enqueue"}
+        dequeues = [one for one in answered(history, self.read) if one.result is not None]
+        for one in dequeues:
+            sent, got = enqueues.get(one.result), f"{one.client} dequeued {one.result} at {one.end:.2f} s"
+            if sent is None or sent.begin > one.end:
+                finding = Finding("value from nowhere", f"{got}, but nobody had enqueued it", one.end, (one,))
+                return Judged(Verdict((finding,)))
+            if sent.outcome is Outcome.FAILED:
+                sentence = f"{got}, although its enqueue had failed"
+                return Judged(
+                    Verdict((Finding("failed write that happened", sentence, one.end, (sent, one)),))
+                )
+        again = counted(len(dequeues) - len({one.result for one in dequeues}), "time")
+        confirmed = counted(len(answered(history, "enqueue")), "confirmed item")
+        return Judged(Verdict(), f"none of {confirmed} was lost; an item came again {again}")
 
 
 def _never_dequeued(operations: Sequence[OperationResult]) -> tuple[OperationResult, ...]:

@@ -2,27 +2,37 @@
 
 from __future__ import annotations
 
-import random
+from collections.abc import Hashable
 from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.judge import Lock
-from shoal.scenario.models.base import WorkloadModel
+from shoal.judge import Lock, Operation
+from shoal.scenario.models.base import Request, WorkloadModel
 from shoal.scenario.results.workload_result import OperationResult
 
 RELEASES_MAX = 2
 """After this many failed releases a client acquires once: the user's `failed` may match "not the holder"."""
+AGAIN = "again"
+"""The argument of an acquire that was granted to a client that may have held the lock."""
+
+
+class _Lock(Lock):
+    """A lock that can be re-entrant."""
+
+    def step(self, state: Any, operation: Operation) -> Hashable:
+        is_again = operation.argument == AGAIN and state == operation.client
+        return state if is_again else super().step(state, operation)
 
 
 class LockModel(WorkloadModel):
     """Each client acquires the lock, and releases it until the lock itself has answered."""
 
-    name, checker, functions = "lock", Lock, {"acquire": "conditional", "release": "conditional"}
+    name, checker, functions = "lock", _Lock, {"acquire": "conditional", "release": "conditional"}
     read, begins_empty = "", False
 
-    def __init__(self, rng: random.Random, reads: float | None = None) -> None:
-        super().__init__(rng, reads)
+    def __init__(self, *given: Any, **options: Any) -> None:
+        super().__init__(*given, **options)
         self._failed: dict[str, int] = {}
         """The clients that may hold the lock, and how many of their releases have failed in a row."""
 
@@ -30,8 +40,8 @@ class LockModel(WorkloadModel):
     def placeholders(cls, function: str) -> set[str]:
         return set()
 
-    def next(self, client: str) -> tuple[str, Any]:
-        return "release" if self._failed.get(client, RELEASES_MAX) < RELEASES_MAX else "acquire", None
+    def next(self, client: str) -> Request:
+        return Request("release" if self._failed.get(client, RELEASES_MAX) < RELEASES_MAX else "acquire")
 
     def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         client, outcome = operation.client, operation.outcome
@@ -40,7 +50,7 @@ class LockModel(WorkloadModel):
             if may_hold or outcome != "failed":
                 self._failed[client] = 0
             if may_hold and outcome == "ok":  # a re-entrant lock grants it to its holder, too
-                return replace(operation, outcome="unknown", said="granted to a client that may have held it")
+                return replace(operation, argument=AGAIN)
         elif outcome == "ok" or is_refused:
             del self._failed[client]
         elif outcome == "failed":

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import Any
 
 from shoal.judge import CasRegister, Register
-from shoal.scenario.models.base import Missing, WorkloadModel, confirmed_writes
+from shoal.scenario.models.base import Missing, Request, WorkloadModel, confirmed_writes
 from shoal.scenario.results.workload_result import OperationResult
 
 
@@ -15,7 +15,22 @@ class RegisterModel(WorkloadModel):
     """Clients write distinct values. A read returns the last one."""
 
     name, functions, begins_empty = "register", {"write": "write", "read": "value"}, False
-    checker = Register
+    checker, keys = Register, 0
+
+    def __init__(self, *given: Any, **options: Any) -> None:
+        super().__init__(*given, **options)
+        self._latest: dict[Hashable, int] = {}
+
+    def next(self, client: str) -> Request:
+        key = self._rng.randint(1, self.key_count) if self.key_count else None
+        if key in self._latest and self._rng.random() < self._reads:
+            return Request(self.read, key=key)
+        return Request("write", next(self.values), key)
+
+    def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
+        if operation.outcome == "ok" and operation.kind == "write":
+            self._latest[operation.key] = operation.value
+        return super().answered(operation, is_refused=is_refused)
 
     def missing(self, operations: Sequence[OperationResult], read: OperationResult) -> Missing:
         """Return the writes that began after the write of the value that was read had ended."""
@@ -35,8 +50,8 @@ class CasRegisterModel(RegisterModel):
     def placeholders(cls, function: str) -> set[str]:
         return {"{value}", "{old}"} if function == "cas" else super().placeholders(function)
 
-    def next(self, client: str) -> tuple[str, Any]:
-        function, value = super().next(client)
-        if function == "write" and self.latest is not None and self._rng.choice((False, True)):
-            return "cas", (self.latest, value)
-        return function, value
+    def next(self, client: str) -> Request:
+        function, value, key = request = super().next(client)
+        if function == "write" and key in self._latest and self._rng.choice((False, True)):
+            return Request("cas", (self._latest[key], value), key)
+        return request

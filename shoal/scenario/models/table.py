@@ -6,7 +6,8 @@ The keys of scenario files and their schema follow from the table.
 from __future__ import annotations
 
 from shoal.scenario.models.base import WorkloadModel
-from shoal.scenario.models.growing import CounterModel, QueueModel, SetModel
+from shoal.scenario.models.growing import CounterModel, QueueModel, SetModel, TotalQueueModel
+from shoal.scenario.models.lists import ListAppendModel, LogModel
 from shoal.scenario.models.lock import LockModel
 from shoal.scenario.models.registers import CasRegisterModel, RegisterModel
 
@@ -17,11 +18,15 @@ _ROWS: tuple[type[WorkloadModel], ...] = (
     SetModel,
     QueueModel,
     LockModel,
+    TotalQueueModel,
+    LogModel,
+    ListAppendModel,
 )
 MODELS = {model.name: model for model in _ROWS}
+_KEYS = {model.name: model.functions | model.optional for model in _ROWS}
 FUNCTIONS = {
-    function: f"A command of: {', '.join(one.name for one in _ROWS if function in one.functions)}."
-    for model in _ROWS
-    for function in model.functions
+    function: f"A command of: {', '.join(name for name in _KEYS if function in _KEYS[name])}."
+    for functions in _KEYS.values()
+    for function in functions
 }
 """The keys of a workload that hold commands, each with its description."""

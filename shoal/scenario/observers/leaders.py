@@ -16,7 +16,7 @@ RIVALS_MAX = 1000
 def rivals(answers: Sequence[Answer], roles: Iterable[str] = ()) -> tuple[Rivals, ...]:
     """Return when two containers both had one of these roles, or both said that they lead."""
     found: list[Rivals] = []
-    sole = {*roles, *_leading(answers, ())}
+    sole = {*roles, *leading(answers, ())}
     holding: dict[str, list[Answer]] = {}
     for answer in sorted(answers, key=lambda one: one.at):
         if answer.ok and (role := f"{answer.watch}={answer.said}") in sole:
@@ -39,7 +39,7 @@ def rivals(answers: Sequence[Answer], roles: Iterable[str] = ()) -> tuple[Rivals
 def two_leaders(answers: Sequence[Answer], roles: Collection[str] = ()) -> str:
     """Return a message if several containers last said that they lead, or have one of ``roles``; else ""."""
     last = {(one.watch, one.container): one for one in answers}.values()
-    for role in _leading(answers, roles):
+    for role in leading(answers, roles):
         names = [one.container for one in last if one.ok and f"{one.watch}={one.said}" == role]
         if len(names) > 1:
             return f"{' and '.join(names)} still have {role}" + (
@@ -48,7 +48,7 @@ def two_leaders(answers: Sequence[Answer], roles: Collection[str] = ()) -> str:
     return ""
 
 
-def _leading(answers: Sequence[Answer], aimed: Collection[str]) -> list[str]:
+def leading(answers: Sequence[Answer], aimed: Collection[str]) -> list[str]:
     """Return the roles of leaders. One that several containers have from the start is one of shards."""
     first = {(one.watch, one.container): one for one in reversed(answers) if one.ok}.values()
     at_first = [f"{one.watch}={one.said}" for one in first]

@@ -97,7 +97,8 @@ class Parties:
         verdict = self.attributed(result.verdict, is_history=True)
         if verdict.findings or not result.verdict.findings:
             return replace(result, verdict=verdict)
-        return replace(result, verdict=verdict, sentence=f"not decided: {verdict.undecided[0]}")
+        basis = result.basis and replace(result.basis, is_excused=True)
+        return replace(result, verdict=verdict, basis=basis, sentence=f"not decided: {verdict.undecided[0]}")
 
     def _is_shoals(self, finding: Finding) -> bool:
         if finding.kind == "invariant":

@@ -14,7 +14,7 @@ from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
-from shoal.scenario.observers.leaders import two_leaders
+from shoal.scenario.observers.leaders import leading, two_leaders
 from shoal.scenario.results.result import Answer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
@@ -69,9 +69,13 @@ class WatchRecorder:
         )
         return Verdict(undecided=(*(f"{what}: {why}" for what, why in self._unanswered.items()), *stopped))
 
-    def unsettled(self) -> str:
-        """Return a message while several containers say that they lead; else ""."""
-        return two_leaders(self.answers, self.sole_roles)
+    async def unsettled(self) -> str:
+        """Return a message while several containers say that they lead; else "". It asks them now."""
+        names = dict.fromkeys(role.partition("=")[0] for role in leading(self.answers, self.sole_roles))
+        asked = (self._ask(name, one) for name in names for one in self.specs[name].containers)
+        return two_leaders(self.answers, self.sole_roles) or two_leaders(
+            [*self.answers, *await asyncio.gather(*asked)], self.sole_roles
+        )
 
     async def _run(self, name: str, container: str) -> None:
         place, key = None, _never(name, container)
@@ -109,7 +113,13 @@ class WatchRecorder:
             found = next(filter(None, map(pattern.search, streams)), None)
             said, is_ok = (found.group(pattern.groups) or "").strip() if found else said, bool(found)
         return Answer(
-            watch=name, container=container, at=at, until=at, said=said[:ANSWER_LENGTH_MAX], ok=is_ok
+            watch=name,
+            container=container,
+            at=at,
+            until=at,
+            said=said[:ANSWER_LENGTH_MAX],
+            ok=is_ok,
+            is_slow=is_slow,
         )
 
     # -- roles ------------------------------------------------------------------------------------

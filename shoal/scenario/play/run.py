@@ -10,7 +10,7 @@ A front end calls ``begin``, then ``do`` for each step that it chooses, then ``f
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -66,7 +66,7 @@ class Run:
         self.tasks = TaskScope(self._crashed)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say)
         self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
-        self.faults = self._executor.record
+        self.faults, self.lifecycle = self._executor.record, self._executor.lifecycle
         self.watches.is_away = self.faults.is_away
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
@@ -167,7 +167,7 @@ class Run:
         if not isinstance(step, model.ExpectStep):
             self.log.say(describe(step))
         try:
-            said = await self._executor.do(number, step)
+            said = await self._executor.do(number, step, self.seed)
         except StepFailed as error:
             problem, said = str(error), error.output
         except Undecided as error:
@@ -300,6 +300,14 @@ class Run:
         self.log.fail("crash", name, f"{name} ended with {error!r}")
         self.crash = error
         self.is_broken.set()
+
+
+async def at_one_instant(run: Run, steps: Mapping[int, model.AnyStep]) -> list[StepResult]:
+    """Execute kills or pauses together, or one step of any kind. No node returns before all are down."""
+    if len(steps) == 1:
+        return [await run.do(number, step) for number, step in steps.items()]
+    async with run.lifecycle.halted([node for one in steps.values() if (node := getattr(one, "node", ""))]):
+        return await asyncio.gather(*(run.do(number, step) for number, step in steps.items()))
 
 
 def _result(number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str) -> StepResult:

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.docker.set_up import set_up
+from shoal.scenario.docker.set_up import run_setup, set_up
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.schema.targets import with_single_targets
 from shoal.scenario.worlds.testbed import Testbed
 
 
 async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
     """Set up a scenario and execute its steps. Return the first error message, or ""."""
-    if problem := await set_up(scenario, testbed, DockerClient(testbed)):
+    docker = DockerClient(testbed)
+    if problem := await set_up(scenario, testbed, docker) or await run_setup(scenario, docker):
         return problem
     await _play(run := Run(model.Scenario(title="", timeline=scenario.timeline), testbed))
     return next((one.sentence for found in run.log.found.values() for one in found.findings), "")
@@ -35,12 +39,16 @@ async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
 async def _play(run: Run) -> bool:
     try:
         await run.begin(is_guest=True)
-        is_whole = await _steps(run, run.scenario)
+        is_whole = await _steps(
+            run, with_single_targets(replace(run.scenario, nodes=len(run.testbed.nodes())), 0)
+        )
         if is_whole:
-            run.log.add(await run.traffic.finish())
+            run.log.add(await run.traffic.finish(run.watches.unsettled))
     finally:
         for fault in reversed(run.faults.in_force()):
-            if isinstance(fault.step, model.LifecycleStep) and model.duration_of(fault.step):
+            if isinstance(fault.step, model.LifecycleStep | model.CommandStep) and model.duration_of(
+                fault.step
+            ):
                 await run.faults.undo(fault, "heal")
         await run.tasks.close()
     if run.crash is not None:

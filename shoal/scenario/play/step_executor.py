@@ -11,6 +11,7 @@ from shoal.scenario.docker.client import DockerClient, error_message, is_done
 from shoal.scenario.docker.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.faults.counter import FaultCounter
+from shoal.scenario.faults.damage import damage
 from shoal.scenario.faults.lifecycle import Lifecycle
 from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.observers.expectations import RETRY_S, Expectations
@@ -60,9 +61,9 @@ class StepExecutor:
         self.record = FaultRecord(testbed.now, docker.containers)
         self.counter = FaultCounter(testbed, docker, self.record)
         self.expectations = Expectations(testbed, docker)
-        self._lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)
+        self.lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)
 
-    async def do(self, number: int, step: model.AnyStep) -> str:
+    async def do(self, number: int, step: model.AnyStep, seed: int = 0) -> str:
         """Execute a step. Return its command's output, or a fault's warnings.
 
         Raises StepFailed, Skipped and Unsupported; Undecided if a watch did not answer in time.
@@ -74,8 +75,13 @@ class StepExecutor:
             case model.HealStep():
                 await self.heal(step)
             case model.LifecycleStep():
-                if (problem := await self._lifecycle.do(number, step)) and step.optional:
+                if (problem := await self.lifecycle.do(number, step)) and step.optional:
                     raise Skipped(problem)
+            case model.CommandStep():
+                if (problem := await self.lifecycle.command(number, step)) and step.optional:
+                    raise Skipped(problem)
+            case model.DamageStep():
+                return await self._damage(number, step, f"{seed}/{step.id}")
             case model.ExpectStep():
                 problem = await self.expectations.check(step)
             case model.WaitStep():
@@ -111,6 +117,13 @@ class StepExecutor:
             fault.expires = self._testbed.now() + step.lasts
         return said
 
+    async def _damage(self, number: int, step: model.DamageStep, seed: str) -> str:
+        fault = self.record.begin(number, step)
+        is_done, said = await damage(step, self._testbed, self._docker, seed)
+        (fault.notes if is_done else fault.warnings).append(said)
+        self.record.close(fault, "time" if is_done else "refusal")
+        return said
+
     async def _inject(self, fault: Fault, step: FaultStep) -> str:
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         warnings = []
@@ -135,7 +148,7 @@ class StepExecutor:
     async def heal(self, heal: model.HealStep) -> None:
         """End the faults that a `heal` names, or all that have `for`. Raises StepFailed."""
         faults = [fault for fault in self.record.in_force() if heal.ends(fault.step)]
-        away = [fault for fault in faults if isinstance(fault.step, model.LifecycleStep)]
+        away = [fault for fault in faults if isinstance(fault.step, model.LifecycleStep | model.CommandStep)]
         try:
             # A frozen node takes no call, so it returns first. A container needs its host, so it is last.
             for fault in away:
@@ -147,7 +160,7 @@ class StepExecutor:
                     if isinstance(fault.step, StoreMemberLostStep):
                         await self._testbed.lose_store_member(fault.step.member, RETURN_S)
                     self.record.close(fault, "heal")
-            for fault in sorted(away, key=lambda one: not getattr(one.step, "node", "")):
+            for fault in sorted(away, key=_undone_after):
                 await self.record.undo(fault, "heal")
         except NodeError as error:
             raise StepFailed(problem_of(error, self._testbed)) from None
@@ -169,7 +182,7 @@ class StepExecutor:
         match step:
             case model.RemoveStep() | model.StopStep():
                 removes = isinstance(step, model.RemoveStep)
-                for fault in self._lifecycle.faults_of("", step.container):
+                for fault in self.lifecycle.faults_of("", step.container):
                     if removes or isinstance(fault.step, model.PauseStep):
                         self.record.close(fault, "step")
                 return await (
@@ -201,6 +214,11 @@ class StepExecutor:
             if self._testbed.now() + RETRY_S > deadline:
                 raise StepFailed(problem, output)
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
+
+
+def _undone_after(fault: Fault) -> tuple[bool, bool]:
+    """Sort nodes first, then containers, and then the commands that run in them."""
+    return not getattr(fault.step, "node", ""), isinstance(fault.step, model.CommandStep)
 
 
 def _lines(text: str) -> str:

@@ -15,15 +15,17 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from shoal import timeouts
+from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import is_restarting
-from shoal.scenario.docker.set_up import StartProject, set_up
+from shoal.scenario.docker.set_up import StartProject, run_setup, set_up
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.observers.recovery_meter import RecoveryMeter
 from shoal.scenario.play.log import Emit, ignore
-from shoal.scenario.play.run import Run
+from shoal.scenario.play.run import Run, at_one_instant
 from shoal.scenario.results.result import SET_UP, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.schema.targets import are_at_once
 from shoal.scenario.schema.variant import Variant
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -46,6 +48,8 @@ class Timeline:
         self._scenario, self._testbed, self._late = scenario, testbed, late
         self._run = run = Run(scenario, testbed, seed, emit)
         self.parties = run.parties
+        self.on_interrupt: Callable[[Result], None] | None = None
+        """Gets the result so far if the run is cancelled."""
         self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
 
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
@@ -55,12 +59,19 @@ class Timeline:
             problem = await set_up(self._scenario, self._testbed, run.docker, project)
             if not problem:
                 await run.recovery.spread()
+                problem = await run_setup(self._scenario, run.docker)
             self._testbed.begin()
             if problem:
                 run.stalls.look_at_load()
                 run.log.fail("step", SET_UP, problem)
             else:
                 is_whole = await self._play_until(until)
+        except asyncio.CancelledError:
+            if self.on_interrupt is not None:
+                await run.tasks.close()
+                run.log.add(Verdict(undecided=("the run was interrupted",)))
+                self.on_interrupt(await run.result(is_cut=True))
+            raise
         finally:
             await run.tasks.close()
         return replace(await run.result(is_cut=not is_whole), recoveries=tuple(self._meter.recoveries))
@@ -100,6 +111,7 @@ class Timeline:
         run, scenario = self._run, self._scenario
         running: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
+        together: dict[int, model.AnyStep] = {}
         shift_s, drawn = 0.0, scenario.drawn or () if isinstance(scenario, Variant) else ()
         for number, written in enumerate(scenario.timeline):
             due = written.at + self._late(written)
@@ -115,7 +127,13 @@ class Timeline:
                 shift_s = self._testbed.now() - due  # slow steps before it count, too
             if step is None:
                 self._meter.step_over(run.log.steps[number][1])
+            else:
+                together[number] = step
+            if not together or any(
+                are_at_once(written, one) for one in scenario.timeline[number + 1 : number + 2]
+            ):
                 continue
+            step = [*together.values()][-1]
             if not isinstance(step, model.ExpectStep):
                 await _all_done(expected_now)  # this step would change what they see
                 expected_now.clear()
@@ -123,7 +141,9 @@ class Timeline:
                 running.append(run.tasks.start(self._do(number, step), f"step {number}"))
                 expected_now += running[-1:] if isinstance(step, model.ExpectStep) and not step.within else ()
             else:
-                await self._do(number, step)
+                for done in await at_one_instant(run, together):
+                    self._meter.step_over(done)
+            together = {}
         await _all_done(running)
         return shift_s
 

@@ -15,7 +15,7 @@ LINES_MAX = 40
 """How many faults a summary lists."""
 
 Unit: TypeAlias = Literal[
-    "packet", "call", "DNS message", "clock reading", "disk call", "container", "node", "store member"
+    "packet", "call", "DNS message", "clock reading", "disk call", "container", "node", "store member", "file"
 ]
 
 

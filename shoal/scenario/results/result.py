@@ -82,6 +82,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     said: str
     ok: bool
     """Its exit code was 0, or the service has all its tasks."""
+    is_slow: bool = False
+    """The command had not ended at its timeout, although its host was running."""
 
     @property
     def subject(self) -> str:

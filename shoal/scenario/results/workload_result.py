@@ -9,6 +9,8 @@ from typing import Any, Literal, TypeAlias
 import msgspec
 
 from shoal.judge import Operation, Outcome, Verdict
+from shoal.judge.isolation.anomalies import Anomaly, steps_of, when
+from shoal.judge.isolation.levels import LEVELS
 
 Kind: TypeAlias = Literal["write", "read"]
 Phase: TypeAlias = Literal["first", "run", "final"]
@@ -40,6 +42,14 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     """Where its command ran."""
     is_unreadable: bool = False
     """Its command exited with 0, and printed neither a response nor an error message."""
+    key: Any = None
+    values: tuple[Any, ...] | None = None
+    """The whole result, where ``result`` has its size. `--json` leaves it out."""
+
+    @property
+    def has_values(self) -> bool:
+        """Whether it is a read whose result is a list."""
+        return self.argument is None and isinstance(self.result, tuple)
 
     @property
     def value(self) -> Any:
@@ -49,8 +59,8 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     def judged(self) -> Operation:
         """Return it as the judge takes it."""
         end = math.inf if self.outcome == "unknown" else self.ended
-        outcome, result = Outcome(self.outcome), self.result
-        return Operation(self.client, self.function, "", self.argument, result, self.began, end, outcome)
+        outcome, result, key = Outcome(self.outcome), self.result, "" if self.key is None else self.key
+        return Operation(self.client, self.function, key, self.argument, result, self.began, end, outcome)
 
 
 class Silence(msgspec.Struct, frozen=True, kw_only=True):
@@ -59,6 +69,48 @@ class Silence(msgspec.Struct, frozen=True, kw_only=True):
     kind: Kind
     began: float
     ended: float
+    is_slow: bool = False
+    """All operations in it have succeeded, but late: it is no outage."""
+
+
+class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One example of an anomaly of transactions."""
+
+    name: str
+    sentence: str
+    is_forbidden: bool
+    """By the level that the system claims."""
+    transactions: tuple[tuple[str, tuple[str, ...]], ...]
+    """Of T1, T2 and so on: who ran it and when, and its steps."""
+    links: tuple[tuple[str, str, str], ...]
+    """For a cycle, from each transaction to the next: the kind of dependency, its key, and a sentence."""
+
+    @classmethod
+    def of(cls, anomaly: Anomaly, level: str) -> AnomalyResult:
+        """Describe an anomaly."""
+        return cls(
+            name=anomaly.name,
+            sentence=anomaly.sentence,
+            is_forbidden=anomaly.name in LEVELS[level],
+            transactions=tuple((when(one), tuple(steps_of(one))) for one in anomaly.operations),
+            links=tuple((*link,) for link in anomaly.links),
+        )
+
+
+class Basis(msgspec.Struct, frozen=True, kw_only=True):
+    """What a verdict rests on, beside the operations. `shoal judge` reads it."""
+
+    containers: tuple[str, ...]
+    isolation: str
+    every_s: float
+    settle_s: float
+    stopped: str
+    has_leftovers: bool
+    has_final_reads: bool
+    down: tuple[str, ...]
+    unsettled: str
+    is_excused: bool = False
+    """Trouble of Shoal or of the machine can explain its findings."""
 
 
 class Risk(msgspec.Struct, frozen=True, kw_only=True):
@@ -95,13 +147,21 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     risks: tuple[Risk, ...] = ()
     notes: tuple[str, ...] = ()
     """What limits the figures, without changing the verdict."""
+    anomalies: tuple[AnomalyResult, ...] = ()
+    allows: tuple[str, ...] = ()
+    """The strongest levels of isolation that the transactions have."""
+    basis: Basis | None = None
 
     def __repr__(self) -> str:
         return f"<{self.name}, {self.verdict.word}: {self.sentence}>"
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
-        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict()))
+        short = (
+            msgspec.structs.replace(one, began=round(one.began, 6), ended=round(one.ended, 6), values=None)
+            for one in self.operations
+        )
+        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict(), operations=(*short,)))
         return {**plain, **self.verdict.as_json()}
 
 
@@ -113,18 +173,26 @@ def silences(operations: Sequence[OperationResult], every_s: float = 0.0) -> Ite
     for kind in KINDS:
         some = [one for one in operations if one.kind == kind and one.phase == "run"]
         some.sort(key=lambda one: one.ended)
-        succeeded, tried = -math.inf, math.inf
+        succeeded, tried, is_slow = -math.inf, math.inf, True
         for one in some:
-            tried = min(tried, one.began)
+            tried, is_slow = min(tried, one.began), is_slow and one.outcome == "ok"
             if one.outcome == "ok" or one is some[-1]:
                 if one.ended - (began := max(succeeded, tried)) >= max(SILENCE_S, 2 * every_s):
-                    yield Silence(kind=kind, began=began, ended=one.ended)
-                succeeded, tried = one.ended, math.inf
+                    yield Silence(
+                        kind=kind, began=round(began, 6), ended=round(one.ended, 6), is_slow=is_slow
+                    )
+                succeeded, tried, is_slow = one.ended, math.inf, True
 
 
 def with_silences(sentence: str, outages: Sequence[Silence]) -> str:
-    """Append the longest time without a write, and the longest without a read, to a sentence."""
+    """Append the longest time without a write, and the longest without a read, to a sentence.
+
+    A slow answer is named only if there was no outage.
+    """
     for kind in KINDS:
-        if longest := max((one.ended - one.began for one in outages if one.kind == kind), default=0.0):
-            sentence += f"; no {kind} succeeded for {longest:.{0 if longest >= 10 else 1}f} s"
+        some = ((not one.is_slow, one.ended - one.began) for one in outages if one.kind == kind)
+        is_outage, longest = max(some, default=(False, 0.0))
+        if longest:
+            what = f"no {kind} succeeded for" if is_outage else f"{kind}s were slow: an answer took"
+            sentence += f"; {what} {longest:.{0 if longest >= 10 else 1}f} s"
     return sentence

@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
+import random
 from typing import TYPE_CHECKING, Annotated, Literal, TypeAlias
 
 import msgspec
 
+from shoal.judge.isolation.levels import LEVELS
+from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import FUNCTIONS, MODELS
+from shoal.scenario.schema.known_clients import KNOWN_CLIENTS, KnownClient
 from shoal.scenario.schema.values import Seconds, Struct, seconds
+
+CLIENTS_MAX = 48
+"""For all workloads of a run together."""
 
 
 class ScenarioCommand(Struct, frozen=True, kw_only=True):
     """The command of an operation, with regular expressions for its output."""
 
-    command: tuple[str, ...]
-    """The program and its arguments. `{value}`, `{old}` and `{client}` in them are replaced."""
+    command: tuple[str, ...] | str
+    """The program and its arguments, or a statement for `client`. `{value}`, `{old}`, `{key}` and `{client}`
+    are replaced."""
     ok: str = ""
     """The operation is confirmed if the command exits with 0, and its output matches this."""
     failed: str = ""
@@ -23,14 +31,47 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
     """Each match, or its group, is a value that a read returns. Output without a match is an empty result
     only if it is blank, or matches `ok`."""
 
+    @property
+    def words(self) -> tuple[str, ...]:
+        """The program and its arguments, or only the statement."""
+        return (self.command,) if isinstance(self.command, str) else self.command
 
-Command: TypeAlias = tuple[str, ...] | ScenarioCommand | None
+
+class ScenarioClient(Struct, frozen=True, kw_only=True):
+    """A program that stays alive, and reads statements from its stdin."""
+
+    command: tuple[str, ...]
+    """The program and its arguments."""
+    echo: str = ""
+    """A statement that makes it print `{mark}` on a line, which ends a reply. Without it, a reply is one
+    line. Shoal knows it for psql, mariadb, mysql, redis-cli and valkey-cli."""
+
+    @property
+    def known(self) -> KnownClient:
+        """What Shoal knows about the program."""
+        return KNOWN_CLIENTS.get(self.command[0].rpartition("/")[2] if self.command else "", KnownClient())
+
+
+class ScenarioSetup(Struct, frozen=True, kw_only=True):
+    """A command that must succeed before the clients and the timeline start."""
+
+    containers: tuple[str, ...]
+    """It runs in each of these containers, one after the other."""
+    command: tuple[str, ...]
+    """The program and its arguments."""
+    within: Seconds = seconds(30.0)
+    """It is tried again until it exits with 0, for at most this time."""
+
+
+Command: TypeAlias = tuple[str, ...] | str | ScenarioCommand | None
 
 if TYPE_CHECKING:
     ModelName: TypeAlias = str
+    Level: TypeAlias = str
     _Commands = Struct
 else:
     ModelName = Literal[("", *MODELS)]
+    Level = Literal[(*LEVELS,)]
     _FIELDS = [
         (name, Annotated[Command, msgspec.Meta(description=text)], None) for name, text in FUNCTIONS.items()
     ]
@@ -45,7 +86,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     to: str = ""
     """A container, a service, or any name or address."""
     every: Seconds | None = None
-    """The least time between two requests; by default 1s, and for each client of a workload 100ms."""
+    """The least time between two requests; by default 1s, for each client of a workload 100ms, and
+    5ms with `client`."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The request: a ping, a DNS query, or an HTTP request."""
     timeout: Seconds | None = None
@@ -56,9 +98,19 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     model: ModelName = ""
     """Clients run the commands for the operations of this model, and their history is judged."""
     clients: int | None = None
-    """The number of clients in each container; by default 2."""
+    """The number of clients in each container; by default 2, and 5 for list-append."""
+    client: tuple[str, ...] | ScenarioClient | None = None
+    """A program that stays alive. Then the commands of the model are statements for its stdin."""
+    keys: int | None = None
+    """How many keys are in use at a time, for `{key}`: by default 5 for list-append. A register can have
+    several, too."""
+    isolation: Level | None = None
+    """The level that the system claims for the transactions of list-append; by default serializable."""
+    recovery: Seconds | None = None
+    """The run fails unless a write succeeds within this time after the last fault."""
     reads: float | None = None
-    """The share of reads among the operations; by default 0.5, and for a set only the final read."""
+    """The share of reads among the operations; by default 0.5, for a log 0.05, and for a set only the final
+    read."""
     settle: Seconds | None = None
     """Writes are lost once the final reads have gained none of them for this long; by default 30s."""
 
@@ -77,7 +129,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     @property
     def every_s(self) -> float:
         """`every`, or its default."""
-        return (0.1 if self.model else 1.0) if self.every is None else self.every
+        return (0.005 if self.client else 0.1 if self.model else 1.0) if self.every is None else self.every
 
     @property
     def timeout_s(self) -> float:
@@ -92,7 +144,18 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     @property
     def clients_each(self) -> int:
         """`clients`, or its default."""
-        return 2 if self.clients is None else self.clients
+        usual = min(MODELS[self.model].clients, max(1, CLIENTS_MAX // max(1, len(self.sources))))
+        return usual if self.clients is None else self.clients
+
+    @property
+    def key_count(self) -> int:
+        """`keys`, or its default; 0 if the commands have no key."""
+        return (MODELS[self.model].keys or 0) if self.keys is None else self.keys
+
+    @property
+    def client_spec(self) -> ScenarioClient | None:
+        """`client` in its long form."""
+        return ScenarioClient(command=self.client) if isinstance(self.client, tuple) else self.client
 
     @property
     def client_count(self) -> int:
@@ -100,9 +163,22 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         return self.clients_each * len(self.sources) if self.model else 0
 
     def command_of(self, function: str) -> ScenarioCommand:
-        """Return the command for a function of its model."""
+        """Return the command for a function of its model. One that is left out has no words."""
         command = getattr(self, function)
-        return command if isinstance(command, ScenarioCommand) else ScenarioCommand(command=command)
+        if command is None and function == "rollback" and self.client_spec and self.client_spec.known.is_sql:
+            command = "rollback"
+        return command if isinstance(command, ScenarioCommand) else ScenarioCommand(command=command or ())
+
+    def has(self, function: str) -> bool:
+        """Return whether it has a command for a function."""
+        return getattr(self, function) is not None
+
+    def new_model(self, rng: random.Random) -> WorkloadModel:
+        """Return an instance of its model."""
+        level, is_framed = self.isolation or "serializable", self.has("begin")
+        return MODELS[self.model](
+            rng, self.reads, keys=self.key_count, isolation=level, has_transactions=is_framed
+        )
 
 
 class ScenarioWatch(Struct, frozen=True, kw_only=True):

@@ -10,8 +10,9 @@ from shoal.scenario.schema.values import Seconds, Struct
 
 ChaosKind: TypeAlias = Literal[
     "partition", "one-way", "kill", "restart", "lose-files", "pause", "delay", "loss", "reorder", "duplicate",
-    "clock-skew", "slow-disk", "full-disk",
+    "clock-skew", "slow-disk", "full-disk", "ring", "bridge", "command",
 ]  # fmt: skip
+Pick: TypeAlias = Literal["one", "minority", "majority", "all"]
 
 
 class ScenarioChaos(Struct, frozen=True, kw_only=True):
@@ -24,7 +25,8 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do")
     """partition: some targets are cut off from the others. one-way: only what they send is lost. kill: a
     target is killed and starts again later. lose-files: a container is replaced by a new one, without its
-    files. slow-disk and full-disk are `disk` steps. The others are named after their steps."""
+    files. slow-disk and full-disk are `disk` steps. ring and bridge are partitions of that `shape`. The
+    others are named after their steps."""
     every: tuple[Seconds, Seconds]
     """The shortest and the longest time from one fault to the next."""
     lasts: tuple[Seconds, Seconds] = msgspec.field(name="for")
@@ -33,3 +35,12 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """No fault begins before this time."""
     until: Seconds
     """All these faults have ended by this time."""
+    pick: tuple[Pick, ...] = ("one",)
+    """How many targets a kill, pause or restart hits at one instant. The seed draws from this list."""
+    command: tuple[str, ...] = ()
+    """For the kind command: what runs in a target container, such as a change of membership. `{target}` is
+    replaced by that container's name."""
+    undo: tuple[str, ...] = ()
+    """What runs when that fault ends."""
+    runs_in: str = ""
+    """The container for `command` and `undo`, if it is not the target."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from shoal.node.chaos.durations import span
 from shoal.scenario.schema import model
 from shoal.scenario.schema import swarm_steps as swarm
@@ -17,7 +19,24 @@ def describe(step: Step) -> str:
         return _expectation(step)
     if isinstance(step, swarm.SwarmStep):
         return (f"{step.on}: " if step.on else "") + _swarm(step)
+    if isinstance(step, model.LifecycleStep) and (several := step.nodes or step.containers):
+        names = f"{several} of the nodes" if isinstance(several, str) else ", ".join(several)
+        names = f"{step.pick} of {names}" if step.pick else names
+        return describe(
+            replace(step, nodes=(), containers=(), **{"node" if step.nodes else "container": names})
+        )
     match step:
+        case model.DamageStep():
+            what = (
+                f"{step.flip:,} of its bits flip"
+                if step.flip
+                else f"its last {step.truncate:,} bytes are cut off"
+            )
+            return f"{step.file} in {step.container} is damaged: {what}"
+        case model.CommandStep():
+            return f"in {step.container}: {' '.join(step.command)}" + f" for {span(step.lasts)}" * bool(
+                step.lasts
+            )
         case model.KillStep():
             what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
             return f"{what} for {span(step.lasts)}" if step.lasts else what

@@ -9,7 +9,7 @@ chaos.proto.
 
 from __future__ import annotations
 
-from typing import Annotated, TypeAlias
+from typing import Annotated, Literal, TypeAlias
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.durations import span
@@ -34,6 +34,9 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     """Which connections are cut: all, those that carried traffic before the fault, or new ones."""
     flap: Seconds = seconds(0.0)
     """The partition alternates between on and off, each for this duration; 0: it stays on."""
+    shape: Literal["ring", "bridge"] | None = None
+    """ring: each node of `on` reaches only its neighbours in that list, which with it are a majority. bridge:
+    the two halves of `on` or `containers` reach only the one in the middle."""
 
     def effect(self) -> kinds.Partition:
         return kinds.Partition(self.mode, self.flows, self.flap)
@@ -41,6 +44,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     def describe(self) -> str:
         sides = [",".join(group) for group in self.groups]
         between = f"{sides[0]} --x--> {' '.join(sides[1:])}" if self.one_way and sides else " | ".join(sides)
+        between = f"as a {self.shape}" if self.shape else between
         return self.effect().describe(f"cut {between}".strip()) + self.effect().manner()
 
 

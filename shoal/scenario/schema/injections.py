@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import Direction, Injection, Scope, cut_from
 from shoal.node.chaos.kinds import Flows, Plane
@@ -36,6 +38,8 @@ def injections(
 
     ``homes`` maps each container to its nodes.
     """
+    if isinstance(step, PartitionStep) and step.shape:
+        step = _shaped(step, nodes)
     for name in step.containers:
         if not set(homes.get(name, ())) & set(step.on or nodes):
             where = f" on {', '.join(step.on)}" if step.on else ""
@@ -72,6 +76,25 @@ def sides(step: FaultStep) -> list[tuple[str, ...]]:
     return [side for side in (step.on, step.peers, *groups) if side]
 
 
+def _shaped(step: PartitionStep, nodes: Sequence[str]) -> PartitionStep:
+    """Return a bridge as the cut between its halves, and a ring with its nodes. Raises InvalidParameter."""
+    if step.groups or step.peers or step.to or step.one_way or (step.on and step.containers):
+        raise InvalidParameter(f"a {step.shape} has one list of members: write only on, or only containers")
+    if step.shape == "ring" and step.containers:
+        raise InvalidParameter("a ring is one of nodes: give each container a node, and write those in on")
+    members, least = step.containers or step.on or (*nodes,), 4 if step.shape == "ring" else 3
+    if len({*members}) < max(least, len(members)):
+        raise InvalidParameter(f"a {step.shape} needs at least {least} members, each named once")
+    if step.shape == "ring":
+        return replace(step, on=members)
+    left, right = members[: len(members) // 2], members[len(members) // 2 + 1 :]
+    return (
+        replace(step, containers=left, to=right)
+        if step.containers
+        else replace(step, on=(), groups=(left, right))
+    )
+
+
 def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
     """Return an error message if a fault's scope can match no traffic on its planes, else ""."""
     direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
@@ -91,6 +114,15 @@ def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
 
 def _ends(step: FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
     """Yield each node that gets the fault, with its peers and the direction."""
+    if isinstance(step, PartitionStep) and step.shape == "ring":
+        size, reach = len(step.on), (len(step.on) // 2 + 1) // 2
+        for place, node in enumerate(step.on):
+            yield (
+                node,
+                tuple(step.on[(place + far) % size] for far in range(reach + 1, size - reach)),
+                step.direction,
+            )
+        return
     if isinstance(step, PartitionStep) and step.groups:
         if GOSSIP_PORT in step.ports and not step.containers:
             raise InvalidParameter(

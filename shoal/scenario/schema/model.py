@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Literal, TypeAlias, Union
 
 import msgspec
 
-from shoal.scenario.schema.background import ScenarioTraffic, ScenarioWatch
-from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.background import ScenarioSetup, ScenarioTraffic, ScenarioWatch
+from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.rules import ScenarioRule
@@ -36,12 +36,18 @@ DURATION_S_MAX = 86_400.0
 
 
 class LifecycleStep(Step, frozen=True, kw_only=True):
-    """The base of the steps that kill, pause, start or restart a node or a single container."""
+    """The base of the steps that kill, pause, start or restart nodes or containers."""
 
     node: str = ""
-    """The node. Give either this or `container`."""
+    """The node. Give one of this, `container`, `nodes` and `containers`."""
     container: str = ""
     """The container."""
+    nodes: tuple[str, ...] | Pick = ()
+    """Several nodes at one instant: a list, or `majority`, `minority` or `all` of the scenario's nodes."""
+    containers: tuple[str, ...] = ()
+    """Several containers at one instant."""
+    pick: Pick | None = None
+    """How many of that list the seed picks; by default all."""
     optional: bool = False
     """If the step is refused, it is reported as not done, and the run does not fail. `chaos` sets this."""
 
@@ -99,6 +105,34 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     def error(self) -> int:
         """The errno of each write and fsync, or 0."""
         return errno.EIO if self.failing else errno.ENOSPC if self.full else 0
+
+
+class DamageStep(Step, tag="damage", frozen=True, kw_only=True):
+    """Bits of a file in a data folder flip, or its end is cut off. Only for real programs."""
+
+    container: str
+    """The container. It can be stopped, but its host must run."""
+    file: str
+    """The absolute path. With `*` or `?`, it is the file with data that was changed last."""
+    flip: int = 0
+    """The number of bits that flip. The seed chooses them."""
+    truncate: int = 0
+    """The number of bytes that the file loses at its end."""
+
+
+class CommandStep(Step, tag="command", frozen=True, kw_only=True):
+    """Your own command is a fault, such as a change of membership."""
+
+    container: str
+    """The container in which it runs."""
+    command: tuple[str, ...]
+    """The program and its arguments. It must exit with 0."""
+    undo: tuple[str, ...] = ()
+    """The command that ends the fault. It is tried for 30 s, until it exits with 0."""
+    lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
+    """`undo` runs after this time."""
+    optional: bool = False
+    """If `command` fails, it is reported as not done, and the run does not fail. `chaos` sets this."""
 
 
 class HealStep(Step, tag="heal", frozen=True, kw_only=True):
@@ -287,6 +321,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The containers that run before the timeline starts."""
     services: dict[str, ScenarioService] = {}
     """The services that run before the timeline starts."""
+    setup: tuple[ScenarioSetup, ...] = ()
+    """Commands that run when all containers do, before the clients and the timeline start."""
     traffic: tuple[ScenarioTraffic, ...] = ()
     """Requests and workloads that run during the whole timeline."""
     watch: dict[str, ScenarioWatch] = {}

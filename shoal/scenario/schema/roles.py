@@ -16,7 +16,7 @@ from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.step import Step
 
 CONTAINER_FIELDS = ("container", "containers", "to", "source")
-NODE_FIELDS = ("node", "on", "peers", "groups")
+NODE_FIELDS = ("node", "nodes", "on", "peers", "groups")
 AnyStep = TypeVar("AnyStep", bound=Step)
 
 

@@ -57,6 +57,8 @@ def disk_faults(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...]
         if isinstance(step, model.DiskStep):
             nodes, containers = ((name,) if name else () for name in (step.node, step.container))
             yield ("timeline", number, "do"), nodes, containers
+        if isinstance(step, model.DamageStep):
+            yield ("timeline", number, "do"), (), (step.container,)
 
 
 def without_data(scenario: model.Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]) -> list[str]:

@@ -20,9 +20,11 @@ from shoal.scenario.schema.rules import wrong_rule
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
+from shoal.scenario.schema.targets import has_several
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import background_problems
 from shoal.scenario.validation.data_folders import disk_faults, without_data, wrong_data
+from shoal.scenario.validation.faults import wrong_chaos, wrong_step
 from shoal.suggestions import suggested
 
 _SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
@@ -80,6 +82,12 @@ class _Names:
             yield from self._service(("services", name), service)
         for number, traffic in enumerate(scenario.traffic):
             yield from self._each(("traffic", number, "from"), traffic.sources, self._containers, "container")
+        for number, setup in enumerate(scenario.setup):
+            yield from self._each(
+                ("setup", number, "containers"), setup.containers, self._containers, "container"
+            )
+            if not (setup.containers and setup.command):
+                yield ("setup", number), "it does nothing: write its containers, and its command"
         for name, watch in scenario.watch.items():
             yield from self._each(
                 ("watch", name, "containers"), watch.containers, self._containers, "container"
@@ -113,7 +121,10 @@ class _Names:
     def _step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
         for path, node in nodes_of(step):
             yield from self._one((*key, *path), node, self._nodes, "node")
-        if isinstance(step, model.LifecycleStep | model.DiskStep):
+        yield from wrong_step(step, key)
+        if isinstance(step, model.LifecycleStep) and has_several(step):
+            yield from self._each((*key, "containers"), step.containers, self._containers, "container")
+        elif isinstance(step, model.LifecycleStep | model.DiskStep):
             yield from self._subject(key, step)
         elif isinstance(container := getattr(step, "container", None), str):
             yield from self._one((*key, "container"), container, self._containers, "container")
@@ -147,20 +158,9 @@ class _Names:
     def _chaos(self, key: Key, chaos: ScenarioChaos) -> Iterator[Problem]:
         yield from self._each((*key, "nodes"), chaos.nodes, self._nodes, "node")
         yield from self._each((*key, "containers"), chaos.containers, self._containers, "container")
-        if bool(chaos.nodes) == bool(chaos.containers):
-            yield key, "random faults need either nodes or containers"
-        if not chaos.kinds:
-            yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
-        targets = {*chaos.nodes, *chaos.containers}
-        if {"partition", "one-way"} & {*chaos.kinds} and len(targets) == 1 and not is_role(*targets):
-            yield (*key, "do"), "a cut needs two sides: name a second node or container"
-        if chaos.nodes and "lose-files" in chaos.kinds:
-            yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
-        for name, (least, most), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
-            if not lowest <= least <= most:
-                yield (*key, name), f"write the shortest and the longest time, from {lowest:g}s: [1s, 5s]"
-        if not 0 <= chaos.begins < chaos.until <= model.DURATION_S_MAX:
-            yield (*key, "until"), f"it ends after its beginning, and within {model.DURATION_S_MAX:g} s"
+        if chaos.runs_in:
+            yield from self._one((*key, "runs_in"), chaos.runs_in, self._containers, "container")
+        yield from wrong_chaos(chaos, key)
 
     def _fault(self, key: Key, step: FaultStep) -> Iterator[Problem]:
         if isinstance(step, PartitionStep):
@@ -217,6 +217,8 @@ def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
             yield from ((("peers", number), name) for number, name in enumerate(step.peers))
             for number, group in enumerate(step.groups if isinstance(step, PartitionStep) else ()):
                 yield from ((("groups", number, place), name) for place, name in enumerate(group))
+        case model.LifecycleStep(nodes=tuple(names)) if names:
+            yield from ((("nodes", number), name) for number, name in enumerate(names))
         case model.LifecycleStep(node=node) | model.DiskStep(node=node) if node:
             yield ("node",), node
         case model.CreateNetworkStep() | model.RemoveNetworkStep():
@@ -262,8 +264,9 @@ def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
         key = ("timeline", number)
         if not isinstance(step, model.LifecycleStep):
             continue
-        if is_role(step.subject):
+        if is_role(step.subject) or has_several(step):
             is_known &= not isinstance(step, model.KillStep) or bool(step.lasts)
+            dead -= {*dead} if isinstance(step, model.StartStep) else set()
             continue
         node = step.subject
         if isinstance(step, model.StartStep):
@@ -333,6 +336,11 @@ def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
         if program.cap_add:
             yield (*key, "cap_add"), f"capabilities have no effect in a simulation: {instead}"
     for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.DamageStep):
+            yield (
+                ("timeline", number, "do"),
+                f"only the data folders of real programs can be damaged: {instead}",
+            )
         if isinstance(step, StoreMemberLostStep):
             yield (
                 ("timeline", number, "do"),

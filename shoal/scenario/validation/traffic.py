@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from shoal.judge.printed import compiled
@@ -9,10 +10,11 @@ from shoal.scenario.models.table import (
     FUNCTIONS,
     MODELS,
 )
+from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
 from shoal.scenario.schema.background import ScenarioTraffic
 
-CLIENTS_MAX = 48
-"""For all workloads of a run together."""
+KEYS_MAX = 1000
+_QUOTED = re.compile(r"""'[^']*'|"[^"]*"|--.*""")
 PLACEHOLDERS = ("{value}", "{old}", "{client}")
 
 
@@ -23,7 +25,7 @@ def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]
     if spec.model:
         yield from _wrong_workload(spec)
         return
-    for key in (*FUNCTIONS, "clients", "reads", "settle"):
+    for key in (*FUNCTIONS, "clients", "reads", "settle", "client", "keys", "isolation", "recovery"):
         if getattr(spec, key) is not None:
             yield (key,), f'"{key}" belongs to a workload: add model, such as "model: set"'
     if not spec.to:
@@ -52,22 +54,57 @@ def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], st
             ("reads",),
             "write a share below 1, such as 0.2" if model.read else f"a {spec.model} has no reads",
         )
+    yield from _wrong_options(spec)
     needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
     for function in FUNCTIONS:
-        if getattr(spec, function) is not None and function not in model.functions:
+        if getattr(spec, function) is not None and function not in model.functions | model.optional:
             yield (function,), f'"{function}" means nothing here: {needs}'
-    for function in model.functions:
-        if getattr(spec, function) is None:
-            yield (), f'"{function}" is missing here: {needs}'
-        else:
+    for function in model.functions | model.optional:
+        if spec.has(function):
             yield from (((function,), reason) for reason in _wrong_command(spec, function))
+        elif function in model.functions:
+            yield (), f'"{function}" is missing here: {needs}'
+
+
+def _wrong_options(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    model, client = MODELS[spec.model], spec.client_spec
+    if spec.keys is not None and model.keys is None:
+        yield ("keys",), f"a {spec.model} has no keys: leave this out"
+    elif spec.keys is not None and not 1 <= spec.keys <= KEYS_MAX:
+        yield ("keys",), f"a workload has 1 to {KEYS_MAX} keys"
+    if spec.isolation and not model.judges_isolation:
+        yield ("isolation",), f"a {spec.model} has no transactions: write model: list-append"
+    if client is not None and not client.command:
+        yield ("client",), "a command has at least the name of a program"
+    if client is not None and client.echo and "{mark}" not in client.echo:
+        yield ("client", "echo"), "it must print {mark}, as in: print('{mark}')"
+    given = [function for function in model.optional if spec.has(function)]
+    if given and not {"begin", "commit"} <= {*given}:
+        yield (given[0],), "a transaction needs both begin and commit"
+    if given and client is None:
+        yield (given[0],), "a transaction needs a program that stays alive: add client, as in client: [psql]"
+
+
+def _wrong_statement(spec: ScenarioTraffic, statement: tuple[str, ...] | str) -> Iterator[str]:
+    if (client := spec.client_spec) is None:
+        if isinstance(statement, str):
+            yield "write a list of the program and its arguments, or add a client that reads this from stdin"
+    elif not isinstance(statement, str):
+        yield "with client, write the statement as one text in quotes, not as a list"
+    elif "\n" in statement.strip() and not (client.echo or client.known.echo):
+        yield "a client without echo gets one line for each call"
+    elif client.known.is_sql and (bare := _QUOTED.sub("", statement)).count("(") != bare.count(")"):
+        yield "its parentheses do not match, so the client would wait for more"
 
 
 def _wrong_command(spec: ScenarioTraffic, function: str) -> Iterator[str]:
     command, model = spec.command_of(function), MODELS[spec.model]
-    if not command.command:
+    if not "".join(command.words).strip():
         yield "a command has at least the name of a program"
-    has = {name for name in PLACEHOLDERS if any(name in word for word in command.command)}
+    yield from _wrong_statement(spec, command.command)
+    if spec.key_count and function in model.functions and not any("{key}" in word for word in command.words):
+        yield f'{function} needs "{{key}}", because the workload has several keys'
+    has = {name for name in PLACEHOLDERS if any(name in word for word in command.words)}
     values = model.placeholders(function)
     for name in sorted(has - values - {"{client}"}):
         yield f"{function} has no {name}"

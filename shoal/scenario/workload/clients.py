@@ -1,9 +1,6 @@
-"""Runs the clients of a workload: each runs the user's commands, one after the other, and records them.
+"""Runs the clients of a workload: each does one operation after the other.
 
-    first read: is it empty? --> clients, during the timeline --> all faults end --> final reads
-
-All times are from the testbed's clock, taken before a command is sent and after its exit code has arrived. So
-an operation took effect within its recorded time, whatever the clocks and the load of the hosts are.
+first read: is it empty? --> clients, during the timeline --> all faults end --> final reads
 """
 
 from __future__ import annotations
@@ -13,39 +10,36 @@ import itertools
 import json
 import math
 import random
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Hashable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import TypeAlias
 
-from msgspec import structs
-
-from shoal.judge import Outcome as Known
-from shoal.judge.history import Timestamps
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, ok
-from shoal.scenario.docker.commands import COMMAND_S, NO_ANSWER
 from shoal.scenario.faults.record import FaultRecord
-from shoal.scenario.models.table import MODELS
-from shoal.scenario.results.workload_result import OperationResult, Phase, WorkloadResult
+from shoal.scenario.models.base import Request
+from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.replies import Counts, Reply, reply_of
-from shoal.scenario.workload.verdict import FinalReads, Recording, judge_workload
-from shoal.scenario.worlds.testbed import Outcome, Testbed
+from shoal.scenario.workload.operations import NEW_KEY, Client, Operations
+from shoal.scenario.workload.programs import Commands, Session
+from shoal.scenario.workload.recording import FinalReads, Recording
+from shoal.scenario.workload.verdict import judge_workload
+from shoal.scenario.worlds.testbed import Testbed
 
 OPERATIONS_MAX = 200_000
 ELEMENTS_MAX = 10_000_000
 """For all reads of a set together. At either limit the clients stop, and the workload is undecided."""
 OPEN_MAX = 96
-"""For the commands of all clients of a run. Docker cannot end a command, so one outlives its timeout."""
-SAID_MAX = 200
-FINAL_READ_S = 10.0
-"""The least timeout of a final read, which can be large."""
+"""For the programs of all clients of a run that have outlived their timeout."""
 ROUND_S = 0.5
 """The pause between two rounds of final reads."""
 BLOCK, BLOCKS = 1_000_000, 2_000
 """A run that needs values of its own draws one of these blocks. They fit into a signed 32-bit column."""
-NEW_KEY = "use a new key or table"
 PAUSED = "clients paused while too many commands hung, which can lengthen the times without success"
+
+Unsettled: TypeAlias = Callable[[], Awaitable[str]]
+"""Returns why the system is not in its final state yet, or ""."""
 
 
 class Workload:
@@ -64,20 +58,16 @@ class Workload:
         self.is_scripted = False
         """Whether a script finishes it, and judges its result."""
         self._testbed, self._docker, self._faults, self._tasks = testbed, docker, faults, tasks
-        self._rng, self._timestamps = random.Random(seed), Timestamps(testbed.now)
-        self._model = model = MODELS[spec.model](self._rng, spec.reads)
+        self._rng = random.Random(seed)
+        self._model = model = spec.new_model(self._rng)
         self._recording = Recording(spec, model, spec.name, testbed.now(), testbed.now())
-        self._operations = self._recording.operations
-        self._counts = {
-            name: Counts(are_usual=model.prints_counts, servers=len(spec.sources)) for name in model.functions
-        }
-        self._own_values: range | None = None
-        """The values that this run writes, if it could not see that the system begins empty."""
-        self._elements = 0
-        self._open: dict[str, set[asyncio.Task[None]]] = {}
-        """The commands that still run, by client."""
-        self._is_stopping = asyncio.Event()
-        self._has_stopped = asyncio.Event()
+        self._operations = Operations(self._recording, testbed.now)
+        self._clients: dict[str, Client] = {}
+        self._is_stopping, self._has_stopped, self._is_over = (
+            asyncio.Event(),
+            asyncio.Event(),
+            asyncio.Event(),
+        )
 
     def tell_apart(self, others: Collection[Workload]) -> None:
         """Add a number to the name if other workloads have the same model and containers."""
@@ -87,30 +77,143 @@ class Workload:
     async def run(self, all_clients: Callable[[], int]) -> None:
         """Run the clients until ``finish``. ``all_clients`` counts them in all workloads of the run."""
         try:
-            if self._model.begins_empty:
-                await self._first_read()
-            containers = [name for _ in range(self.spec.clients_each) for name in self.spec.sources]
-            await asyncio.gather(*(self._client(*pair, all_clients) for pair in enumerate(containers)))
+            try:
+                if self._model.begins_empty:
+                    await self._first_read()
+                containers = [name for _ in range(self.spec.clients_each) for name in self.spec.sources]
+                await asyncio.gather(*(self._work(*pair, all_clients) for pair in enumerate(containers)))
+            finally:
+                self._recording.ended = self._testbed.now()
+                self._has_stopped.set()
+            for client in self._clients.values():  # its server may have restarted since its last call
+                client.program.replace()
+            await self._is_over.wait()
         finally:
-            self._recording.ended = self._testbed.now()
-            self._has_stopped.set()
+            for client in self._clients.values():
+                client.program.close()
 
-    async def finish(self, unsettled: Callable[[], str], say: Callable[[str], None]) -> None:
-        """Stop the clients, and read until all is there, or the reads have gained nothing for `settle`.
-
-        ``unsettled`` returns why the system is not in its final state yet, or "".
-        """
+    async def finish(self, unsettled: Unsettled, say: Callable[[str], None]) -> Verdict:
+        """Stop the clients, and do the final reads. Return the verdict of the rule `recovery`."""
+        recovered = Verdict() if self.spec.recovery is None else await self._recovery(self.spec.recovery)
         self._is_stopping.set()
         await self._has_stopped.wait()
-        if not self._model.read or self._model.latest is None or self._recording.has_leftovers:
-            return
+        if self._model.read and self._model.latest is not None and not self._recording.has_leftovers:
+            await self._settle(unsettled, say)
+        self._is_over.set()
+        return recovered
+
+    def result(self) -> WorkloadResult:
+        """Judge what has been recorded."""
+        faults = (one for one in self._faults.faults.values() if one.began >= self._recording.began)
+        failures = [bool(one.losses) for one in faults if one.losses is not None]
+        return judge_workload(replace(self._recording, power_failures=failures))
+
+    # -- the clients ------------------------------------------------------------------------------
+
+    def _client(self, name: str, container: str) -> Client:
+        if name not in self._clients:
+            program = (
+                Commands(container, self._docker, self._tasks)
+                if (alive := self.spec.client_spec) is None
+                else Session(container, alive, self._docker, self._testbed)
+            )
+            self._clients[name] = Client(name, container, program)
+        return self._clients[name]
+
+    async def _work(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
+        spec = self.spec
+        name = f"{container}/{number // len(spec.sources) + 1}" if spec.clients_each > 1 else container
+        client, every_s = self._client(name, container), spec.every_s
+        at = self._testbed.now() + every_s * number / spec.client_count
+        while await self._goes_on(at):
+            at = max(at + every_s, self._testbed.now())
+            if (hanging := client.program.hanging()) and hanging >= OPEN_MAX // all_clients():
+                self._recording.notes[PAUSED] = None
+                at = max(at, self._testbed.now() + ROUND_S / 10)
+            else:
+                await self._operations.do(client, self._model.next(name))
+
+    async def _first_read(self) -> None:
+        """Make sure that data of an earlier run can neither hide a loss nor pass for a wrong result.
+
+        If the read fails, a set or queue gets values of its own. A counter has none, so it reads again.
+        """
+        operations, model = self._operations, self._model
+        for container in itertools.cycle(self.spec.sources):
+            request = Request(model.read, key=model.first_key)
+            read = await operations.do(self._client(container, container), request, "first")
+            if read.outcome == "ok":
+                if read.result:
+                    operations.stop_for_leftovers(
+                        f"the {self.spec.model} is not empty before the first write: {NEW_KEY}"
+                    )
+                return
+            if model.has_own_values:
+                # Not from the seed: the earlier run may have had the same.
+                rng = random.SystemRandom() if self._testbed.world == "live" else self._rng
+                start = BLOCK * rng.randint(1, BLOCKS)
+                operations.own_values, model.values = range(start, start + BLOCK), itertools.count(start + 1)
+                return
+            if not await self._goes_on(self._testbed.now() + ROUND_S / 2):
+                operations.stop_for_leftovers(
+                    f'no read showed that the {self.spec.model} begins at 0, "{read.said}": '
+                    "create it in `setup`"
+                )
+                return
+
+    async def _goes_on(self, at: float) -> bool:
+        """Wait until a client's next turn. Return False as soon as it must stop."""
+        while not self._is_stopping.is_set() and (now := self._testbed.now()) < at:
+            await self._testbed.sleep_until(min(at, now + ROUND_S))
+            if at <= now + ROUND_S:
+                break
+        if len(self._recording.operations) >= OPERATIONS_MAX or self._operations.elements >= ELEMENTS_MAX:
+            self._recording.stopped = self._recording.stopped or (
+                f"the clients stopped at {self._testbed.now():.1f} s, at the limit of {OPERATIONS_MAX:,} "
+                f"operations or {ELEMENTS_MAX:,} values read: make every longer, or reads smaller"
+            )
+        return not (self._is_stopping.is_set() or self._recording.stopped)
+
+    async def _recovery(self, limit_s: float) -> Verdict:
+        """Let the clients go on until a write has succeeded after the last fault, or it is too late."""
+        recording, faults = self._recording, self._faults.faults.values()
+        ends = [one.began if one.ended is None else one.ended for one in faults if one.why != "refusal"]
+        if (since := max(ends, default=-math.inf)) < recording.began:
+            return Verdict(undecided=(f"{recording.name}: `recovery` was not tested, for lack of a fault",))
+        while True:
+            writes = [one for one in recording.operations if one.kind == "write" and one.began >= since]
+            first = min((one.ended for one in writes if one.outcome == "ok"), default=math.inf)
+            if first <= since + limit_s:
+                recording.notes[f"writes succeeded again {first - since:.1f} s after the last fault"] = None
+                return Verdict()
+            if recording.stopped or self._testbed.now() >= since + limit_s:
+                break
+            await self._testbed.sleep_until(min(since + limit_s, self._testbed.now() + ROUND_S))
+        late = f"within {limit_s:g} s after the last fault, which ended at {since:.1f} s"
+        if recording.stopped or not any(one.began < since + limit_s for one in writes):
+            return Verdict(undecided=(f"{recording.name}: no client tried to write {late}",))
+        sentence = f"{recording.name}: no write succeeded {late}"
+        return Verdict((Finding("traffic", sentence, since + limit_s, subject=recording.name),))
+
+    # -- the final reads --------------------------------------------------------------------------
+
+    async def _settle(self, unsettled: Unsettled, say: Callable[[str], None]) -> None:
+        """Read until all is there, or the reads have gained nothing for `settle`."""
+        operations = self._recording.operations
+        keys, earlier = self._model.final_keys(operations), len(operations)
         deadline, fewest, has_said = self._testbed.now() + self.spec.settle_s, math.inf, False
         while True:
-            began, final = self._testbed.now(), await self._final_reads(unsettled)
+            if keys[1:]:  # only the last round is judged, and each can have thousands of reads
+                del operations[earlier:]
+            began, reason = self._testbed.now(), await unsettled()
+            reads = await asyncio.gather(*(self._final_reads(name, keys) for name in self.spec.sources))
+            silent = [some[0].container for some in reads if some[-1].outcome != "ok"]
+            down = [name for name in silent if await self._is_down(name)]
+            final = FinalReads.of(reads, down, reason or await unsettled())
             if self._recording.has_leftovers:
                 return
             now = self._testbed.now()
-            lacking = sum(self._model.missing(self._operations, one).number for one in final.answers.values())
+            lacking = sum(self._model.lacking(operations, some).number for some in final.answers.values())
             if final.is_whole and lacking < fewest:
                 deadline, fewest = now + self.spec.settle_s, lacking
             if began >= deadline or (final.is_whole and not lacking and not final.differing):
@@ -121,160 +224,21 @@ class Workload:
                 has_said = True
             await self._testbed.sleep_until(now + ROUND_S)
 
-    def result(self) -> WorkloadResult:
-        """Judge what has been recorded."""
-        faults = (one for one in self._faults.faults.values() if one.began >= self._recording.began)
-        failures = [bool(one.losses) for one in faults if one.losses is not None]
-        return judge_workload(replace(self._recording, power_failures=failures))
-
-    # -- the clients ------------------------------------------------------------------------------
-
-    async def _client(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
-        spec = self.spec
-        client = f"{container}/{number // len(spec.sources) + 1}" if spec.clients_each > 1 else container
-        running = self._open.setdefault(client, set())
-        at = self._testbed.now() + spec.every_s * number / spec.client_count
-        while await self._goes_on(at):
-            at = max(at + spec.every_s, self._testbed.now())
-            if len(running) >= max(1, OPEN_MAX // all_clients()):
-                self._recording.notes[PAUSED] = None
-                at = max(at, self._testbed.now() + ROUND_S / 10)
-            else:
-                await self._do(client, container, *self._model.next(client))
-
-    async def _first_read(self) -> None:
-        """Make sure that data of an earlier run can neither hide a loss nor pass for a wrong result.
-
-        If the read fails, a set or queue gets values of its own. A counter has none, so it reads again.
-        """
-        for container in itertools.cycle(self.spec.sources):
-            read = await self._do(container, container, self._model.read, phase="first")
-            if read.outcome == "ok":
-                if read.result:
-                    self._stop_for_leftovers(
-                        f"the {self.spec.model} is not empty before the first write: {NEW_KEY}"
-                    )
-                return
-            if self._model.has_own_values:
-                # Not from the seed: the earlier run may have had the same.
-                rng = random.SystemRandom() if self._testbed.world == "live" else self._rng
-                start = BLOCK * rng.randint(1, BLOCKS)
-                self._own_values, self._model.values = range(start, start + BLOCK), itertools.count(start + 1)
-                return
-            if not await self._goes_on(self._testbed.now() + ROUND_S / 2):
-                self._stop_for_leftovers(
-                    f'no read showed that the {self.spec.model} begins at 0, "{read.said}": '
-                    "create it in a step at 0s"
-                )
-                return
-
-    def _check_values(self, result: int | tuple[int, ...] | None) -> None:
-        """Stop the clients if a read has values of an earlier run."""
-        if self._own_values is not None and result is not None:
-            values = result if isinstance(result, tuple) else (result,)
-            if old := [value for value in values if value not in self._own_values]:
-                self._stop_for_leftovers(
-                    f"the {self.spec.model} has {old[0]}, which this run did not write: {NEW_KEY}"
-                )
-
-    def _stop_for_leftovers(self, reason: str) -> None:
-        self._recording.has_leftovers, self._recording.stopped = True, reason
-
-    async def _goes_on(self, at: float) -> bool:
-        """Wait until a client's next turn. Return False as soon as it must stop."""
-        while not self._is_stopping.is_set() and (now := self._testbed.now()) < at:
-            await self._testbed.sleep_until(min(at, now + ROUND_S))
-            if at <= now + ROUND_S:
+    async def _final_reads(self, container: str, keys: Sequence[Hashable]) -> list[OperationResult]:
+        """Read each key until one fails. If reads take items, read until none is left, or too many came."""
+        client, model = self._client(container, container), self._model
+        reads: list[OperationResult] = []
+        for key in keys:
+            for _ in range(len(self._recording.operations) if model.read_takes else 1):
+                read = await self._operations.do(client, Request(model.read, key=key), "final")
+                if read.result is None:
+                    break
+            if read.outcome != "ok" and reads:  # one failure is not to spoil the reads of many keys
+                read = await self._operations.do(client, Request(model.read, key=key), "final")
+            reads.append(read)
+            if read.outcome != "ok":
                 break
-        if len(self._operations) >= OPERATIONS_MAX or self._elements >= ELEMENTS_MAX:
-            self._recording.stopped = self._recording.stopped or (
-                f"the clients stopped at {self._testbed.now():.1f} s, at the limit of {OPERATIONS_MAX:,} "
-                f"operations or {ELEMENTS_MAX:,} values read: make every longer, or reads smaller"
-            )
-        return not (self._is_stopping.is_set() or self._recording.stopped)
-
-    async def _do(
-        self, client: str, container: str, function: str, argument: Any = None, phase: Phase = "run"
-    ) -> OperationResult:
-        """Run one command, and record it as an operation."""
-        command, counts, place = self.spec.command_of(function), self._counts[function], len(self._operations)
-        began = self._timestamps.take(is_end=False)
-        operation = OperationResult(
-            client=client,
-            container=container,
-            function=function,
-            kind="read" if function == self._model.read else "write",
-            argument=argument,
-            began=began,
-            ended=began,
-            outcome="unknown",
-            said="the run ended first",
-            phase=phase,
-        )
-        self._operations.append(operation)
-        counts.unconfirmed += 1
-        old, value = str(argument[0] if isinstance(argument, tuple) else None), str(operation.value)
-        words = tuple(
-            word.replace("{value}", value).replace("{old}", old).replace("{client}", client)
-            for word in command.command
-        )
-        timeout_s = (
-            max(self.spec.timeout_s, FINAL_READ_S, self.spec.settle_s)
-            if phase == "final"
-            else self.spec.timeout_s
-        )
-        ended = await self._execute(client, container, words, timeout_s)
-        reply = counts.checked(reply_of(self._model.functions[function], command, ended.code, *ended.streams))
-        reply = Reply(Known.FAILED) if ended.is_unsent else reply
-        said = (
-            " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX] or f"nothing, with exit code {ended.code}"
-        )
-        operation = structs.replace(
-            operation,
-            result=reply.result,
-            ended=max(began, self._timestamps.take(is_end=True)),
-            outcome=reply.outcome.value,
-            said="" if reply.outcome is Known.OK else said,
-            is_unreadable=reply.is_unreadable,
-        )
-        self._check_values(reply.result)
-        self._elements += len(reply.result) if isinstance(reply.result, tuple) else 0
-        self._operations[place] = self._model.answered(operation, is_refused=reply.is_refusal)
-        return self._operations[place]
-
-    async def _execute(
-        self, client: str, container: str, words: tuple[str, ...], timeout_s: float
-    ) -> Outcome:
-        """Run a command. After the timeout it goes on, and counts as open until it ends."""
-        ends: list[Outcome] = []
-
-        async def execute() -> None:
-            ends.append(await self._docker.execute(container, words, COMMAND_S))
-
-        if self._tasks.is_closed:  # the run ends early, and has cancelled this client's last command first
-            raise asyncio.CancelledError
-        running = self._open.setdefault(client, set())
-        running.add(task := self._tasks.start(execute(), f"a command of {client}"))
-        task.add_done_callback(running.discard)
-        await asyncio.wait([task], timeout=timeout_s)
-        return ends[0] if ends else Outcome(-1, f"{NO_ANSWER} {timeout_s:g} s")
-
-    # -- the final reads --------------------------------------------------------------------------
-
-    async def _final_reads(self, unsettled: Callable[[], str]) -> FinalReads:
-        reason = unsettled()
-        last = {one.container: one for one in await asyncio.gather(*map(self._final_read, self.spec.sources))}
-        answers = {name: one for name, one in last.items() if one.outcome == "ok"}
-        down = tuple([name for name in last if name not in answers and await self._is_down(name)])
-        silent = {name: one.said for name, one in last.items() if name not in (*answers, *down)}
-        return FinalReads(answers, silent, down, reason or unsettled())
-
-    async def _final_read(self, container: str) -> OperationResult:
-        """Read once. If reads take items, read until none is left, or more came than there can be."""
-        for _ in range(len(self._operations) if self._model.read_takes else 1):
-            if (read := await self._do(container, container, self._model.read, phase="final")).result is None:
-                break
-        return read
+        return reads
 
     async def _is_down(self, name: str) -> bool:
         """Return whether a container is known to be removed, to have exited, or to have lost its host."""

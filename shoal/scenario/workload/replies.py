@@ -21,6 +21,7 @@ HTTP_STATUSES = range(100, 600)
 _COUNT = r"[1-9][0-9]{0,17}"
 _ACKNOWLEDGEMENT = re.compile(
     rf"OK|ok|SUCCESS|true|t|(\(integer\) |INSERT 0 |UPDATE |DELETE |MERGE )?{_COUNT}|BEGIN|COMMIT|SET"
+    r"|START TRANSACTION"
 )
 _REFUSAL = re.compile(r"FAILURE|false|f|\(nil\)|(\(integer\) |INSERT 0 |UPDATE |DELETE )?0")
 _ERROR = re.compile(r"^[A-Z]{3,}:? +[A-Za-z]|(?i:\b(error|fatal|refused|timeout|timed out)\b)", re.MULTILINE)
@@ -32,7 +33,9 @@ _WARNING = re.compile(
 """Matches a message that may or may not make an answer void. The user's `ok` decides."""
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 _SEPARATORS = re.compile(r'[\s,\[\]"]+')
-_NOTHING = ("(nil)", "null", "(empty array)")
+_ARRAY = re.compile(r"\{([0-9,]+)\}\s*")
+"""Matches an array of PostgreSQL."""
+_NOTHING = ("(nil)", "null", "NULL", "(empty array)")
 
 
 class Reply(NamedTuple):
@@ -105,6 +108,11 @@ def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, std
     return reply or Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))
 
 
+def is_error(text: str) -> bool:
+    """Return whether a reply has the word "error" in some case."""
+    return "error" in text.lower()
+
+
 def _matches(pattern: str, stdout: str, stderr: str) -> bool:
     texts = (stdout, stderr) if stdout and stderr else (stdout or stderr,)
     return any(map(compiled(pattern, by_line=True, groups_max=None).search, texts))
@@ -115,6 +123,8 @@ def _written(shape: Shape, text: str) -> Reply | None:
     # An empty line is not the same as no output: it is how redis-cli prints nil.
     if all(map(_ACKNOWLEDGEMENT.fullmatch, lines)) and (lines or (shape == "write" and not text)):
         return Reply(Outcome.OK, number=max(map(int, filter(_NUMBER.fullmatch, lines)), default=0))
+    if lines == ["ROLLBACK"]:  # PostgreSQL's answer to the commit of a transaction that it has aborted
+        return Reply(Outcome.FAILED)
     if shape == "conditional" and text and len(lines) <= 1 and all(map(_REFUSAL.fullmatch, lines)):
         return Reply(Outcome.FAILED, is_refusal=True)
     return None
@@ -129,7 +139,8 @@ def _read(shape: Shape, command: ScenarioCommand, text: str) -> Reply | None:
         if not command.ok and (not words or _ERROR.search(text)):
             return None  # an error reply would look like an empty or a short result
     else:
-        words = [word for word in _SEPARATORS.split(text) if word]
+        array = _ARRAY.fullmatch(text)
+        words = [word for word in _SEPARATORS.split(array[1] if array else text) if word]
     if not all(map(_NUMBER.fullmatch, words)) or (shape == "value" and len(words) > 1):
         return None
     numbers = tuple(map(int, words))

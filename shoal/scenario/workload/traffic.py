@@ -13,7 +13,7 @@ from shoal.scenario.docker.commands import last_line
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.clients import Unsettled, Workload
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 OPEN_MAX = 64
@@ -90,15 +90,14 @@ class Traffic:
             count += 1
             await self._testbed.sleep_until(begun + count * spec.every_s)
 
-    async def finish(
-        self, unsettled: Callable[[], str] = lambda: "", say: Callable[[str], None] = lambda _: None
-    ) -> Verdict:
+    async def finish(self, unsettled: Unsettled, say: Callable[[str], None] = lambda _: None) -> Verdict:
         """Stop sending, and await the requests that `may_lose` counts. Skipped ones may make it undecided.
 
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
         self._sending.clear()
-        await asyncio.gather(*(one.finish(unsettled, say) for one in self.workloads if not one.is_scripted))
+        finishing = (one.finish(unsettled, say) for one in self.workloads if not one.is_scripted)
+        recovered = sum(await asyncio.gather(*finishing), Verdict())
         undecided = []
         for number, spec in self._limited.items():
             while self._open[number]:
@@ -109,7 +108,7 @@ class Traffic:
                     f"{spec.name}: {left_out:,} requests were not sent, because {OPEN_MAX} still waited "
                     "for their answers: choose a longer time for every"
                 )
-        return Verdict(undecided=tuple(undecided))
+        return recovered + Verdict(undecided=tuple(undecided))
 
     async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
         at = self._testbed.now()

@@ -8,68 +8,29 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from shoal.judge import Finding, Operation, Verdict, linearizable
-from shoal.scenario.models.base import Missing, WorkloadModel, confirmed_writes
+from shoal.judge import Finding, Operation, Verdict
+from shoal.judge.isolation.anomalies import steps_of
+from shoal.scenario.models.base import TRANSACTION, Missing, confirmed_writes
 from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.results.workload_result import OperationResult, WorkloadResult, silences, with_silences
-from shoal.scenario.schema.background import ScenarioTraffic
-
-
-@dataclass(frozen=True, slots=True)
-class FinalReads:
-    """One round of final reads, by container."""
-
-    answers: dict[str, OperationResult] = field(default_factory=dict)
-    silent: dict[str, str] = field(default_factory=dict)
-    """What the read said in each running container where it did not succeed."""
-    down: tuple[str, ...] = ()
-    unsettled: str = ""
-    """Why these reads may not show what the system keeps, such as two leaders."""
-
-    @property
-    def is_whole(self) -> bool:
-        """Whether they can show that a write is lost."""
-        return bool(self.answers) and not self.silent and not self.unsettled
-
-    @property
-    def differing(self) -> tuple[str, ...]:
-        """Two containers whose reads have different results, or none."""
-        first: dict[object, str] = {}
-        for name, read in self.answers.items():
-            first.setdefault(frozenset(read.result) if isinstance(read.result, tuple) else read.result, name)
-        return tuple(first.values())[:2] if len(first) > 1 else ()
-
-
-@dataclass(slots=True)
-class Recording:
-    """All that a workload has seen."""
-
-    spec: ScenarioTraffic
-    model: WorkloadModel
-    name: str
-    began: float
-    ended: float
-    operations: list[OperationResult] = field(default_factory=list)
-    final: FinalReads | None = None
-    """None if the run ended before them."""
-    stopped: str = ""
-    """Why the clients stopped early, or never started."""
-    has_leftovers: bool = False
-    """The system has, or may have, data of an earlier run, so nothing is judged."""
-    power_failures: Sequence[bool] = ()
-    """For each, whether it hit a data folder."""
-    notes: dict[str, None] = field(default_factory=dict)
+from shoal.scenario.results.workload_result import (
+    AnomalyResult,
+    Basis,
+    OperationResult,
+    WorkloadResult,
+    silences,
+    with_silences,
+)
+from shoal.scenario.workload.recording import FinalReads, Recording
 
 
 def judge_workload(recording: Recording) -> WorkloadResult:
     """Return the result of a workload."""
     spec, model, final = recording.spec, recording.model, recording.final or FinalReads()
     confirmed = len(confirmed_writes(recording.operations))
-    missing = {name: model.missing(recording.operations, read) for name, read in final.answers.items()}
+    missing = {name: model.lacking(recording.operations, reads) for name, reads in final.answers.items()}
     lost = _in_all(list(missing.values())) if final.is_whole and confirmed else None
     lacks_writes = bool(lost and lost.number)
     if lost and lacks_writes and (keepers := _may_keep(recording, lost)):
@@ -81,25 +42,28 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         lost, reasons = None, [*reasons, doubt]
     doubled, doubles = _doubles(recording)
     reasons += doubles.undecided
-    judged = linearizable(_history(recording, missing), model.checker(), must_read=True)
+    judged, own_sentence, isolation = model.judge(_history(recording, missing))
     others = [
         one for one in judged.findings if not (lacks_writes and one.kind in ("lost write", "lost item"))
     ]
     findings = [
-        Finding("traffic", one.sentence, one.at, one.operations, recording.name) for one in others[:1]
+        Finding("traffic", own_sentence or one.sentence, one.at, one.operations, recording.name)
+        for one in others[:1]
     ] + [*doubles.findings]
     undecided = reasons if reasons or (lost and lost.number) else list(judged.undecided)
     if lost and lost.number:
         are = "was" if lost.number == 1 else "were"
         least = "at least " if not lost.writes else ""
         sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
-        at = max(read.ended for read in final.answers.values())
+        at = max(reads[-1].ended for reads in final.answers.values())
         first = tuple(one.judged() for one in lost.writes[:1])
         findings.insert(0, Finding("traffic", sentence + _which(lost), at, first, recording.name))
-    elif findings or undecided:
-        sentence = findings[0].sentence if findings else f"not decided: {undecided[0]}"
+    elif findings:
+        sentence = findings[0].sentence
+    elif undecided:
+        sentence = f"not decided: {undecided[0]}"
     else:
-        sentence = model.passed(recording.operations)
+        sentence = own_sentence or model.passed(recording.operations)
         if recording.power_failures and not any(recording.power_failures):
             sentence += "; no unsynced data were at risk, because the power failure hit no `data` folder"
     operations = tuple(_shown(recording, lost))
@@ -117,6 +81,26 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         operations=operations,
         outages=outages,
         notes=(*recording.notes, *(f"{name} was down, and did no final read" for name in final.down)),
+        anomalies=tuple(AnomalyResult.of(one, model.isolation) for one in isolation.anomalies)
+        if isolation
+        else (),
+        allows=isolation.strongest if isolation else (),
+        basis=_basis(recording),
+    )
+
+
+def _basis(recording: Recording) -> Basis:
+    spec, final = recording.spec, recording.final or FinalReads()
+    return Basis(
+        containers=spec.sources,
+        isolation=recording.model.isolation if recording.model.judges_isolation else "",
+        every_s=float(spec.every_s),
+        settle_s=float(spec.settle_s),
+        stopped=recording.stopped,
+        has_leftovers=recording.has_leftovers,
+        has_final_reads=recording.final is not None,
+        down=final.down,
+        unsettled=final.unsettled,
     )
 
 
@@ -140,7 +124,7 @@ def _may_keep(recording: Recording, lost: Missing) -> str:
 
 def _doubles(recording: Recording) -> tuple[int, Verdict]:
     """Count the values that one read has returned more than once, and judge the read with the most."""
-    reads = [one for one in recording.operations if isinstance(one.result, tuple) and one.phase != "first"]
+    reads = [one for one in recording.operations if one.has_values and one.phase != "first"]
     read = max(reads, key=lambda one: len(one.result) - len({*one.result}), default=None)
     times = Counter(read.result if read and not recording.has_leftovers else ())
     doubled = [value for value, number in times.items() if number > 1]
@@ -161,7 +145,8 @@ def _which(lost: Missing) -> str:
     if not lost.writes:
         return ""
     first, last = min(lost.writes, key=lambda one: one.ended), max(one.ended for one in lost.writes)
-    which = f"{first.value}, confirmed to {first.client} at {first.ended:.2f} s"
+    what = f"({'; '.join(steps_of(first.judged()))})" if first.function == TRANSACTION else first.value
+    which = f"{what}, confirmed to {first.client} at {first.ended:.2f} s"
     return (
         f": the first is {which}; the last was confirmed at {last:.2f} s" if lost.number > 1 else f": {which}"
     )
@@ -179,7 +164,7 @@ def _history(recording: Recording, missing: dict[str, Missing]) -> list[Operatio
     if missing and not takes and (final := recording.final):
         best = min(missing, key=lambda name: missing[name].number)
         if not missing[best].number:  # else they are lost, or there is a reason why that is undecided
-            history.append(final.answers[best])
+            history += final.answers[best]
     return [one.judged() for one in history]
 
 
@@ -239,6 +224,5 @@ def _mostly(operations: Iterable[OperationResult]) -> str:
 def _shown(recording: Recording, lost: Missing | None) -> Iterator[OperationResult]:
     gone = {id(one) for one in lost.writes} if lost else set()
     for one in recording.operations:
-        result = len(one.result) if isinstance(one.result, tuple) else one.result
-        began, ended = round(one.began, 6), round(one.ended, 6)
-        yield replace(one, result=result, began=began, ended=ended, is_lost=id(one) in gone)
+        result, values = (len(one.result), one.result) if one.has_values else (one.result, None)
+        yield replace(one, result=result, values=values, is_lost=id(one) in gone)

@@ -52,6 +52,19 @@ async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome
     return Outcome(-1 if code is None else code, text_of(output), apart=apart)
 
 
+def new_exec(container: str, command: Sequence[str]) -> tuple[str, str, object]:
+    """Return the method, path and body of the request that creates a command with a stdin."""
+    spec = {"Cmd": command, "AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
+    return "POST", f"/containers/{quote(container)}/exec", spec
+
+
+def exec_id(created: Outcome) -> str:
+    """Return the id in the response to that request. Raises EngineError."""
+    if created.code < 0:
+        raise NotStarted(created.text)
+    return str(json.loads(body_of(created.code, created.text.encode()))["Id"])
+
+
 async def logs(send: Send, container: str, **options: int) -> Outcome:
     """Return 0 and the log of a container. ``options`` are query parameters. Raises EngineError."""
     query = urlencode({"stdout": 1, "stderr": 1, **options})

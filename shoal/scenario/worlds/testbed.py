@@ -18,6 +18,7 @@ from shoal.node.datapath.hop import Hop
 from shoal.node.errors import NodeError, TimedOut
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.model import DiskStep
+from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.exchanges import Exchange
 from shoal.scenario.worlds.transcript import Printed
 
@@ -93,6 +94,9 @@ class Hosts(Protocol):
     async def kill(self, node: str) -> None:
         """Kill a node at once, as a power failure does."""
 
+    async def halt(self, nodes: Sequence[str]) -> None:
+        """Stop nodes at one instant, so that none notices another's kill or pause, which must follow."""
+
     async def start(self, node: str) -> None:
         """Start a node, and return when it answers."""
 
@@ -164,6 +168,9 @@ class Testbed(Hosts, Protocol):
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = ...
     ) -> Outcome:
         """Run a command as `docker exec` does, and return its exit code and output."""
+
+    async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
+        """Start a command as `docker exec -i` does. Raises EngineError."""
 
     async def output(self, *, others: bool = False) -> Printed:
         """Return all that the containers and tasks of this run have printed so far, and what is missing.

@@ -1,10 +1,11 @@
 // Shows what a run found out about the user's system: its operations, roles and outages over the bands of the faults.
 import { html, nothing } from "./vendor/lit-html.js";
+import { anomalies } from "./anomalies.js";
 import { Latency, MARKS, STRIP, duration } from "./latency.js";
 import { folded, packed, wholeBar } from "./parts.js";
 import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
 
-const OPEN_MAX = 5, LANES_OPEN_MAX = 9, LISTED_MAX = 1000, FAULT_ROWS_MAX = 4;
+const OPEN_MAX = 5, LANES_OPEN_MAX = 9, LISTED_MAX = 1000, FAULT_ROWS_MAX = 4, DETAILS_OPEN_MAX = 120;
 const HEIGHT = 190, MINOR_HEIGHT = 70;
 
 const seconds = (at) => `${at.toFixed(1).replace("-0.0", "0.0")}\u00a0s`;
@@ -39,7 +40,7 @@ export class SystemView {
     this.content = html`<section class="box system" aria-label="Your system">
       ${page.about.run.about ? html`<p class="about">${page.about.run.about}</p>` : nothing}
       ${list(counted(system.notes.length, "note"), system.notes)}
-      ${this.#faults()} ${plots.filter((one) => !one.is_minor).map((one) => this.#plot(one))} ${this.#states()}
+      ${anomalies(system.anomalies)} ${this.#faults()} ${plots.filter((one) => !one.is_minor).map((one) => this.#plot(one))} ${this.#states()}
       ${plots.filter((one) => one.is_minor).map((one) => this.#plot(one))}</section>`;
   }
 
@@ -76,7 +77,8 @@ export class SystemView {
     if (!faults.length) return html`<h2>Faults</h2><p class="soft">No fault was done.</p>`;
     const row = (bars) => html`<span></span><div class="track">${bars.map((one) => this.#bar(one.from, one.until, "fault", one.number, one.text))}</div>`;
     return html`<h2>Faults</h2>
-      ${list(counted(faults.length, "fault"), faults, (one) => html`<b class="number">${one.number}</b> ${during(one.from, one.until)}: ${[one.text, ...one.notes].join("; ")}`)}
+      ${list(counted(faults.length, "fault"), faults, (one) => html`<b class="number">${one.number}</b> ${during(one.from, one.until)}: ${[one.text, ...one.notes].join("; ")}
+        ${list("What it did", one.details, undefined, one.details.join().length > DETAILS_OPEN_MAX)}`)}
       ${faults.length > LISTED_MAX ? html`<p>Only the first ${figure(LISTED_MAX)} are drawn.</p>` : nothing}
       <div class="chart">${packed(faults.slice(0, LISTED_MAX), FAULT_ROWS_MAX).map(row)}</div>`;
   }
@@ -96,7 +98,8 @@ export class SystemView {
       Object.assign(tip, { hidden: !found, textContent: found ? pointText(found) : "" });
       tip.style.cssText = `top: ${offsetY + 14}px; ${offsetX < target.clientWidth / 2 ? "left" : "right"}: ${Math.min(offsetX, target.clientWidth - offsetX)}px`;
     };
-    const gap = ([from, until]) => `no ${noun} succeeded for ${lasting(until - from)}`;
+    const gap = ([from, until, isSlow]) => `${isSlow ? "a slow answer took" : `no ${noun} succeeded for`} ${lasting(until - from)}`;
+    const slow = (silences ?? []).filter((one) => one[2]), outages = (silences ?? []).filter((one) => !one[2]);
     const reasons = [...groupedBy([...of("failed"), ...of("unknown")], (one) => `${MARKS[one[2]].words}${one[5] && `: ${one[5]}`}`)].sort((a, b) => b[1].length - a[1].length);
     return html`<div class="plot" role="group" aria-label=${title}><div class="controls"><h2>${isMinor ? title.replace("Reads", "First and final reads") : title} <span class="soft">latency, log scale</span></h2>
         ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
@@ -106,9 +109,11 @@ export class SystemView {
         <div class="area">${this.#bands()}<canvas role="img" aria-label="The latency of ${counted(points.length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
           style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency} @pointermove=${point} @pointerdown=${point}
           @pointerleave=${({ target, pointerType }) => pointerType === "mouse" && (target.nextElementSibling.hidden = true)}></canvas><p class="tip" hidden></p></div>
-        ${silences?.length ? this.#row(`no ${noun}`, silences.map((one) => this.#bar(...one, "no", "∅", gap(one)))) : nothing}
+        ${outages.length ? this.#row(`no ${noun}`, outages.map((one) => this.#bar(one[0], one[1], "no", "∅", gap(one)))) : nothing}
+        ${slow.length ? this.#row("slow", slow.map((one) => this.#bar(one[0], one[1], "unseen", "…", gap(one)))) : nothing}
         ${this.#axis()}</div>
-      <div class="below">${list(`${counted(silences?.length, "time")} without a successful ${noun}`, silences ?? [], (one) => html`<b class="bad">∅</b> ${during(...one)}: ${gap(one)}`, silences?.length > 2)}
+      <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (one) => html`<b class="bad">∅</b> ${during(...one)}: ${gap(one)}`, outages.length > 2)}
+        ${list(counted(slow.length, "slow answer"), slow, (one) => `${during(...one)}: ${gap(one)}`, true)}
         ${list(counted(of("lost").length, "lost write"), of("lost"), pointText, true)}
         ${list(`${counted(of("wrong").length, noun)} in conflict`, of("wrong"), pointText)}
         ${list(`Why ${counted(of("failed").length + of("unknown").length, noun)} did not succeed`, reasons, ([text, some]) => `${figure(some.length)} × ${text}`, true)}</div></div>`;
@@ -119,7 +124,7 @@ export class SystemView {
     const lanes = Object.entries(this.lanes).filter(([name]) => !quiet.has(name)).sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
     const spans = (changes) => changes.map(([from, ok, text], n) => ({ from, until: changes[n + 1]?.[0] ?? this.end, ok, text: withoutIds(text) }));
     const state = ({ from, until, ok, text }) =>
-      this.#bar(from, until, ...(!ok ? ["no", "✕"] : this.system.leaders.includes(text.toLowerCase()) ? ["leads", "★"] : ["follows", ""]), text);
+      this.#bar(from, until, ...(ok === null ? ["unseen", "…"] : !ok ? ["no", "✕"] : this.system.leaders.includes(text.toLowerCase()) ? ["leads", "★"] : ["follows", ""]), text);
     const rivalry = (name) => rivals.filter((one) => one.containers.some((container) => name === `${one.watch} in ${container}`))
       .map((one) => html`<i class="rival" style=${this.#place(one.began, one.ended)}></i>`);
     const chart = (some, more) => html`<div class="chart">${some.map(([name, changes]) => this.#row(name, [spans(changes).map(state), rivalry(name)]))}${more}${this.#axis()}</div>`;

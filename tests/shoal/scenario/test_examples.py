@@ -38,7 +38,7 @@ def test_an_example_plays_as_it_says(file: Path) -> None:
 )
 def test_an_example_says_first_what_to_expect(file: Path) -> None:
     scenario = load(file)
-    assert scenario.timeline or scenario.chaos
+    assert scenario.timeline or scenario.chaos or scenario.traffic[0].model
     lines = file.read_text().splitlines()
     comment = itertools.takewhile(lambda line: line.startswith("#"), lines)
     assert len(list(comment)) >= 4, "a comment at the top says what to expect and what it teaches"
@@ -46,4 +46,5 @@ def test_an_example_says_first_what_to_expect(file: Path) -> None:
 
 def test_a_scenario_of_the_gallery_has_at_most_25_lines() -> None:
     files = {*FOLDER.glob("gallery/*/*.yaml")} - {*FOLDER.glob("**/compose.yaml")}
-    assert max(len(file.read_text().splitlines()) for file in files) <= 25
+    for file in files:
+        assert sum(not line.startswith("#") for line in file.read_text().splitlines()) <= 25, file

@@ -210,9 +210,11 @@ def test_there_is_a_json_schema() -> None:
 def test_every_step_and_its_keys_are_listed() -> None:
     shown = CliRunner().invoke(list_steps, env={"COLUMNS": "200"}).stdout
     assert re.search(r"^loss +rate \[burst\] +A fraction", shown, re.MULTILINE), shown
-    assert re.search(r"^pause +for \[node\] \[container\] \[optional\] +A node or a", shown, re.MULTILINE), (
-        shown
-    )
+    assert re.search(
+        r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +A node or a",
+        shown,
+        re.MULTILINE,
+    ), shown
     assert "also need `for`, and can have\non, peers," in shown
     listed = json.loads(CliRunner().invoke(list_steps, ["--json"]).stdout)
     assert {step["name"] for step in listed} >= {"partition", "kill", "run", "expect"}

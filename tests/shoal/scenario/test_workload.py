@@ -176,7 +176,7 @@ def test_only_a_counter_must_be_readable_before_the_first_write(model, verdict):
 
     result = run(changed(model, without_file))
     assert result.verdict.word == verdict
-    assert ("create it in a step at 0s" in result.sentence) == (model == "counter")
+    assert ("create it in `setup`" in result.sentence) == (model == "counter")
 
 
 def test_two_live_runs_of_one_seed_share_no_value_unless_they_begin_empty():
@@ -318,7 +318,7 @@ def test_hanging_commands_do_not_pile_up():
         ("from: aa, model: counter, add: {command: [x], ok: (}, read: [x]", "is invalid"),
         ("from: aa, model: counter, add: {command: [x], faild: a}, read: [x]", 'did you mean "failed"'),
         ("from: aa, model: counter, add: {command: [x, 1]}, read: [x]", "between quotes"),
-        ("from: aa, model: counter, add: x y, read: [x]", "a list is expected"),
+        ("from: aa, model: counter, add: x y, read: [x]", "write a list of the program"),
     ],
 )
 def test_a_wrong_workload_is_refused(entry, reason):

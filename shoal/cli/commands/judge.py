@@ -1,0 +1,65 @@
+"""shoal judge: judges a kept history again, or one in Jepsen's form."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from shoal.cli.output import json_option, print_error
+from shoal.judge.isolation.levels import LEVELS
+from shoal.scenario.models.foreign import NAMES
+
+
+@click.command()
+@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@click.option("--model", type=click.Choice(NAMES), metavar="MODEL", help=f"Of a file: {', '.join(NAMES)}.")
+@click.option(
+    "--isolation",
+    type=click.Choice([*LEVELS]),
+    metavar="LEVEL",
+    help=f"Of transactions: {', '.join(LEVELS)}.  [default: that of the kept run, or serializable]",
+)
+@json_option
+def command(path: Path, model: str | None, isolation: str | None, as_json: bool) -> int:
+    """Judge a folder of --keep again, or a history in Jepsen's JSON form.
+
+    \b
+    shoal judge run-1
+    shoal judge run-1 --isolation snapshot-isolation
+    shoal judge history.json --model list-append
+
+    Exit code 0: passed; 1: failed; 2: the history cannot be read; 3: undecided.
+    """
+    import msgspec
+
+    from shoal.judge.jepsen import BadHistory
+    from shoal.judge.verdict import Verdict
+    from shoal.report.summary import verdict_lines, workload_lines
+    from shoal.scenario.models.foreign import judged_file
+    from shoal.scenario.workload.kept import judged_again
+
+    if path.is_dir() == bool(model):
+        raise click.UsageError(
+            "a folder knows its models: leave out --model" if model else "a file needs --model"
+        )
+    try:
+        results = (
+            [judged_file(path, model, isolation or "")] if model else judged_again(path, isolation or "")
+        )
+    except BadHistory as error:
+        print_error(str(error))
+        return 2
+    except OSError as error:
+        print_error(f"{error.filename} cannot be read: {error.strerror}. Name a folder of --keep, or a file")
+        return 2
+    verdict = sum((one.verdict for one in results), Verdict())
+    if as_json:
+        workloads = [msgspec.structs.replace(one, operations=()).as_json() for one in results]
+        failures = [{"name": one.subject, "at": one.at, "text": one.sentence} for one in verdict.findings]
+        fields = {**verdict.as_json(), "failures": failures, "workloads": workloads}
+        click.echo(msgspec.json.format(msgspec.json.encode(fields), indent=2).decode())
+    else:
+        lines = [line for one in results for line in workload_lines(one, is_alone=False)]
+        click.echo("\n".join([*lines, *verdict_lines(verdict, str(path))]))
+    return verdict.exit_code

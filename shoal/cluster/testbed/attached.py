@@ -1,0 +1,59 @@
+"""Connects a Channel to an exec on a live node, through the node's unix socket."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import cast
+
+from shoal.scenario.worlds.channel import Channel
+from shoal.scenario.worlds.engine_api import NotStarted
+
+START = (
+    "POST /exec/{}/start HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
+    "Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{{}}"
+)
+
+
+async def attach(socket_path: Path, identity: str) -> Channel:
+    """Start an exec, and return when the node has handed over the connection. Raises NotStarted."""
+    try:
+        transport, stream = await asyncio.get_running_loop().create_unix_connection(_Stream, str(socket_path))
+    except OSError as error:
+        raise NotStarted(f"its host does not answer: {error}") from None
+    try:
+        transport.write(START.format(identity).encode())
+        await stream.has_answered.wait()
+        if (status := stream.head.partition(b"\r\n")[0]).split()[1:2] != [b"101"]:
+            raise NotStarted(f"its host has not started it: {status.decode(errors='replace') or 'no answer'}")
+    except BaseException:
+        transport.abort()
+        raise
+    return stream.channel
+
+
+class _Stream(asyncio.Protocol):
+    def __init__(self) -> None:
+        self.head, self.has_answered = b"", asyncio.Event()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast("asyncio.Transport", transport)
+        self.channel = Channel(self._send, self._transport.abort)
+
+    def _send(self, data: bytes) -> None:
+        try:
+            if not self._transport.is_closing():
+                self._transport.write(data) if data else self._transport.write_eof()
+        except OSError:
+            self._transport.abort()
+
+    def data_received(self, data: bytes) -> None:
+        if not self.has_answered.is_set():
+            self.head, is_whole, data = (self.head + data).partition(b"\r\n\r\n")
+            if is_whole:
+                self.has_answered.set()
+        self.channel.feed(data)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.has_answered.set()
+        self.channel.end()

@@ -1,0 +1,62 @@
+"""Flips bits in a file of a data folder, or cuts its end off.
+
+A container of Shoal's own does it in place, through the same volumes. So it works whether the user's
+container runs or not, and whoever owns the file.
+"""
+
+from __future__ import annotations
+
+import json
+
+from shoal.node.model.mount import DATA_LABEL
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.docker.container_body import FOREVER
+from shoal.scenario.schema.containers import listed_folders
+from shoal.scenario.schema.model import DamageStep
+from shoal.scenario.worlds.testbed import Testbed
+
+PROGRAM = """
+import glob, json, os, random, sys
+pattern, flips, cut, seed = json.loads(sys.argv[1])
+files = [path for path in glob.glob(pattern) if os.path.isfile(path) and os.path.getsize(path)]
+if not files:
+    sys.exit(f"no file that matches {pattern} has any data: name another, or choose a later time")
+path = max(files, key=os.path.getmtime)
+size, file = os.path.getsize(path), os.open(path, os.O_RDWR)
+bits = sorted(random.Random(seed).sample(range(8 * size), min(flips, 8 * size)))
+for bit in bits:
+    os.pwrite(file, bytes([os.pread(file, 1, bit // 8)[0] ^ 1 << bit % 8]), bit // 8)
+if cut:
+    os.ftruncate(file, max(0, size - cut))
+os.fsync(file)
+places = ", ".join(str(bit // 8) for bit in bits[:5]) + ", ..." * (len(bits) > 5)
+result = f"changed at offset {places}" if flips else f"{max(0, size - cut):,} are left"
+print(f"{path} had {size:,} bytes; {result}")
+"""
+
+
+async def damage(step: DamageStep, testbed: Testbed, docker: DockerClient, seed: str) -> tuple[bool, str]:
+    """Return whether a file was damaged, and a sentence on how, or on why not."""
+    if (placed := docker.containers.get(step.container)) is None:
+        return False, f'there is no container "{step.container}"'
+    folders = listed_folders(placed.spec.data)
+    if not any(step.file.startswith(f"{folder}/") for folder in folders):
+        return False, f"{step.file} is in no data folder of {step.container}: name its folder in `data`"
+    if docker.has_lost_host(step.container):
+        return False, f"{placed.node} is down: choose a time at which the host runs"
+    body = {
+        "Image": "python:built-in",
+        "Cmd": FOREVER,
+        "Labels": {DATA_LABEL: ":".join(folders)},
+        "HostConfig": {"NetworkMode": "none", "VolumesFrom": [step.container]},
+    }
+    created = await testbed.request(placed.node, "POST", "/containers/create", body)
+    if not ok(created):
+        return False, error_message(created)
+    identity = json.loads(created.text)["Id"]
+    started = await testbed.request(placed.node, "POST", f"/containers/{identity}/start")
+    command = ("python", "-c", PROGRAM, json.dumps([step.file, step.flip, step.truncate, seed]))
+    done = await testbed.execute(placed.node, identity, command) if ok(started) else None
+    await testbed.request(placed.node, "DELETE", f"/containers/{identity}?force=1")
+    return (False, error_message(started)) if done is None else (done.code == 0, last_line(done.text))

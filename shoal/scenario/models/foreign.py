@@ -1,0 +1,70 @@
+"""Judges a history that another tool has recorded, with the models of workloads."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Sequence
+from pathlib import Path
+
+from shoal.judge import Operation, Outcome, Verdict, judge_isolation
+from shoal.judge.history import answered
+from shoal.judge.jepsen import TRANSACTION, BadHistory, parse
+from shoal.scenario.models.base import Judged
+from shoal.scenario.models.lists import of_isolation
+from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.results.workload_result import AnomalyResult, WorkloadResult
+
+WRITES = {"list-append": "append", "rw-register": "w"}
+"""The models of transactions, each with the name of its write."""
+ALIASES = {"mutex": "lock"}
+NAMES = (*dict.fromkeys((*MODELS, *WRITES, *ALIASES)),)
+
+
+def judged_file(file: Path, name: str, isolation: str) -> WorkloadResult:
+    """Judge a file in Jepsen's JSON form. Raises BadHistory and OSError."""
+    if isolation and name not in WRITES:
+        raise BadHistory(f"a {name} has no transactions: leave out --isolation")
+    text, level = file.read_text("utf-8-sig", errors="replace"), isolation or "serializable"
+    if name in WRITES:
+        history = parse(text, str(file), {TRANSACTION: WRITES[name]})
+        found = judge_isolation(history, has_lists=name == "list-append")
+        judged = of_isolation(found, level, len(answered(history, TRANSACTION)))
+    else:
+        model = MODELS[ALIASES.get(name, name)](random.Random(0))
+        shapes = {one: "list" if shape == "values" else "any" for one, shape in model.functions.items()}
+        history = parse(text, str(file), shapes | ({"cas": "pair"} if "cas" in shapes else {}))
+        try:
+            judged = model.judge(history)
+        except (TypeError, ValueError) as error:
+            raise BadHistory(f"the values in {file} do not fit a {name}: {error}") from None
+        if judged.verdict and name in ("log", "total-queue") and (unseen := _never_read(history)):
+            reason = f"no read has {counted(unseen, 'confirmed value')}: they are late, or lost"
+            judged = Judged(Verdict(undecided=(reason,)))
+    verdict, done = judged.verdict, sum(one.outcome is Outcome.OK for one in history)
+    sentence = (
+        f"all {counted(done, 'confirmed operation')} are right for a {name}" if verdict else str(verdict)
+    )
+    return WorkloadResult(
+        name=file.name,
+        model=name,
+        sentence=judged.sentence or sentence.partition("\n")[0],
+        verdict=verdict,
+        began=min((one.begin for one in history), default=0.0),
+        ended=max((one.begin for one in history), default=0.0),
+        confirmed=done,
+        lost=None,
+        anomalies=tuple(AnomalyResult.of(one, level) for one in judged.isolation.anomalies)
+        if judged.isolation
+        else (),
+        allows=judged.isolation.strongest if judged.isolation else (),
+    )
+
+
+def _never_read(history: Sequence[Operation]) -> int:
+    """Count the confirmed values that no read has returned. They are late, or lost."""
+    done = [one for one in history if one.outcome is Outcome.OK]
+    seen = {
+        value for one in done for value in (one.result if isinstance(one.result, tuple) else (one.result,))
+    }
+    return len({one.argument for one in done if one.argument is not None} - seen)

@@ -1,0 +1,37 @@
+"""The table of command-line clients that work as the `client` of a workload without further keys."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class KnownClient(NamedTuple):
+    """How to talk to a client."""
+
+    echo: str = ""
+    """The statement that makes it print {mark} on a line of its own."""
+    flags: tuple[str, ...] = ()
+    """Added to its command: print bare values at once, and go on after an error."""
+    is_sql: bool = False
+    """Its statements end with a semicolon, and `rollback` ends a transaction."""
+    guard: str = ""
+    """Makes it exit if `begin` has failed. With it, a transaction is sent at once: its server must ignore all
+    that follows an error, and answer the commit with ROLLBACK."""
+
+
+# The empty name keeps the mark out of a header.
+_MARIADB = KnownClient(
+    "select '{mark}' as '';", ("--unbuffered", "--skip-column-names", "--force"), is_sql=True
+)
+KNOWN_CLIENTS = {
+    "psql": KnownClient(
+        "\\echo {mark}",
+        ("--no-align", "--tuples-only", "--no-psqlrc", "--set=QUIET=off"),
+        is_sql=True,
+        guard="\\if :ERROR \\q \\endif\n",
+    ),
+    "mariadb": _MARIADB,
+    "mysql": _MARIADB,
+    "redis-cli": KnownClient("echo {mark}"),
+    "valkey-cli": KnownClient("echo {mark}"),
+}

@@ -1,0 +1,62 @@
+"""Validates what needs no names: steps with several targets, damage, own commands, and their `chaos`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.roles import is_role
+from shoal.scenario.schema.targets import has_several, wrong_targets
+from shoal.scenario.validation.limits import Key, Problem
+
+FLIPS_MAX = 100_000
+LEAST_MEMBERS = {"ring": 4, "bridge": 3}
+
+
+def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
+    """Yield (path, message) for each error."""
+    if isinstance(step, model.LifecycleStep) and (has_several(step) or step.pick):
+        if reason := wrong_targets(step):
+            yield key, reason
+        if step.nodes and getattr(step, "loses_files", False):
+            yield (*key, "loses_files"), "only a container can lose its files: write containers, not nodes"
+    if isinstance(step, model.DamageStep):
+        if (step.flip > 0) == (step.truncate > 0) or not 0 <= step.flip <= FLIPS_MAX or step.truncate < 0:
+            yield key, f"write either flip, with 1 to {FLIPS_MAX:,} bits, or truncate, with a number of bytes"
+        if not step.file.startswith("/") or "/../" in step.file:
+            yield (*key, "file"), "write an absolute path in a data folder, as in /data/log"
+    if isinstance(step, model.CommandStep):
+        if not step.command:
+            yield (*key, "command"), "a command has at least the name of a program"
+        if bool(step.undo) != bool(step.lasts):
+            yield key, "undo runs after the time in for: write both, or neither"
+
+
+def wrong_chaos(chaos: ScenarioChaos, key: Key) -> Iterator[Problem]:
+    """Yield (path, message) for each error of an entry of `chaos`."""
+    targets, kinds = (*chaos.nodes, *chaos.containers), {*chaos.kinds}
+    if bool(chaos.nodes) == bool(chaos.containers):
+        yield key, "random faults need either nodes or containers"
+    if not kinds:
+        yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
+    if {"partition", "one-way"} & kinds and len({*targets}) == 1 and not is_role(targets[0]):
+        yield (*key, "do"), "a cut needs two sides: name a second node or container"
+    if chaos.nodes and "lose-files" in kinds:
+        yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
+    for shape, least in LEAST_MEMBERS.items():
+        if shape in kinds and (len({*targets}) < max(least, len(targets)) or any(map(is_role, targets))):
+            yield (*key, "do"), f"a {shape} needs at least {least} members, each named once, and no role"
+    if "ring" in kinds and chaos.containers:
+        yield (*key, "do"), "a ring is one of nodes: give each container a node, and write those in nodes"
+    if not chaos.pick or (chaos.pick != ("one",) and not kinds & {"kill", "pause", "restart", "lose-files"}):
+        yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"
+    if ("command" in kinds) != bool(chaos.command) or (not chaos.command and (chaos.undo or chaos.runs_in)):
+        yield key, "your own fault needs both: the kind command in do, and the key command"
+    if chaos.command and chaos.nodes and not chaos.runs_in:
+        yield (*key, "command"), "it runs in a container: write containers, or add runs_in"
+    for name, (least_s, most_s), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
+        if not lowest <= least_s <= most_s:
+            yield (*key, name), f"write the shortest and the longest time, from {lowest:g}s: [1s, 5s]"
+    if not 0 <= chaos.begins < chaos.until <= model.DURATION_S_MAX:
+        yield (*key, "until"), f"it ends after its beginning, and within {model.DURATION_S_MAX:g} s"

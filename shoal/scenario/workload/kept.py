@@ -1,0 +1,112 @@
+"""Reads the workloads of a folder of `--keep`, so that they can be judged again."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from shoal.judge.jepsen import BadHistory, frozen
+from shoal.judge.verdict import Verdict
+from shoal.scenario.models.base import TRANSACTION
+from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.workload_result import Basis, OperationResult, WorkloadResult
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.workload.recording import FinalReads, Recording
+from shoal.scenario.workload.verdict import judge_workload
+
+HISTORY, VERDICT = "history.jsonl", "verdict.json"
+NOT_WHOLE = "the folder lacks its whole history, which clients printed or an older Shoal kept: play it again"
+
+
+class _Line(OperationResult, frozen=True, kw_only=True):
+    workload: str
+
+
+class _Workload(msgspec.Struct, frozen=True, kw_only=True):
+    name: str
+    model: str
+    began: float
+    ended: float
+    undecided: tuple[str, ...] = ()
+    basis: Basis | None = None
+
+
+class _Run(msgspec.Struct, frozen=True):
+    workloads: tuple[_Workload, ...]
+
+
+def judged_again(folder: Path, isolation: str = "") -> list[WorkloadResult]:
+    """Judge each workload, with another level of isolation if one is given. Raises BadHistory, OSError."""
+    try:
+        workloads = msgspec.json.decode((folder / VERDICT).read_bytes(), type=_Run).workloads
+    except msgspec.DecodeError as error:
+        raise BadHistory(f"{folder / VERDICT} is not what --keep writes: {error}") from None
+    if not workloads:
+        raise BadHistory(f"the run in {folder} had no workload, so it has no history")
+    if isolation and not any(one.basis and one.basis.isolation for one in workloads):
+        raise BadHistory(f"the run in {folder} had no transactions: leave out --isolation")
+    operations: dict[str, list[OperationResult]] = {one.name: [] for one in workloads}
+    for line in _lines(folder / HISTORY, {one.name: one for one in workloads}):
+        operations[line.workload].append(line)
+    try:
+        return [_judged(one, operations[one.name], isolation) for one in workloads]
+    except (ValueError, TypeError, LookupError) as error:
+        raise BadHistory(f"{folder / HISTORY} does not fit its workloads: {error}") from None
+
+
+def _lines(file: Path, workloads: dict[str, _Workload]) -> Iterator[_Line]:
+    decoder = msgspec.json.Decoder(_Line)
+    with file.open("rb") as opened:
+        for number, text in enumerate(opened, 1):
+            try:
+                line = decoder.decode(text)
+            except (msgspec.DecodeError, UnicodeError) as error:
+                raise BadHistory(f"{file}:{number}: {error}") from None
+            if (workload := workloads.get(line.workload)) is None:
+                raise BadHistory(f'{file}:{number}: the run had no workload "{line.workload}"')
+            if workload.basis and line.function not in (*MODELS[workload.model].functions, TRANSACTION):
+                raise BadHistory(f'{file}:{number}: a {workload.model} has no "{line.function}"')
+            result: Any = line.result if line.values is None else line.values
+            yield replace(line, argument=frozen(line.argument), result=frozen(result), values=None)
+
+
+def _judged(kept: _Workload, operations: list[OperationResult], isolation: str) -> WorkloadResult:
+    if (basis := kept.basis) is None:
+        return WorkloadResult(
+            name=kept.name,
+            model=kept.model,
+            sentence=f"not decided: {NOT_WHOLE}",
+            verdict=Verdict(undecided=(f"{kept.name}: {NOT_WHOLE}",)),
+            began=kept.began,
+            ended=kept.ended,
+            confirmed=0,
+            lost=None,
+        )
+    spec = ScenarioTraffic(
+        source=basis.containers,
+        model=kept.model,
+        every=Seconds(basis.every_s),
+        settle=Seconds(basis.settle_s),
+        isolation=isolation or basis.isolation or None,
+    )
+    recording = Recording(
+        spec, spec.new_model(random.Random(0)), kept.name, kept.began, kept.ended, operations
+    )
+    recording.stopped, recording.has_leftovers = basis.stopped, basis.has_leftovers
+    if basis.has_final_reads:
+        last = {(one.container, one.key): one for one in operations if one.phase == "final"}
+        reads = [[one for one in last.values() if one.container == name] for name in basis.containers]
+        recording.final = FinalReads.of(reads, basis.down, basis.unsettled)
+    result = judge_workload(recording)
+    # The run knew more than its history: a fault that came too early, or a host that stalled.
+    if basis.is_excused or (kept.undecided and result.verdict):
+        return replace(
+            result, verdict=Verdict(undecided=kept.undecided), sentence=f"not decided: {kept.undecided[0]}"
+        )
+    return result

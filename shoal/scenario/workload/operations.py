@@ -1,0 +1,176 @@
+"""Does the operations of a workload's clients, and records them.
+
+All times are from the testbed's clock, taken before a call is sent and after its reply has arrived. So an
+operation took effect within its recorded time, whatever the clocks and the load of the hosts are.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from msgspec import structs
+
+from shoal.judge import Outcome as Known
+from shoal.judge.history import Timestamps
+from shoal.scenario.models.base import TRANSACTION, Request
+from shoal.scenario.results.workload_result import OperationResult, Phase
+from shoal.scenario.workload.programs import Commands, Session
+from shoal.scenario.workload.recording import Recording
+from shoal.scenario.workload.replies import Counts, Reply, is_error, reply_of
+from shoal.scenario.worlds.testbed import Outcome
+
+SAID_MAX = 200
+FINAL_READ_S = 10.0
+"""The least timeout of a final read, which can be large."""
+NEW_KEY = "use a new key or table"
+
+
+class Client(NamedTuple):
+    """One client of a workload."""
+
+    name: str
+    container: str
+    program: Commands | Session
+
+
+class _Answer(NamedTuple):
+    reply: Reply
+    said: str = ""
+    is_late: bool = False
+    is_unsent: bool = False
+
+
+class Operations:
+    """Adds operations to a recording."""
+
+    def __init__(self, recording: Recording, now: Callable[[], float]) -> None:
+        self._recording, self._spec, self._model = recording, recording.spec, recording.model
+        self._timestamps = Timestamps(now)
+        functions = self._model.functions | self._model.optional
+        self._shapes, self._commands = functions, {name: self._spec.command_of(name) for name in functions}
+        self._counts = {
+            name: Counts(are_usual=self._model.prints_counts, servers=len(self._spec.sources))
+            for name in functions
+        }
+        self.own_values: range | None = None
+        """The values that this run writes, if it could not see that the system begins empty."""
+        self.elements = 0
+        """How many values all reads have returned."""
+
+    async def do(self, client: Client, request: Request, phase: Phase = "run") -> OperationResult:
+        """Do an operation, and record it."""
+        spec, operations = self._spec, self._recording.operations
+        place, began = len(operations), self._timestamps.take(is_end=False)
+        operation = OperationResult(
+            client=client.name,
+            container=client.container,
+            function=request.function,
+            kind=self._model.kind_of(request.function, request.argument),
+            key=request.key,
+            argument=request.argument,
+            began=began,
+            ended=began,
+            outcome="unknown",
+            said="the run ended first",
+            phase=phase,
+        )
+        operations.append(operation)
+        timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if phase == "final" else spec.timeout_s
+        work = self._transaction if request.function == TRANSACTION else self._call
+        reply, said, *_ = await work(client, request, timeout_s)
+        operation = structs.replace(
+            operation,
+            result=reply.result,
+            ended=max(began, self._timestamps.take(is_end=True)),
+            outcome=reply.outcome.value,
+            said=said,
+            is_unreadable=reply.is_unreadable,
+        )
+        self._recording.stopped = self._recording.stopped or client.program.problem
+        self._recording.has_leftovers |= bool(client.program.problem)  # so that nothing is judged
+        operations[place] = self._model.answered(operation, is_refused=reply.is_refusal)
+        return operations[place]
+
+    def _words(self, client: Client, request: Request) -> tuple[str, ...]:
+        function, argument, key = request
+        old, value = map(str, argument if isinstance(argument, tuple) else (None, argument))
+        words = (
+            word.replace("{value}", value).replace("{old}", old).replace("{client}", client.name)
+            for word in self._commands[function].words
+        )
+        return tuple(words if key is None else (word.replace("{key}", str(key)) for word in words))
+
+    async def _call(self, client: Client, request: Request, timeout_s: float) -> _Answer:
+        self._counts[request.function].unconfirmed += 1
+        return self._answer(
+            request.function, await client.program.call(self._words(client, request), timeout_s)
+        )
+
+    def _answer(self, function: str, ended: Outcome) -> _Answer:
+        reply = reply_of(self._shapes[function], self._commands[function], ended.code, *ended.streams)
+        if (reply := self._counts[function].checked(reply)).outcome is Known.OK:
+            self._check_values(reply.result)
+            return _Answer(reply)
+        said = " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX]
+        said = said or ("nothing" if self._spec.client else f"nothing, with exit code {ended.code}")
+        return _Answer(
+            Reply(Known.FAILED) if ended.is_unsent else reply, said, ended.is_late, ended.is_unsent
+        )
+
+    async def _transaction(self, client: Client, request: Request, timeout_s: float) -> _Answer:
+        steps = [Request("read" if one == "r" else one, value, key) for one, key, value in request.argument]
+        program = client.program
+        if isinstance(program, Session) and self._model.has_transactions:
+            calls = [Request("begin"), *steps, Request("commit")]
+            answers = await self._statements(client, program, calls, timeout_s)
+            if wrong := next((one for one in answers if one.reply.outcome is not Known.OK), None):
+                last = answers[-1]
+                is_commit_sent = len(answers) == len(calls) or bool(program.guard and not last.is_unsent)
+                is_refused = len(answers) == len(calls) and last.reply.outcome is Known.FAILED
+                has_failed = is_refused or not (is_commit_sent or last.is_late)
+                outcome = Known.FAILED if has_failed else Known.UNKNOWN
+                return _Answer(wrong.reply._replace(outcome=outcome), wrong.said)
+            answers = answers[1:-1]
+        elif (answers := [await self._call(client, steps[0], timeout_s)])[0].reply.outcome is not Known.OK:
+            return answers[0]
+        pairs = zip(request.argument, answers, strict=True)
+        done = (
+            (one, key, answer.reply.result if one == "r" else value) for (one, key, value), answer in pairs
+        )
+        return _Answer(Reply(Known.OK, tuple(done)))
+
+    async def _statements(
+        self, client: Client, program: Session, calls: Sequence[Request], timeout_s: float
+    ) -> list[_Answer]:
+        """Return the answers up to the first error, and roll back. If all were sent at once, return all."""
+        words = [self._words(client, call) for call in calls]
+        ahead = [one[0] for one in words[1:]] if program.guard else ()
+        answers: list[_Answer] = []
+        for call, statement in zip(calls, words, strict=True):
+            self._counts[call.function].unconfirmed += 1
+            program.is_continued = bool(answers)
+            answers.append(self._answer(call.function, await program.call(statement, timeout_s, ahead)))
+            if not program.is_running or not (ahead or answers[-1].reply.outcome is Known.OK):
+                break
+        if program.is_running and not ahead and answers[-1].reply.outcome is not Known.OK:
+            # Without a statement for it, the end of the client's connection ends the transaction.
+            rollback = self._commands["rollback"].words
+            reply = await program.call(rollback, timeout_s) if rollback else None
+            if reply is None or reply.code or is_error(reply.text):
+                program.replace()
+        program.is_continued = False
+        return answers
+
+    def _check_values(self, result: int | tuple[int, ...] | None) -> None:
+        """Count the values of a read, and stop the clients if one is of an earlier run."""
+        values = result if isinstance(result, tuple) else () if result is None else (result,)
+        self.elements += len(values)
+        if (own := self.own_values) is not None and (old := [one for one in values if one not in own]):
+            self.stop_for_leftovers(
+                f"the {self._spec.model} has {old[0]}, which this run did not write: {NEW_KEY}"
+            )
+
+    def stop_for_leftovers(self, reason: str) -> None:
+        """Stop the clients, and judge nothing."""
+        self._recording.has_leftovers, self._recording.stopped = True, reason

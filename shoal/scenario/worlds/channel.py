@@ -1,0 +1,66 @@
+"""Defines Channel: the stdin, stdout and stderr of a command that stays alive, as with `docker exec -i`."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from shoal.node.api.frames import take_frames
+from shoal.node.model.output import STDOUT
+
+STDOUT_MAX = 1 << 26
+"""With more bytes that nobody has taken, the channel ends."""
+STDERR_MAX = 4096
+"""Only the last bytes are kept."""
+
+
+class Channel:
+    """A world feeds it what the node sends. ``send`` writes to stdin, and closes it with b""."""
+
+    def __init__(self, send: Callable[[bytes], None], hang_up: Callable[[], object]) -> None:
+        self.send, self.hang_up = send, hang_up
+        self.stdout, self.stderr = bytearray(), bytearray()
+        self.has_ended = self._is_late = False
+        self._frames = bytearray()
+        self._waiting: asyncio.Future[None] | None = None
+
+    def feed(self, data: bytes) -> None:
+        """Take the next bytes of the multiplexed stream."""
+        self._frames += data
+        for stream, piece in take_frames(self._frames):
+            (self.stdout if stream == STDOUT else self.stderr).extend(piece)
+        del self.stderr[:-STDERR_MAX]
+        if len(self.stdout) > STDOUT_MAX:
+            self.hang_up()
+        self._wake()
+
+    def end(self) -> None:
+        """Record that the command has ended, or its connection."""
+        self.has_ended = True
+        self._wake()
+
+    def _time_out(self) -> None:
+        self._is_late = True
+        self._wake()
+
+    def _wake(self) -> None:
+        if self._waiting is not None and not self._waiting.done():
+            self._waiting.set_result(None)
+
+    async def until(self, end: bytes, timeout_s: float) -> bytes | None:
+        """Take stdout up to and with ``end``. Return None if it does not come in time."""
+        searched, timer, self._is_late = 0, None, False
+        try:
+            while (place := self.stdout.find(end, searched)) < 0:
+                if self.has_ended or self._is_late:
+                    return None
+                loop = asyncio.get_running_loop()
+                timer = timer or loop.call_later(timeout_s, self._time_out)
+                searched, self._waiting = max(0, len(self.stdout) - len(end)), loop.create_future()
+                await self._waiting
+        finally:
+            if timer is not None:
+                timer.cancel()
+        taken = bytes(self.stdout[: place + len(end)])
+        del self.stdout[: place + len(end)]
+        return taken

@@ -1,0 +1,171 @@
+"""Clients that stay alive, their transactions, and the histories that they leave."""
+
+import json
+
+import pytest
+from click.testing import CliRunner
+
+from shoal.cli.commands.judge import command as judge
+from shoal.report.folder import keep
+from shoal.report.summary import summary
+from shoal.scenario.files.load import ScenarioError
+from shoal.scenario.worlds.transcript import Printed
+from tests.support.database import LISTS, SET, Database
+
+KILL = "timeline: [{at: 0.5s, do: kill, container: app, for: 0.2s}]"
+
+
+@pytest.mark.parametrize(
+    ("level", "word", "allows"),
+    [
+        ("committed", "failed", "read-committed"),
+        ("snapshot", "failed", "strong-snapshot-isolation"),
+        ("serial", "passed", "strict-serializable"),
+        ("serial, refuses", "passed", "strict-serializable"),
+        ("serial, dies", "passed", "strict-serializable"),
+    ],
+)
+def test_a_database_gets_its_level(level, word, allows):
+    result = Database().played(level, LISTS, "lasts: 2s")
+    assert (result.verdict.word, result.workloads[0].allows) == (word, (allows,)), result.headline
+    assert f"the history allows {allows}" in result.headline
+
+
+def test_the_summary_has_the_transactions_of_a_cycle():
+    database = Database()
+    lines = [*summary(database.scenario("snapshot", LISTS), database.played("snapshot", LISTS))]
+    (place,) = (number for number, line in enumerate(lines) if line.startswith("G2-item: T1 read key"))
+    assert [line[:7] for line in lines[place + 1 : place + 3]] == ["  T1 = ", "  T2 = "]
+
+
+def test_one_client_proves_no_isolation():
+    assert "no two transactions overlapped" in Database().played("committed", f"{LISTS}, clients: 1").headline
+
+
+def test_each_client_starts_once():
+    database = Database()
+    assert database.played("serial", f"{SET}, clients: 3").workloads[0].confirmed > 500
+    assert database.starts == 3 + 2, "with those of the first and the final read"
+
+
+@pytest.mark.parametrize(
+    ("quirk", "said"), [("late", "no answer within 1 s"), ("dies", "the client has ended")]
+)
+def test_a_client_is_replaced_and_its_late_reply_answers_nothing(quirk, said):
+    result = Database().played(f"serial, {quirk}", f"{SET}, reads: 0.5, timeout: 1s", "lasts: 5s")
+    assert result.verdict
+    assert {(one.outcome, one.said) for one in result.workloads[0].operations} == {
+        ("ok", ""),
+        ("unknown", said),
+    }
+
+
+def test_a_client_ends_with_its_host():
+    database = Database()
+    assert database.played("serial", SET, KILL.replace("container: app", "node: node-1")).verdict
+    assert database.ends == database.starts
+
+
+def test_a_client_that_prints_too_much_fails_nobody():
+    result = Database().played("serial, chatty", f"{SET}, reads: 0.5")
+    assert (result.verdict.word, "without being asked" in result.headline) == ("undecided", True)
+
+
+@pytest.mark.parametrize(
+    ("limit", "steps", "word", "said"),
+    [
+        ("5s", KILL, "passed", "writes succeeded again 2."),
+        ("1s", KILL, "failed", "no write succeeded within 1 s after the last fault"),
+        ("5s", "lasts: 1s", "undecided", "for lack of a fault"),
+    ],
+)
+def test_writes_must_succeed_again_in_time(limit, steps, word, said):
+    result = Database().played("serial, recovers", f"{SET}, recovery: {limit}", steps)
+    assert (result.verdict.word, said in f"{result.verdict} {result.workloads[0].notes}") == (word, True)
+
+
+@pytest.mark.parametrize(("command", "word"), [("[db, serial]", "passed"), ("[cat, /none]", "failed")])
+def test_setup_comes_before_the_clients(command, word):
+    result = Database().played(
+        "serial", SET, f"lasts: 1s\nsetup: [{{containers: [app], command: {command}}}]"
+    )
+    assert result.verdict.word == word
+    assert result.workloads or "the setup command cat /none fails in app: exit code 1" in str(result.verdict)
+
+
+@pytest.mark.parametrize(
+    ("workload", "said"),
+    [
+        (LISTS.replace("begin: begin,", ""), "needs both begin and commit"),
+        (LISTS.replace("read {key}", "read"), 'read needs "{key}"'),
+        (SET + ", keys: 2", "a set has no keys"),
+        (SET + ", isolation: serializable", "a set has no transactions"),
+        (SET.replace('"read 1"', "[read]"), "not as a list"),
+        (LISTS + ", isolation: serialisable", "serializable"),
+    ],
+)
+def test_a_wrong_workload_is_refused(workload, said):
+    with pytest.raises(ScenarioError) as refusal:
+        Database().scenario("serial", workload)
+    assert said in str(refusal.value)
+
+
+def judged(*words):
+    done = CliRunner().invoke(judge, [*map(str, words)], standalone_mode=False, catch_exceptions=False)
+    return done.return_value, done.output
+
+
+@pytest.mark.parametrize(
+    ("client", "workload", "steps", "model", "code"),
+    [
+        ("snapshot", LISTS, "lasts: 1s", "list-append", 1),
+        ("serial, dies", LISTS, "lasts: 1s", "list-append", 0),
+        ("serial", f"{SET}, reads: 0.1", "lasts: 1s", "set", 0),
+        ("serial", 'model: log, append: "append 1 {value}", read: "read 1"', KILL, "log", 0),
+    ],
+)
+def test_a_kept_history_gets_the_same_verdict_in_both_forms(client, workload, steps, model, code, tmp_path):
+    database = Database()
+    result = database.played(client, workload, steps)
+    keep(tmp_path, database.scenario(client, workload, steps), result, Printed(), "")
+    again, said = judged(tmp_path, "--json")
+    assert (again, json.loads(said)["workloads"][0]["sentence"]) == (code, result.headline)
+    assert judged(tmp_path / f"jepsen-1-{model}.json", "--model", model)[0] == code
+    if model == "list-append":
+        assert judged(tmp_path, "--isolation", "snapshot-isolation")[0] == 0
+    with (tmp_path / "history.jsonl").open("a") as history:
+        history.write('{"client": 7}\n')
+    assert f"history.jsonl:{len(result.workloads[0].operations) + 1}: " in judged(tmp_path)[1]
+
+
+BEGUN = '{"process": 0, "type": "invoke", "f": "txn", "value": [["append", 1, 1]]}\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (BEGUN + "{:type :ok}", ":2: this is EDN"),
+        (BEGUN + BEGUN, ":2: 1 is written to key 1 again"),
+        (BEGUN + BEGUN.replace("invoke", "ok").replace("0", "3"), ":2: process 3 ends an operation"),
+        (BEGUN + BEGUN.replace("invoke", "done"), ':2: "type" is invoke'),
+        (BEGUN.replace("append", "w"), ":1: a transaction is a list"),
+        (f"[{BEGUN},\n7]", ":3: an event is an object"),
+        (f"[\n{BEGUN}", ":2: the array has no end"),
+    ],
+)
+def test_a_bad_history_is_refused_with_its_line(text, said, tmp_path):
+    (file := tmp_path / "history.json").write_text(text)
+    code, output = judged(file, "--model", "list-append")
+    assert (code, said in " ".join(output.split())) == (2, True), output
+
+
+@pytest.mark.parametrize(("last", "code"), [(["b", 2], 0), (["b", 1], 1)])
+def test_registers_with_keys_are_independent(last, code, tmp_path):
+    calls = [("write", ["a", 1], ["a", 1]), ("write", ["b", 2], ["b", 2]), ("read", ["b", None], last)]
+    events = [
+        {"process": 0, "type": kind, "f": function, "value": value}
+        for function, asked, answer in calls
+        for kind, value in (("invoke", asked), ("ok", answer))
+    ]
+    (file := tmp_path / "history.json").write_text(json.dumps(events))
+    assert judged(file, "--model", "register")[0] == code

@@ -1,0 +1,73 @@
+"""A database of lists for simulated containers, with a client that stays alive: `db LEVEL [QUIRK]`."""
+
+from __future__ import annotations
+
+from unittest.mock import patch
+
+from shoal.node.programs.table import PROGRAMS
+from shoal.scenario.files.load import parse
+from shoal.simulator.play import play
+
+LISTS = """model: list-append, begin: begin, append: "append {key} {value}", read: "read {key}",
+  commit: {command: commit, failed: conflict}"""
+SET = 'model: set, add: "append 1 {value}", read: "read 1"'
+
+
+class Database:
+    """Its levels: committed, snapshot, and serial, which also refuses a commit after a stale read."""
+
+    def __init__(self):
+        self.lists, self.starts, self.ends = {}, 0, 0
+
+    async def main(self, process):
+        try:
+            return await self._talk(process)
+        finally:
+            self.ends += 1
+
+    async def _talk(self, process):
+        _, level, quirk = (*process.arguments, "")[:3]
+        self.starts += 1
+        snapshot, writes, read, count = None, {}, set(), 0
+        while line := await process.stdin.read_line():
+            function, key, value = (*line.decode().split(), "", "")[:3]
+            count, reply = count + 1, "OK"
+            await process.clock.sleep(3 if quirk == "late" and count == 5 else 0.002)
+            if quirk == "recovers" and self.starts > 3 and count < 400 and function == "append":
+                process.stdout.write("ERROR: still loading\n")
+                continue
+            if quirk == "dies" and count == 5:
+                return 1
+            if function == "begin":
+                snapshot, writes, read = dict(self.lists), {}, set()
+            elif function == "read":
+                read.add(key)
+                seen = self.lists if snapshot is None or level == "committed" else snapshot
+                reply = " ".join(seen.get(key, ()) + writes.get(key, ()))
+            elif function == "append" and snapshot is None:
+                self.lists[key] = (*self.lists.get(key, ()), value)
+            elif function == "append" and quirk == "refuses" and int(value) % 7 == 0:
+                reply, snapshot = "ERROR: deadlock", None  # like MariaDB, it leaves the transaction
+            elif function == "append":
+                writes[key] = (*writes.get(key, ()), value)
+            elif function == "commit":
+                checked = {*writes, *(read if level == "serial" else ())}
+                if any(snapshot.get(one) != self.lists.get(one) for one in checked):
+                    reply = "conflict"
+                else:
+                    self.lists |= {one: self.lists.get(one, ()) + values for one, values in writes.items()}
+                snapshot, writes = None, {}
+            process.stdout.write(f"{reply}\n" * (1 + (quirk == "chatty" and count == 5)))
+        return 0
+
+    def scenario(self, client, workload, more="lasts: 1s"):
+        return parse(f"""
+title: t
+nodes: 1
+containers: {{app: {{on: node-1, restart: always, command: [sleep, "999"]}}}}
+traffic: [{{from: app, client: [db, {client}], {workload}}}]
+{more}""")
+
+    def played(self, *given):
+        with patch.dict(PROGRAMS, db=self.main):
+            return play(self.scenario(*given)).result
