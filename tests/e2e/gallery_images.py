@@ -1,11 +1,19 @@
-"""Stands for the images that examples/gallery uses, under their names. Their programs are Debian's."""
+"""Stands for the images that examples/gallery uses, under their names. Their programs are Debian's,
+and conda-forge's for MongoDB.
+"""
 
 from __future__ import annotations
 
 import json
+import re
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
 
 from tests.node.images.making import Made, archive, entry, image, link
 from tests.node.images.originals import PATH, USERS, databases, debian
+from tests.support.debian import cache, tree
+from tests.support.session import need_command
 
 PACKAGES = (
     "bash",
@@ -30,6 +38,8 @@ PATRONI = "patroni-of-debian:latest"
 def images() -> dict[str, Made]:
     """The images by name."""
     common = debian(PACKAGES, ["/usr/lib/python3/dist-packages"])
+    nats = next(tree("trixie", ("nats-server",), print).glob("usr/*bin/nats-server")).read_bytes()
+    python = archive(link("usr/local/bin/python", "/usr/bin/python3"))
     postgres = {"uid": USERS["postgres"], "gid": USERS["postgres"]}
     folders = archive(entry("var/lib/postgresql/", **postgres), entry("run/postgresql/", **postgres))
     etcd = archive(link("usr/local/bin/etcd", "/usr/bin/etcd"), entry("var/lib/etcd/"))
@@ -38,13 +48,33 @@ def images() -> dict[str, Made]:
         ETCD: image(
             [*common, etcd], {"Cmd": ["/usr/local/bin/etcd"], "WorkingDir": "/var/lib/etcd", "Env": [PATH]}
         ),
+        "nats:2.10": image([archive(entry("nats-server", nats, mode=0o755))]),
+        "python:3.11-slim": image([*common, python], {"Env": [PATH]}),
         PATRONI: image([*common, folders], {"User": "postgres", "Env": [PATH]}),
     }
 
 
-def saved() -> bytes:
-    """All images, as `docker load` reads them."""
-    made = images()
+def mongodb() -> dict[str, Made]:
+    """The image of MongoDB."""
+    prefix = cache() / "mongodb-4.2"
+    if not (prefix / "bin/mongod").exists():
+        create = [need_command("micromamba", "micromamba"), "create", "--quiet", "--yes", "--prefix", prefix]
+        subprocess.run(
+            [*create, "--override-channels", "--channel", "conda-forge", "mongodb=4.2.15"], check=True
+        )
+    programs = [prefix / "bin/mongod", prefix / "bin/mongo"]
+    needed = subprocess.check_output(["ldd", *programs], text=True)
+    files = {f"opt/bin/{one.name}": one for one in programs}
+    files |= {f"opt/lib/{Path(one).name}": Path(one) for one in re.findall(rf"=> ({prefix}\S+)", needed)}
+    layer = archive(
+        entry("data/db/"), *(entry(name, one.read_bytes(), mode=0o755) for name, one in files.items())
+    )
+    common = debian(PACKAGES, ["/usr/lib/python3/dist-packages"])
+    return {"mongo:4.2": image([*common, layer], {"Env": [f"{PATH}:/opt/bin"]})}
+
+
+def saved(made: Mapping[str, Made]) -> bytes:
+    """Images, as `docker load` reads them."""
     blobs = {name.replace(":", "-"): data for one in made.values() for name, data in one.blobs.items()}
     listed = [
         {

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.gallery_images import PATRONI, saved
+from tests.e2e.gallery_images import PATRONI, images, mongodb, saved
 from tests.node.images.terminal import Terminal
 from tests.support.choice import sampled
 
@@ -31,7 +31,7 @@ def laptop(needs_root, docker_cli, crun):
         terminal = Terminal(folder := Path(name))
         shutil.copytree(GALLERY, folder / "gallery")
         (folder / "gallery/patroni/Dockerfile").write_text(f"FROM {PATRONI}\n")
-        (folder / "images.tar").write_bytes(saved())
+        (folder / "images.tar").write_bytes(saved(images()))
         terminal("shoal up -d --no-broker")
         try:
             terminal("for n in 1 2 3; do on node-$n load -i images.tar; done")
@@ -157,3 +157,48 @@ def test_synchronous_patroni_fails_over_and_loses_nothing(play):
     result = play("patroni/leader-cut-off.yaml", "SYNCHRONOUS_MODE=on", fails=False)
     assert leaders(result, "primary") == ["pg1", "pg2"]
     assert {one["client"] for one in confirmed(result)} == {"pg1", "pg2"}
+
+
+@pytest.mark.parametrize(
+    ("level", "shown", "never", "allows"),
+    [
+        ("read committed", {"G-single"}, {"G0", "G1a", "G1b", "G1c"}, "read-committed"),
+        ("repeatable read", {"G2-item"}, {"G-single", "lost-update"}, "strong-snapshot-isolation"),
+        ("serializable", set(), {"G2-item", "G-single"}, "serializable"),
+    ],
+)
+def test_postgresql_has_the_anomalies_of_the_hermitage_table(play, level, shown, never, allows):
+    result = play("postgres/isolation.yaml", f"ISOLATION='{level}'", fails=bool(shown))
+    (workload,) = result["workloads"]
+    found = {one["name"] for one in workload["anomalies"]}
+    assert (found & shown, found & never) == (shown, set())
+    assert any(one.endswith(allows) for one in workload["allows"])
+
+
+def test_jetstream_loses_confirmed_messages_if_all_hosts_lose_power(fuse, play):
+    result = play("nats/power-failure.yaml", fails=True)
+    assert lost(result)
+    assert len({one["at"] for one in result["faults"]}) == 1
+
+
+def test_jetstream_loses_nothing_if_it_syncs_each_write(fuse, play):
+    result = play("nats/power-failure.yaml", "SYNC_INTERVAL=always", fails=False)
+    assert all(one["before"] > 15 and one["after"] for one in result["workloads"][0]["risks"])
+
+
+@pytest.fixture(scope="module")
+def with_mongodb(laptop):
+    (laptop.folder / "mongodb.tar").write_bytes(saved(mongodb()))
+    laptop("for n in 1 2 3; do on node-$n load -i mongodb.tar; done")
+
+
+@pytest.mark.further
+def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, play):
+    result = play("mongodb/primary-cut-off.yaml", fails=True)
+    assert {one["client"] for one in lost(result)} == {step_of(result, "partition")["aimed"]["role=primary"]}
+
+
+@pytest.mark.further
+def test_mongodb_loses_nothing_that_a_majority_has_confirmed(with_mongodb, play):
+    result = play("mongodb/primary-cut-off.yaml", "W=majority", fails=False)
+    assert len({one["client"] for one in confirmed(result)}) == 2

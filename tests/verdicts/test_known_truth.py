@@ -1,5 +1,6 @@
 """A right store is never failed, and a wrong store whose mistake a client could see is never passed."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -64,6 +65,17 @@ def test_the_verdict_is_about_the_store(case, word, said):
     assert (one.word, said in one.said) == (word, True), one.said
 
 
+def test_a_grant_to_a_client_that_may_hold_the_lock_explains_nothing_later():
+    kill = {"at": "1.34s", "do": "kill", "container": "db", "for": "0.58s"}
+    assert checked(Case(1780, "lock", "loses", "json", (kill,), start_s=0.5, leader="rw")).word == "failed"
+
+
+def test_a_leader_that_appears_just_before_the_final_read_counts():
+    case = Case(2487, "set", "deposed leader", "status", leader="true", reads=0, stall=("node-1", 0.0236, 20))
+    cut = {"at": "1.92s", "do": "partition", "groups": [["node-1"], ["node-2"]], "for": "0.75s"}
+    assert "still have role=true" in checked(replace(case, faults=(cut,))).said
+
+
 @pytest.mark.parametrize(
     ("case", "target", "planted"),
     [
@@ -75,7 +87,7 @@ def test_the_verdict_is_about_the_store(case, word, said):
         (
             replace(RIGHT, mistake="deposed leader", leader="rw"),
             S + "observers.watches.WatchRecorder.unsettled",
-            lambda self: two_leaders(self.answers),
+            lambda self: asyncio.sleep(0, two_leaders(self.answers)),
         ),
         (replace(RIGHT, lag_s=15), S + "schema.background.ScenarioTraffic.settle_s", 5.0),
         (

@@ -1,7 +1,10 @@
 services:
   db:
     image: postgres:15
-    command: [postgres, -c, "synchronous_commit=${SYNCHRONOUS_COMMIT:-off}"]
+    command:
+      - postgres
+      - --synchronous_commit=${SYNCHRONOUS_COMMIT:-off}
+      - --default_transaction_isolation=${ISOLATION:-repeatable read}
     environment: {POSTGRES_PASSWORD: example, PGUSER: postgres}
     restart: always
     # By TCP, because the image first runs a temporary server on the Unix socket.

@@ -19,7 +19,12 @@ MISTAKES = {
     "counter": ("loses", "doubles", "resurrects", "stale", "forgets"),
     "queue": ("loses", "doubles", "reorders", "invents", "resurrects", "stale", "forgets"),
     "lock": ("loses", "forgets"),
+    "log": ("loses", "doubles", "reorders", "invents", "resurrects", "stale", "forgets"),
+    "total-queue": ("loses", "doubles", "reorders", "invents", "resurrects", "forgets"),
+    "list-append": ("loses", "doubles", "reorders", "invents", "resurrects", "stale", "forgets"),
 }
+ALLOWED = {"log": ("stale",), "total-queue": ("doubles", "reorders")}
+"""What is no mistake in a model."""
 RIGHT = ("none", "refuses")
 ARGUMENTS = {"cas": ["{old}", "{value}"], "acquire": ["{client}"], "release": ["{client}"]}
 FAULTS = (
@@ -56,10 +61,14 @@ class Case:
     reads: float = 0.5
     stall: tuple[str, float, float] | None = None
     """The host, the time and the duration."""
+    stays_alive: bool = False
+    """The client reads its requests from stdin."""
+    has_setup: bool = False
+    """The clients start when the store has."""
 
     @property
     def is_right(self):
-        return self.mistake in RIGHT
+        return self.mistake in (*RIGHT, *ALLOWED.get(self.model, ()))
 
     @property
     def has_two(self):
@@ -80,6 +89,10 @@ class Case:
         workload |= {name: self._command(program, name, live) for name in MODELS[self.model].functions}
         if self.model != "lock":
             workload |= {"reads": self.reads, "settle": f"{self.lag_s + 2}s"}
+        if self.model == "list-append":
+            workload |= {"keys": 2, "isolation": "strict-serializable"}
+        if self.stays_alive:
+            workload |= {"client": ["store", "talk", self.style]}
         fields = {
             "title": f"seed {self.seed}",
             "nodes": 2,
@@ -87,8 +100,10 @@ class Case:
             "containers": {**servers, "c1": {"on": "node-1", **client}, "c2": {"on": "node-2", **client}},
             "traffic": [workload],
             "timeline": sorted(self._steps(live), key=lambda step: float(step["at"][:-1])),
-            "lasts": f"{LASTS_S}s",
+            "lasts": f"{max(LASTS_S, self._last_end() + 0.02):.2f}s",
         }
+        if self.has_setup:
+            fields["setup"] = [{"containers": ["db"], "command": ["store", "ready"]}]
         if not self.faults:
             fields["traffic"].append({"from": "c2", "to": "c1", "every": "1s", "may_lose": 0})
         if not live:
@@ -103,6 +118,9 @@ class Case:
         patterns = {
             key: one for key, one in PATTERNS[self.style].items() if key != "values" or function in READS
         }
+        arguments = ["{key}", *arguments] if self.model == "list-append" else arguments
+        if self.stays_alive:
+            return {"command": " ".join(["{client}", function, *arguments]), **patterns}
         words = [*program, "ask", self.style, "db" if live else "{client}", function, *arguments]
         return {"command": words, **patterns}
 
@@ -110,10 +128,11 @@ class Case:
         if not live:
             yield {"at": "0s", "do": "wait", "until": f"role={self.leader}", "count": 1, "within": "12s"}
         yield from self.faults
-        last = max(
-            (float(one["at"][:-1]) + float(one.get("for", "0s")[:-1]) for one in self.faults), default=1
-        )
-        yield {"at": f"{last + 0.01:.2f}s", "do": "exec", "container": "db", "command": ["true"]}
+        yield {"at": f"{self._last_end() + 0.01:.2f}s", "do": "exec", "container": "db", "command": ["true"]}
+
+    def _last_end(self):
+        ends = (float(one["at"][:-1]) + float(one.get("for", "0s")[:-1]) for one in self.faults)
+        return max(ends, default=1)
 
 
 def drawn(seed):
@@ -131,17 +150,20 @@ def drawn(seed):
         at += lasts + rng.uniform(0.3, 1)
     lags = model in ("set", "counter") and mistake != "stale" and rng.random() < 0.1
     stall = rng.choice(("node-1", "node-2")), rng.uniform(0, LASTS_S), rng.choice((1.1, 2, 5, 9, 20))
+    style = rng.choice([*PATTERNS])
     return Case(
         seed,
         model,
         mistake,
-        style=rng.choice([*PATTERNS]),
+        style=style,
+        stays_alive=style in ("redis", "json") and rng.random() < 0.5,
         faults=tuple(faults),
         start_s=rng.choice((0, 0, 0.5)),
         answer_s=rng.choice((0, 0, 0.05, 0.3)),
         lag_s=rng.choice((3, 15)) * lags,
         role_s=6 * (rng.random() < 0.05),
         leader=rng.choice(("master", "true", "rw")),
-        reads=0 if lags or (model in ("set", "queue") and rng.random() < 0.5) else 0.5,
+        reads=0 if lags or (model in ("set", "queue", "total-queue", "log") and rng.random() < 0.5) else 0.5,
         stall=stall if rng.random() < 0.25 else None,
+        has_setup=rng.random() < 0.5,
     )

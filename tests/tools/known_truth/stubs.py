@@ -56,7 +56,7 @@ class Simulation:
                 world.thaw(node)
 
     async def _main(self, process):
-        work = {"serve": self._serve, "ask": self._ask, "role": self._role}[process.arguments[1]]
+        work = getattr(self, f"_{process.arguments[1]}")
         return await work(process, *process.arguments[2:])
 
     def _name(self, process):
@@ -91,13 +91,33 @@ class Simulation:
         await process.clock.sleep(self.case.answer_s / 2)
         port.send(json.dumps(reply).encode(), client)
 
+    async def _ready(self, _):
+        return int("db" not in self._started)
+
     async def _role(self, process):
         await process.clock.sleep(self.case.role_s)
         leads = self._name(process) in self.stores and self._name(process) in self._started
         process.stdout.write(f"{self.case.leader if leads else 'follower'}\n")
         return 0
 
-    async def _ask(self, process, style, client, *request):
+    async def _talk(self, process, style):
+        while line := await process.stdin.read_line():
+            call = await self._call(process, *line.decode().split())
+            text = "".join(text for descriptor, text in printed(style, call.reply)[1] if descriptor == 1)
+            process.stdout.write(" ".join(text.split()) + "\n")
+        return 0
+
+    async def _ask(self, process, style, *words):
+        call = await self._call(process, *words)
+        code, pieces = printed(style, reply := call.reply)
+        call.ended, call.reply = math.inf, "error"  # until it is printed
+        for descriptor, text in pieces:
+            (process.stdout if descriptor == 1 else process.stderr).write(text)
+            await process.clock.sleep(0.001)
+        call.ended, call.reply = asyncio.get_running_loop().time(), reply
+        return code
+
+    async def _call(self, process, client, *request):
         now = asyncio.get_running_loop().time
         self.calls.append(call := Call(client, request, now()))
         is_split = self.case.mistake == "two leaders" and "db2" in self.stores and client.startswith("c2")
@@ -111,9 +131,5 @@ class Simulation:
             pass  # also a timeout
         finally:
             port.close()
-        code, pieces = printed(style, reply)
-        for descriptor, text in pieces:
-            (process.stdout if descriptor == 1 else process.stderr).write(text)
-            await process.clock.sleep(0.001)
         call.ended, call.reply = now(), reply
-        return code
+        return call

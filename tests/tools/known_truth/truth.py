@@ -30,7 +30,7 @@ def _seen(simulation, result):
     """Yield (begin, end, request, reply) of each call that counts. An unknown call has no end or reply."""
     model, calls = simulation.case.model, simulation.calls
     # Only the last final read of a container counts, because a store may take time to settle.
-    last = {call.client: call for call in calls if "/" not in call.client}
+    last = {(call.client, call.request): call for call in calls if "/" not in call.client}
     # A frozen host delays what Shoal sees by any time.
     is_exact = not result.troubles and not any(one.kind == "pause" for one in result.faults)
     operations = [one for one in result.workloads[0].operations if one.outcome != "unknown"]
@@ -43,7 +43,7 @@ def _seen(simulation, result):
             if not is_read:
                 yield call.began - MARGIN_S - slack_s, math.inf, call.request, None
         elif call.reply not in ("no", "refused") and not (
-            is_read and is_final and call is not last[call.client]
+            is_read and is_final and call is not last[call.client, call.request]
         ):
             reply = sorted(call.reply) if model == "set" and is_read else call.reply
             yield call.began - MARGIN_S - slack_s, call.ended + MARGIN_S + slack_s, call.request, reply
@@ -62,6 +62,8 @@ def is_explained(model, calls):
             began, _, request, seen = calls[number]
             if began <= first_end:
                 after, reply = right(model, state, *request)
+                if request[0] == "acquire" and seen == "ok" and state == request[1:]:
+                    reply = seen  # the lock may be re-entrant
                 after = tuple(sorted(after)) if model == "set" else after
                 if seen in (None, reply) and goes_on(after, left - {number}):
                     return True

@@ -30,11 +30,14 @@ PATTERNS = {
 
 def right(model, state, function, *arguments):
     """Return the next state of a right store, and its reply: "ok", "no", or a list of values."""
+    if model == "list-append":
+        values = [value for key, value in state if key == arguments[0]]
+        return (state, values) if function == "read" else ((*state, (arguments[0], int(arguments[1]))), "ok")
     if function == "read":
         return state, [len(state)] if model == "counter" else [*state]
     if function == "dequeue":
         return state[1:], [*state[:1]]
-    if function in ("add", "enqueue"):
+    if function in ("add", "enqueue", "append"):
         return (*state, int(arguments[0]) if arguments else 1), "ok"
     if function == "write":
         return (int(arguments[0]),), "ok"
@@ -63,7 +66,7 @@ class Store:
         before = self.state
         self.state, reply = right(self.model, before, function, *arguments)
         if is_read and mistake == "stale":
-            return right(self.model, (self.earlier[-2:] or [()])[0], function)[1]
+            return right(self.model, (self.earlier[-2:] or [()])[0], function, *arguments)[1]
         if is_read or reply == "no":
             return reply
         self.earlier.append(before)
@@ -74,7 +77,8 @@ class Store:
         elif mistake == "reorders":
             self.state = self.state[::-1]
         elif mistake == "invents":
-            self.state = right(self.model, self.state, function.replace("cas", "write"), INVENTED)[0]
+            key = arguments[:1] if self.model == "list-append" else ()
+            self.state = right(self.model, self.state, function.replace("cas", "write"), *key, INVENTED)[0]
         elif mistake == "refuses":  # which is right
             self.state = before
         return "refused" if mistake in ("refuses", "resurrects") else reply

@@ -1,0 +1,8 @@
+x-mongo: &mongo
+  image: mongo:4.2
+  command: [mongod, --replSet, rs, --bind_ip_all, --wiredTigerCacheSizeGB, "0.25", --oplogSize, "50", --quiet]
+  environment: {W: "${W:-1}"}
+services:
+  m1: *mongo
+  m2: *mongo
+  m3: *mongo
