@@ -13,16 +13,17 @@ import itertools
 import json
 import math
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome
+from shoal.judge.transactions import fits
 
 OUTCOMES = {"ok": Outcome.OK, "fail": Outcome.FAILED, "info": Outcome.UNKNOWN}
 TRANSACTION = "txn"
 EVENTS_MAX = 4 * OPERATIONS_MAX
-READS = ("read", "dequeue")
+READS = ("read", "dequeue", "drain")
 _TYPES = {outcome: name for name, outcome in OUTCOMES.items()}
 _BETWEEN = re.compile(r"[\s,]*")
 
@@ -43,11 +44,11 @@ def frozen(value: Any) -> Any:
 def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]:
     """Return the operations of a history. Raises BadHistory, with ``name`` and the line.
 
-    ``functions`` says for each what its value is: "any", "list" or "pair"; for a transaction, its write.
+    ``functions`` says for each what its value is: "any", "list", "number" or "pair"; for a transaction,
+    its write.
     """
     events = [*_events(text, name)]
-    reads = (one.get("value") for _, one in events if one.get("f") in READS and one.get("type") == "invoke")
-    has_keys = any(isinstance(value, list) and len(value) == 2 and value[1] is None for value in reads)
+    has_keys = _has_keys([one for _, one in events if one.get("f") in READS])
     operations: list[Operation] = []
     running: dict[str, int] = {}
     written: set[Any] = set()
@@ -69,7 +70,19 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
                 operations[at] = _ended(operations[at], event, functions, has_keys, now)
         except (ValueError, RecursionError, OverflowError) as error:
             raise BadHistory(f"{name}:{_line(text, place)}: {error}") from None
-    return operations
+    return [each for one in operations for each in (_dequeues(one) if one.function == "drain" else (one,))]
+
+
+def _dequeues(drain: Operation) -> list[Operation]:
+    return [replace(drain, function="dequeue", result=item) for item in drain.result or (None,)]
+
+
+def _has_keys(reads: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether reads begin with [key, null], and are answered with pairs."""
+    pairs = [one for one in reads if isinstance(one.get("value"), list) and len(one["value"]) == 2]
+    is_answered = any(one.get("type") == "ok" for one in reads)
+    asks = any(one.get("type") == "invoke" and one["value"][1] is None for one in pairs)
+    return asks and is_answered == any(one.get("type") == "ok" for one in pairs)
 
 
 def _line(text: str, place: int) -> int:
@@ -102,6 +115,8 @@ def _events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
 
 
 def _client(event: Mapping[str, Any]) -> str:
+    if "workload" in event and "type" not in event:
+        raise ValueError("this is a file of --keep: name its folder, or the file jepsen-*.json in it")
     if event.get("type") not in ("invoke", *OUTCOMES):
         raise ValueError('"type" is invoke, ok, fail or info')
     if not isinstance(process := event.get("process"), int | str):
@@ -125,6 +140,8 @@ def _begun(event: Mapping[str, Any], functions: Mapping[str, str], has_keys: boo
         _check_steps(value, functions[function])
     elif functions[function] == "pair" and not (isinstance(value, tuple) and len(value) == 2):
         raise ValueError(f"the value of {function} is [old, new]")
+    elif functions[function] == "number" and not isinstance(value, int):
+        raise ValueError(f"the value of {function} is a whole number")
     return Operation(_client(event), function, key, None if function in READS else value, begin=now)
 
 
@@ -140,6 +157,8 @@ def _ended(
         result = _value(event, has_keys=has_keys)[1]
         if begun.function == TRANSACTION:
             _check_steps(result, functions[TRANSACTION])
+            if not fits(replace(begun, result=result)):
+                raise ValueError(f"{begun.client} has begun a transaction with other steps")
         elif functions[begun.function] == "list" and not isinstance(result := result or (), tuple):
             raise ValueError("this read returns a list")
     return replace(begun, result=result, end=now, outcome=outcome)
@@ -149,6 +168,8 @@ def _check_steps(steps: Any, write: str) -> None:
     for step in steps if isinstance(steps, tuple) else (None,):
         if not (isinstance(step, tuple) and len(step) == 3 and step[0] in ("r", write)):
             raise ValueError(f'a transaction is a list of ["r", key, value] and ["{write}", key, value]')
+        if step[0] != "r" and step[2] is None:
+            raise ValueError(f"null is written to key {step[1]}, but means that nothing was")
         if step[0] == "r" and write == "append" and not isinstance(step[2], tuple | None):
             raise ValueError(f"the read of key {step[1]} returns a list")
 

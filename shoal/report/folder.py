@@ -37,7 +37,7 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
         )
         _write(folder / "history.jsonl", history)
     for number, workload in enumerate(result.workloads, 1):
-        if workload.basis is not None:
+        if workload.basis is not None and not workload.basis.has_leftovers:
             _write(folder / f"jepsen-{number}-{workload.model}.json", jepsen.lines(_for_jepsen(workload)))
     logs: dict[str, list[str]] = {program.container: [] for program in printed.programs}
     for line in printed.lines:

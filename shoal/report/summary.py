@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
+from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
@@ -89,6 +90,11 @@ def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]
                 f"{counts['unknown']:,} unknown{why}"
             )
     yield from (f"{workload.name}: {note}" for note in workload.notes)
+    aborted = (
+        one.said for one in workload.operations if (one.function, one.outcome) == (TRANSACTION, "failed")
+    )
+    for text, times in Counter(aborted).most_common(1):
+        yield f"{workload.name}: {times:,} failed with: {text}"
     for anomaly in workload.anomalies:
         yield f"{anomaly.name}{'' if anomaly.is_forbidden else ' (allowed)'}: {anomaly.sentence}"
         for number, (who, steps) in enumerate(anomaly.transactions, 1):

@@ -48,7 +48,7 @@ class Workload:
         session, run = self._session, self._session.run
         if self._result is None:
             session.play(HealStep(at=Seconds()), is_listed=False)
-            run.log.add(session.wait_for(self._clients.finish(run.watches.unsettled, run.log.say)))
+            session.wait_for(self._clients.finish(run.watches.unsettled, run.log.say))
             result, faults = self._clients.result(), run.judged(session.wait_for(run.effects()))
             faults = [one for one in faults if one.ended is None or one.ended > result.began]
             self._result = run.parties.of_workload(with_risks(result, faults))

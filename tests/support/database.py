@@ -32,14 +32,17 @@ class Database:
         while line := await process.stdin.read_line():
             function, key, value = (*line.decode().split(), "", "")[:3]
             count, reply = count + 1, "OK"
+            process.stdout.write("reconnecting\n" * (quirk == "stray" and count == 9))
             await process.clock.sleep(3 if quirk == "late" and count == 5 else 0.002)
-            if quirk == "recovers" and self.starts > 3 and count < 400 and function == "append":
+            if quirk == "recovers" and 3 < self.starts < 48 and function == "append":
                 process.stdout.write("ERROR: still loading\n")
                 continue
             if quirk == "dies" and count == 5:
                 return 1
             if function == "begin":
                 snapshot, writes, read = dict(self.lists), {}, set()
+            elif function == "last":
+                reply = "".join(self.lists.get("1" if quirk == "misplaces" else key, ())[-1:])
             elif function == "read":
                 read.add(key)
                 seen = self.lists if snapshot is None or level == "committed" else snapshot

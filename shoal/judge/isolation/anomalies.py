@@ -104,7 +104,7 @@ def of_cycle(name: str, cycle: Cycle, history: Sequence[Operation], *, has_lists
 def _link(edge: Edge, source: str, target: str, has_lists: bool) -> Link:
     wrote, key = "appended" if has_lists else "wrote", f"key {edge.key}"
     sentences = {
-        "ww": f"{source} {wrote} {edge.earlier} to {key} before {target} {wrote} {edge.later}",
+        "ww": f"in {key}, {source}'s {edge.earlier} stands before {target}'s {edge.later}",
         "wr": f"{source} {wrote} {edge.earlier} to {key}, and {target} read it",
         "rw": f"{source} read {key} without {edge.later}, which {target} {wrote}",
         "rt": f"{source} had ended before {target} began",
@@ -121,7 +121,10 @@ def without_cycles(
         updaters: dict[Any, int] = {}
         for reader, version, is_updated in key.reads:
             if first.setdefault(reader, version) != version:
-                sentence = f"T1 read key {name} twice, and another transaction's write came between"
+                ends = " and then ".join(
+                    "nothing" if one is None else str(one) for one in (first[reader], version)
+                )
+                sentence = f"T1 read key {name} twice, and the last write of others in it was {ends}"
                 yield Anomaly("non-repeatable-read", sentence, (history[reader],))
             if is_updated and (other := updaters.setdefault(version, reader)) != reader:
                 sentence = f"T1 and T2 read the same state of key {name}, and then both wrote to it"

@@ -53,8 +53,6 @@ class WorkloadModel:
     """The default number of clients in each container."""
     keys: ClassVar[int | None] = None
     """The default of `keys`; None if the model cannot have several, and 0 if it has none by default."""
-    first_key: ClassVar[Hashable] = None
-    """The key of the first read."""
     judges_isolation: ClassVar[bool] = False
     read: ClassVar[str] = "read"
     """The function that shows what the system keeps; "" if there is none."""

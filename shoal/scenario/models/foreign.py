@@ -6,7 +6,7 @@ import random
 from collections.abc import Sequence
 from pathlib import Path
 
-from shoal.judge import Operation, Outcome, Verdict, judge_isolation
+from shoal.judge import Operation, Outcome, Verdict, judge_isolation, judge_lists
 from shoal.judge.history import answered
 from shoal.judge.jepsen import TRANSACTION, BadHistory, parse
 from shoal.scenario.models.base import Judged
@@ -17,7 +17,11 @@ from shoal.scenario.results.workload_result import AnomalyResult, WorkloadResult
 
 WRITES = {"list-append": "append", "rw-register": "w"}
 """The models of transactions, each with the name of its write."""
+SPECIAL = {"cas-register": {"cas": "pair"}, "counter": {"add": "number"}, "total-queue": {"drain": "list"}}
+"""The functions whose values have a form of their own."""
 ALIASES = {"mutex": "lock"}
+WHOLE = ("log", "total-queue")
+"""The models that need final reads to find a lost value."""
 NAMES = (*dict.fromkeys((*MODELS, *WRITES, *ALIASES)),)
 
 
@@ -30,15 +34,19 @@ def judged_file(file: Path, name: str, isolation: str) -> WorkloadResult:
         history = parse(text, str(file), {TRANSACTION: WRITES[name]})
         found = judge_isolation(history, has_lists=name == "list-append")
         judged = of_isolation(found, level, len(answered(history, TRANSACTION)))
+        if judged.verdict and (reason := _doubt(history)):
+            judged = Judged(Verdict(undecided=(reason,)), "", found)
     else:
         model = MODELS[ALIASES.get(name, name)](random.Random(0))
         shapes = {one: "list" if shape == "values" else "any" for one, shape in model.functions.items()}
-        history = parse(text, str(file), shapes | ({"cas": "pair"} if "cas" in shapes else {}))
+        history = parse(text, str(file), shapes | SPECIAL.get(name, {}))
+        if name in WHOLE and any(one.key != "" for one in history):
+            raise BadHistory(f"{file} has several keys, and a {name} has none: write a file for each key")
         try:
             judged = model.judge(history)
         except (TypeError, ValueError) as error:
             raise BadHistory(f"the values in {file} do not fit a {name}: {error}") from None
-        if judged.verdict and name in ("log", "total-queue") and (unseen := _never_read(history)):
+        if judged.verdict and name in WHOLE and (unseen := _never_read(history)):
             reason = f"no read has {counted(unseen, 'confirmed value')}: they are late, or lost"
             judged = Judged(Verdict(undecided=(reason,)))
     verdict, done = judged.verdict, sum(one.outcome is Outcome.OK for one in history)
@@ -68,3 +76,16 @@ def _never_read(history: Sequence[Operation]) -> int:
         value for one in done for value in (one.result if isinstance(one.result, tuple) else (one.result,))
     }
     return len({one.argument for one in done if one.argument is not None} - seen)
+
+
+def _doubt(history: Sequence[Operation]) -> str:
+    """Return why transactions without an anomaly are no pass, or ""."""
+    functions = {step[0] for one in answered(history, TRANSACTION) for step in one.argument}
+    if len(functions) < 2:
+        return "the committed transactions have no reads, or no writes, so there is nothing to judge"
+    lost = (
+        [one for one in judge_lists(history).findings if one.kind == "lost append"]
+        if "append" in functions
+        else []
+    )
+    return f"{counted(len(lost), 'append')} may be lost: {lost[0].sentence}" if lost else ""

@@ -82,6 +82,8 @@ class TotalQueueModel(QueueModel):
                 return Judged(
                     Verdict((Finding("failed write that happened", sentence, one.end, (sent, one)),))
                 )
+        if not dequeues:
+            return Judged(Verdict(undecided=("no dequeue has returned an item",)))
         again = counted(len(dequeues) - len({one.result for one in dequeues}), "time")
         confirmed = counted(len(answered(history, "enqueue")), "confirmed item")
         return Judged(Verdict(), f"none of {confirmed} was lost; an item came again {again}")

@@ -27,7 +27,7 @@ class ListAppendModel(WorkloadModel):
 
     name, functions = "list-append", {"append": "write", "read": "values"}
     optional = {"begin": "write", "commit": "write", "rollback": "write"}
-    keys, first_key, clients, prints_counts, judges_isolation = 5, 1, 5, True, True
+    keys, clients, prints_counts, judges_isolation = 5, 5, True, True
 
     def __init__(self, *given: Any, **options: Any) -> None:
         super().__init__(*given, **options)
@@ -131,7 +131,10 @@ class LogModel(SetModel):
         appends = {one.argument: one for one in history if one.function == "append"}
         sends = (replace(one, function="send", key="log", result=None) for one in appends.values())
         verdict, _ = judge_logs([replace(one, server=one.client) for one in (*sends, *polls)])
-        verdict += Verdict(tuple(itertools.islice(_misplaced(appends, longest), 1)))
+        begins = (appends[one].begin if one in appends else -math.inf for one in longest.result)
+        latest = [-math.inf, *itertools.accumulate(begins, max)]
+        early = next((one for one in reads if latest[len(one.result)] > one.end), longest)
+        verdict += Verdict(tuple(itertools.islice(_misplaced(appends, early), 1)))
         confirmed = counted(len(answered(history, "append")), "confirmed write")
         return Judged(verdict, f"the log has each of {confirmed} once, and in order" if verdict else "")
 

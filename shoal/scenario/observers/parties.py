@@ -111,7 +111,7 @@ class Parties:
         seen = f"this does not count: {finding.sentence}"
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
         for one in self.troubles if finding.kind not in ("crash", "invariant") else ():
-            if one.explains(finding.at, is_history=is_history):
+            if one.explains(finding.at, is_history=is_history and finding.kind != "recovery"):
                 return f"{one}: {one.remedy}. So {seen}"
         for reason in self._of_testbed() if finding.kind != "crash" else ():
             return f"{reason}. So {seen}"

@@ -109,6 +109,8 @@ class Basis(msgspec.Struct, frozen=True, kw_only=True):
     has_final_reads: bool
     down: tuple[str, ...]
     unsettled: str
+    not_recovered: tuple[tuple[str, float], ...] = ()
+    """The finding of the rule `recovery`, with its time."""
     is_excused: bool = False
     """Trouble of Shoal or of the machine can explain its findings."""
 

@@ -36,7 +36,7 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     until: Seconds
     """All these faults have ended by this time."""
     pick: tuple[Pick, ...] = ("one",)
-    """How many targets a kill, pause or restart hits at one instant. The seed draws from this list."""
+    """How many targets a kill, pause or restart hits. The seed draws from this list."""
     command: tuple[str, ...] = ()
     """For the kind command: what runs in a target container, such as a change of membership. `{target}` is
     replaced by that container's name."""

@@ -21,7 +21,9 @@ class KnownClient(NamedTuple):
 
 # The empty name keeps the mark out of a header.
 _MARIADB = KnownClient(
-    "select '{mark}' as '';", ("--unbuffered", "--skip-column-names", "--force"), is_sql=True
+    "select '{mark}' as '';",
+    ("--unbuffered", "--skip-column-names", "--force", "--loose-skip-print-query-on-error"),
+    is_sql=True,
 )
 KNOWN_CLIENTS = {
     "psql": KnownClient(

@@ -43,9 +43,10 @@ class LifecycleStep(Step, frozen=True, kw_only=True):
     container: str = ""
     """The container."""
     nodes: tuple[str, ...] | Pick = ()
-    """Several nodes at one instant: a list, or `majority`, `minority` or `all` of the scenario's nodes."""
+    """Several nodes: a list, or `majority`, `minority` or `all` of the scenario's nodes. Kills and pauses
+    hit them at one instant, restarts in turn."""
     containers: tuple[str, ...] = ()
-    """Several containers at one instant."""
+    """Several containers."""
     pick: Pick | None = None
     """How many of that list the seed picks; by default all."""
     optional: bool = False

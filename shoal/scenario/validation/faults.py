@@ -19,6 +19,8 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
     if isinstance(step, model.LifecycleStep) and (has_several(step) or step.pick):
         if reason := wrong_targets(step):
             yield key, reason
+        if isinstance(step, model.StartStep) and {step.pick, step.nodes} & {"one", "minority", "majority"}:
+            yield key, "the seed would pick others than those that are down: give the kill a time in for"
         if step.nodes and getattr(step, "loses_files", False):
             yield (*key, "loses_files"), "only a container can lose its files: write containers, not nodes"
     if isinstance(step, model.DamageStep):

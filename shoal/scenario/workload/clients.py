@@ -92,15 +92,15 @@ class Workload:
             for client in self._clients.values():
                 client.program.close()
 
-    async def finish(self, unsettled: Unsettled, say: Callable[[str], None]) -> Verdict:
-        """Stop the clients, and do the final reads. Return the verdict of the rule `recovery`."""
-        recovered = Verdict() if self.spec.recovery is None else await self._recovery(self.spec.recovery)
+    async def finish(self, unsettled: Unsettled, say: Callable[[str], None]) -> None:
+        """Wait for the rule `recovery`, stop the clients, and do the final reads."""
+        if self.spec.recovery is not None:
+            self._recording.recovery = await self._recovery(self.spec.recovery)
         self._is_stopping.set()
         await self._has_stopped.wait()
         if self._model.read and self._model.latest is not None and not self._recording.has_leftovers:
             await self._settle(unsettled, say)
         self._is_over.set()
-        return recovered
 
     def result(self) -> WorkloadResult:
         """Judge what has been recorded."""
@@ -140,8 +140,12 @@ class Workload:
         """
         operations, model = self._operations, self._model
         for container in itertools.cycle(self.spec.sources):
-            request = Request(model.read, key=model.first_key)
-            read = await operations.do(self._client(container, container), request, "first")
+            for key in range(1, model.key_count + 1) or (None,):
+                read = await operations.do(
+                    self._client(container, container), Request(model.read, key=key), "first"
+                )
+                if read.outcome != "ok" or read.result:
+                    break
             if read.outcome == "ok":
                 if read.result:
                     operations.stop_for_leftovers(
@@ -179,7 +183,7 @@ class Workload:
         recording, faults = self._recording, self._faults.faults.values()
         ends = [one.began if one.ended is None else one.ended for one in faults if one.why != "refusal"]
         if (since := max(ends, default=-math.inf)) < recording.began:
-            return Verdict(undecided=(f"{recording.name}: `recovery` was not tested, for lack of a fault",))
+            return Verdict(undecided=("`recovery` was not tested, for lack of a fault",))
         while True:
             writes = [one for one in recording.operations if one.kind == "write" and one.began >= since]
             first = min((one.ended for one in writes if one.outcome == "ok"), default=math.inf)
@@ -191,9 +195,10 @@ class Workload:
             await self._testbed.sleep_until(min(since + limit_s, self._testbed.now() + ROUND_S))
         late = f"within {limit_s:g} s after the last fault, which ended at {since:.1f} s"
         if recording.stopped or not any(one.began < since + limit_s for one in writes):
-            return Verdict(undecided=(f"{recording.name}: no client tried to write {late}",))
-        sentence = f"{recording.name}: no write succeeded {late}"
-        return Verdict((Finding("traffic", sentence, since + limit_s, subject=recording.name),))
+            return Verdict(undecided=(f"no client tried to write {late}",))
+        return Verdict(
+            (Finding("recovery", f"no write succeeded {late}", since + limit_s, (), recording.name),)
+        )
 
     # -- the final reads --------------------------------------------------------------------------
 

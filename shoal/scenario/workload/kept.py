@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from shoal.judge.jepsen import BadHistory, frozen
-from shoal.judge.verdict import Verdict
+from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import Basis, OperationResult, WorkloadResult
@@ -99,6 +99,9 @@ def _judged(kept: _Workload, operations: list[OperationResult], isolation: str) 
         spec, spec.new_model(random.Random(0)), kept.name, kept.began, kept.ended, operations
     )
     recording.stopped, recording.has_leftovers = basis.stopped, basis.has_leftovers
+    recording.recovery = Verdict(
+        tuple(Finding("recovery", *one, (), kept.name) for one in basis.not_recovered)
+    )
     if basis.has_final_reads:
         last = {(one.container, one.key): one for one in operations if one.phase == "final"}
         reads = [[one for one in last.values() if one.container == name] for name in basis.containers]

@@ -87,6 +87,8 @@ class Operations:
             said=said,
             is_unreadable=reply.is_unreadable,
         )
+        if isinstance(client.program, Session) and reply.outcome is Known.UNKNOWN:
+            client.program.doubt(said, is_unreadable=reply.is_unreadable)
         self._recording.stopped = self._recording.stopped or client.program.problem
         self._recording.has_leftovers |= bool(client.program.problem)  # so that nothing is judged
         operations[place] = self._model.answered(operation, is_refused=reply.is_refusal)

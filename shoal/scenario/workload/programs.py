@@ -25,6 +25,7 @@ GREETING_S = 0.25
 TOO_MUCH = (
     'the client printed "{}" without being asked: make it print one line for each request, or give it echo'
 )
+STRAY = 'the client printed "{}", which is no reply: print only replies to stdout, or give it a pattern'
 
 
 class Commands:
@@ -110,6 +111,12 @@ class Session:
             channel.send("".join([first, *map(self._framed, map(self._whole, ahead))]).encode())
         reply = await self._reply(channel, timeout_s)
         return self._give_up(channel, timeout_s) if reply is None else Outcome(0, reply)
+
+    def doubt(self, said: str, *, is_unreadable: bool) -> None:
+        """Note a reply that confirmed nothing. Without a mark, it may have been a stray line."""
+        if not self._echo:
+            self.replace()
+            self.problem = self.problem or STRAY.format(said) * is_unreadable
 
     def _whole(self, statement: str) -> str:
         statement = statement.rstrip()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from shoal.judge.verdict import Verdict
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -66,4 +67,6 @@ class Recording:
     """The system has, or may have, data of an earlier run, so nothing is judged."""
     power_failures: Sequence[bool] = ()
     """For each, whether it hit a data folder."""
+    recovery: Verdict = field(default_factory=Verdict)
+    """Of the rule that writes succeed again in time. Its reasons lack the name of the workload."""
     notes: dict[str, None] = field(default_factory=dict)

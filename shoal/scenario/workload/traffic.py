@@ -96,8 +96,7 @@ class Traffic:
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
         self._sending.clear()
-        finishing = (one.finish(unsettled, say) for one in self.workloads if not one.is_scripted)
-        recovered = sum(await asyncio.gather(*finishing), Verdict())
+        await asyncio.gather(*(one.finish(unsettled, say) for one in self.workloads if not one.is_scripted))
         undecided = []
         for number, spec in self._limited.items():
             while self._open[number]:
@@ -108,7 +107,7 @@ class Traffic:
                     f"{spec.name}: {left_out:,} requests were not sent, because {OPEN_MAX} still waited "
                     "for their answers: choose a longer time for every"
                 )
-        return recovered + Verdict(undecided=tuple(undecided))
+        return Verdict(undecided=tuple(undecided))
 
     async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
         at = self._testbed.now()

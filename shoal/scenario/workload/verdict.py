@@ -41,7 +41,7 @@ def judge_workload(recording: Recording) -> WorkloadResult:
     if lost and not lost.number and (doubt := model.doubt(recording.operations)):
         lost, reasons = None, [*reasons, doubt]
     doubled, doubles = _doubles(recording)
-    reasons += doubles.undecided
+    reasons += (*doubles.undecided, *recording.recovery.undecided)
     judged, own_sentence, isolation = model.judge(_history(recording, missing))
     others = [
         one for one in judged.findings if not (lacks_writes and one.kind in ("lost write", "lost item"))
@@ -49,7 +49,7 @@ def judge_workload(recording: Recording) -> WorkloadResult:
     findings = [
         Finding("traffic", own_sentence or one.sentence, one.at, one.operations, recording.name)
         for one in others[:1]
-    ] + [*doubles.findings]
+    ] + [*doubles.findings, *recording.recovery.findings]
     undecided = reasons if reasons or (lost and lost.number) else list(judged.undecided)
     if lost and lost.number:
         are = "was" if lost.number == 1 else "were"
@@ -101,6 +101,7 @@ def _basis(recording: Recording) -> Basis:
         has_final_reads=recording.final is not None,
         down=final.down,
         unsettled=final.unsettled,
+        not_recovered=tuple((one.sentence, one.at) for one in recording.recovery.findings),
     )
 
 

@@ -71,6 +71,20 @@ def test_a_client_that_prints_too_much_fails_nobody():
     assert (result.verdict.word, "without being asked" in result.headline) == ("undecided", True)
 
 
+def test_a_stray_line_of_a_slow_client_fails_nobody():
+    result = Database().played("serial, stray", LISTS)
+    assert (result.verdict.word, '"reconnecting", which is no reply' in result.headline) == (
+        "undecided",
+        True,
+    )
+
+
+def test_leftovers_under_any_of_the_first_keys_fail_nobody():
+    database = Database()
+    database.lists["3"] = ("999999",)
+    assert "is not empty before the first write" in database.played("serial", LISTS).headline
+
+
 @pytest.mark.parametrize(
     ("limit", "steps", "word", "said"),
     [
@@ -138,6 +152,43 @@ def test_a_kept_history_gets_the_same_verdict_in_both_forms(client, workload, st
     assert f"history.jsonl:{len(result.workloads[0].operations) + 1}: " in judged(tmp_path)[1]
 
 
+def test_a_kept_run_that_did_not_recover_still_fails(tmp_path):
+    database, given = Database(), ("serial, recovers", f"{SET}, recovery: 1s", KILL)
+    keep(tmp_path, database.scenario(*given), database.played(*given), Printed(), "")
+    assert judged(tmp_path)[0] == 1
+
+
+@pytest.mark.parametrize(
+    ("model", "calls", "code"),
+    [
+        ("total-queue", [], 3),
+        ("total-queue", [("enqueue", 1, 1), ("enqueue", 2, 2), ("drain", None, [2, 1, 2])], 0),
+        ("total-queue", [("enqueue", 1, 1), ("drain", None, [1, 7])], 1),
+        ("log", [("read", None, [1]), ("append", 1, 1), ("append", 2, 2), ("read", None, [1, 2])], 1),
+        ("list-append", [("txn", [["append", 1, 1]], [["append", 1, 1]])], 3),
+        ("list-append", [("txn", *[[["append", 1, 1]]] * 2), ("txn", [["r", 1, None]], [["r", 1, []]])], 3),
+        (
+            "register",
+            [("write", *[["a", 1]] * 2), ("write", *[["b", 2]] * 2), ("read", ["a", None], ["a", 1])],
+            0,
+        ),
+        (
+            "register",
+            [("write", *[["a", 1]] * 2), ("write", *[["b", 2]] * 2), ("read", ["b", None], ["b", 1])],
+            1,
+        ),
+    ],
+)
+def test_a_file_passes_only_what_it_shows(model, calls, code, tmp_path):
+    events = [
+        {"process": 0, "type": kind, "f": function, "value": value}
+        for function, asked, answer in calls
+        for kind, value in (("invoke", asked), ("ok", answer))
+    ]
+    (file := tmp_path / "history.json").write_text(json.dumps(events))
+    assert judged(file, "--model", model)[0] == code
+
+
 BEGUN = '{"process": 0, "type": "invoke", "f": "txn", "value": [["append", 1, 1]]}\n'
 
 
@@ -159,13 +210,9 @@ def test_a_bad_history_is_refused_with_its_line(text, said, tmp_path):
     assert (code, said in " ".join(output.split())) == (2, True), output
 
 
-@pytest.mark.parametrize(("last", "code"), [(["b", 2], 0), (["b", 1], 1)])
-def test_registers_with_keys_are_independent(last, code, tmp_path):
-    calls = [("write", ["a", 1], ["a", 1]), ("write", ["b", 2], ["b", 2]), ("read", ["b", None], last)]
-    events = [
-        {"process": 0, "type": kind, "f": function, "value": value}
-        for function, asked, answer in calls
-        for kind, value in (("invoke", asked), ("ok", answer))
-    ]
-    (file := tmp_path / "history.json").write_text(json.dumps(events))
-    assert judged(file, "--model", "register")[0] == code
+@pytest.mark.parametrize(("quirk", "word"), [("serial", "passed"), ("serial, misplaces", "failed")])
+def test_each_key_is_a_register_of_its_own(quirk, word):
+    result = Database().played(
+        quirk, 'model: register, keys: 3, write: "append {key} {value}", read: "last {key}"'
+    )
+    assert (result.verdict.word, {one.key for one in result.workloads[0].operations}) == (word, {1, 2, 3})

@@ -86,6 +86,7 @@ def test_commands_of_chaos_that_all_fail_are_no_pass():
     [
         ("do: kill, nodes: [node-1, node-9]", 'there is no node "node-9"'),
         ("do: kill, nodes: all, container: c1", "either a node or a container"),
+        ("do: start, nodes: majority", "would pick others"),
         ("do: kill, node: node-1, pick: all", "pick chooses from a list"),
         ("do: partition, for: 1s, shape: ring, on: [node-1, node-2, node-3]", "at least 4 members"),
         ("do: command, container: c1, command: [x], undo: [y]", "write both, or neither"),
