@@ -32,6 +32,7 @@ MODULES = (
     "timeline",
     "details",
     "latency",
+    "anomalies",
     "system",
     "run",
     "terminal",

@@ -19,6 +19,7 @@ from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.runs import record_simulation
 from tests.shoal.web.browser import EVIL, assert_accessible, details, headline, opened
+from tests.support.database import LISTS, Database
 
 pytestmark = pytest.mark.slow
 
@@ -159,3 +160,23 @@ def test_a_stale_read_is_marked_and_losses_without_a_mark_are_told(cut):
     system = about_system(parse(CUT), result)
     assert [plot["points"][0][2] for plot in system["plots"][:2]] == ["ok", "wrong"]
     assert system["notes"] == ["set: it is not known which writes were lost, so none is marked"]
+
+
+@pytest.mark.exhaustive
+def test_the_page_draws_a_cycle_and_tells_a_slow_answer_from_an_outage(cut, tmp_path):
+    recording, result = cut
+    (lists,) = Database().played("committed", LISTS).workloads
+    slow, out = Silence(kind="write", began=1, ended=3, is_slow=True), Silence(kind="write", began=5, ended=7)
+    result = replace(result, workloads=(replace(lists, outages=(slow, out)),), verdict=lists.verdict)
+    inside = document.whole(about_run(parse(CUT), result, "again", recording.origin), recording.journal)
+    (file := tmp_path / "run.html").write_text(document.page(inside), "utf-8")
+    with opened(file.as_uri()) as page:
+        cycle = page.get_by_role("figure", name="G-single")
+        expect(cycle.locator(".transaction")).to_have_count(2)
+        expect(cycle.locator(".arrow")).to_contain_text("read → write, key")
+        expect(cycle).to_contain_text(lists.anomalies[0].sentence)
+        system = page.get_by_role("region", name="Your system")
+        expect(system).to_contain_text("5.0 to 7.0 s: no write succeeded for 2.0 s")
+        expect(system).to_contain_text("1 slow answer")
+        expect(system).not_to_contain_text("1.0 to 3.0 s: no write")
+        assert_accessible(page)
