@@ -35,6 +35,7 @@ class Simulation:
     def __init__(self, case):
         self.case, self.calls = case, []
         self.stores = {"db": Store(case.model, case.mistake)}
+        self.stalled = (math.inf, math.inf)
         self._states = [(-math.inf, ())]
         self._servers, self._started = set(), set()
 
@@ -52,6 +53,7 @@ class Simulation:
             await asyncio.sleep(at)
             if world.hosts[node].run is not None and not world.is_frozen(node):
                 world.freeze(node)
+                self.stalled = (now := asyncio.get_running_loop().time(), now + seconds)
                 await asyncio.sleep(seconds)
                 world.thaw(node)
 

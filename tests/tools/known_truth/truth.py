@@ -20,7 +20,8 @@ def must_not_pass(simulation, result):
         return ""
     if case.has_two and "db2" in simulation.stores:
         return "two servers lead at the end"
-    if case.mistake == "forgets" and case.model in ("set", "counter"):
+    # A read that lags can still show what the store has forgotten.
+    if case.mistake == "forgets" and case.model in ("set", "counter") and not case.lag_s:
         assert any(fault["do"] in WIPES for fault in case.faults)
         return "the store forgets all in a restart, and the scenario is to test that"
     return "" if is_explained(case.model, _seen(simulation, result)) else "no order explains the replies"
@@ -39,7 +40,10 @@ def _seen(simulation, result):
         is_final = "/" not in call.client
         is_read = call.request[0] == "read"
         is_late = not is_final and call.ended - call.began + slack_s > TIMEOUT_S - 2 * MARGIN_S
-        if call.reply == "error" or is_late:
+        if 0 <= call.began - simulation.stalled[1] < MARGIN_S and not is_final:  # Shoal sent it long before
+            if not is_read:
+                yield simulation.stalled[0], math.inf, call.request, None
+        elif call.reply == "error" or is_late:
             if not is_read:
                 yield call.began - MARGIN_S - slack_s, math.inf, call.request, None
         elif call.reply not in ("no", "refused") and not (
