@@ -25,7 +25,7 @@ help: ## show this list
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@.venv/bin/shoal demo $(ARGS)
 
-test: dev ## test every part, in about eight minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
+test: dev ## test every part, in four to eight minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else

@@ -87,7 +87,7 @@ class Operations:
             said=said,
             is_unreadable=reply.is_unreadable,
         )
-        if isinstance(client.program, Session) and reply.outcome is Known.UNKNOWN:
+        if isinstance(client.program, Session) and (reply.outcome is Known.UNKNOWN or reply.is_unreadable):
             client.program.doubt(said, is_unreadable=reply.is_unreadable)
         self._recording.stopped = self._recording.stopped or client.program.problem
         self._recording.has_leftovers |= bool(client.program.problem)  # so that nothing is judged
