@@ -149,7 +149,7 @@ timeline:
 """)
     bands = about_system(scenario, play(scenario).result)["faults"]
     assert [(round(one["from"]), round(one["until"])) for one in bands] == [(1, 2), (1, 3), (4, 6), (5, 7)]
-    assert [" ".join(one["notes"]).count(" early") for one in bands] == [1, 0, 0, 0]
+    assert [" ".join(one["details"]).count(" early") for one in bands] == [1, 0, 0, 0]
 
 
 def test_a_stale_read_is_marked_and_losses_without_a_mark_are_told(cut):
