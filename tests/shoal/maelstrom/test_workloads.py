@@ -47,7 +47,7 @@ WRONG_IN_JAVASCRIPT = [
     ("kafka", "log.js again", (), "doubled message: "),
     ("txn-list-append", "txn.js copy", (), "lost append: "),
     ("txn-list-append", "txn.js dirty", (), "aborted read: "),
-    ("txn-rw-register", "txn.js copy", (), "no order of all transactions explains (read"),
+    ("txn-rw-register", "txn.js copy", (), "So T1 would come before itself"),
     ("kafka", "log.js reverse", (), "backwards: the offsets of key"),
 ]
 
