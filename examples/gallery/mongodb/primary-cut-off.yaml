@@ -16,10 +16,8 @@ traffic:
     clients: 1
     every: 50ms
     client: {command: [sh, -c, "exec mongo --quiet --shell --eval \"w = '$W'\""], echo: "print('{mark}')"}
-    add:
-      command: "db.values.insert({_id: {value}}, {writeConcern: {w: Number(w) || w, wtimeout: 1000}})"
-      ok: '"nInserted" : 1 }'
-      failed: '"ok" : 0,\s+"errmsg" : "not master"'
+    add: {command: "db.values.insert({_id: {value}}, {writeConcern: {w: Number(w) || w, wtimeout: 1000}})",
+          ok: '"nInserted" : 1 }', failed: '"ok" : 0,\s+"errmsg" : "not master"'}
     read: "rs.secondaryOk(); print(db.values.distinct('_id').join())"
 timeline:
   - {at: 3s, do: partition, containers: [role=primary], to: [m1, m2, m3], for: 120s}

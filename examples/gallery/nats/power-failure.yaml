@@ -10,8 +10,7 @@ setup:
   - {containers: [n1], command: [python, /client.py, create], within: 60s}
   - {containers: [n1, n2, n3], command: [python, /client.py, read]}
   - {containers: [n1, n2, n3], command: [sync]}  # the stream itself is to survive
-watch:
-  enough: {containers: [n1], every: 5s, command: [sh, -c, "test $(python /client.py read | wc -w) -gt 30 && echo yes"]}
+watch: {enough: {containers: [n1], every: 5s, command: [sh, -c, "test $(python /client.py read | wc -w) -gt 30 && echo yes"]}}
 traffic:
   - from: [n1, n2, n3]
     model: set
@@ -22,6 +21,4 @@ traffic:
     read: read
     recovery: 60s
     settle: 10s
-timeline:
-  - {at: 0s, do: wait, until: enough=yes}
-  - {at: 1s, do: kill, nodes: all, for: 1s}
+timeline: [{at: 0s, do: wait, until: enough=yes}, {at: 1s, do: kill, nodes: all, for: 1s}]

@@ -46,5 +46,4 @@ def test_an_example_says_first_what_to_expect(file: Path) -> None:
 
 def test_a_scenario_of_the_gallery_has_at_most_25_lines() -> None:
     files = {*FOLDER.glob("gallery/*/*.yaml")} - {*FOLDER.glob("**/compose.yaml")}
-    for file in files:
-        assert sum(not line.startswith("#") for line in file.read_text().splitlines()) <= 25, file
+    assert max(len(file.read_text().splitlines()) for file in files) <= 25
