@@ -25,7 +25,7 @@ LEVELS = (
 def played(rng, count, *, width=3, sloppy=0.0, stale=0.0, snapshots=True):
     """Return what the clients of a database see. By default it has snapshot isolation.
 
-    ``width`` is the number of clients, and of keys in use. ``sloppy`` is the chance that it ignores a
+    ``width`` is the number of clients, and of keys in use. ``sloppy`` is the probability that it ignores a
     conflict, and ``stale`` that a snapshot is an old one.
     """
     lists, sizes, active, values = {}, Counter(), [*range(width)], itertools.count(1)
