@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from unittest.mock import patch
 
 from shoal.node.programs.table import PROGRAMS
@@ -17,13 +18,15 @@ class Database:
     """Its levels: committed, snapshot, and serial, which also refuses a commit after a stale read."""
 
     def __init__(self):
-        self.lists, self.starts, self.ends = {}, 0, 0
+        self.lists, self.starts, self.running, self.most_at_once = {}, 0, set(), 0
 
     async def main(self, process):
+        self.running.add(task := asyncio.current_task())
+        self.most_at_once = max(self.most_at_once, len(self.running))
         try:
             return await self._talk(process)
         finally:
-            self.ends += 1
+            self.running.discard(task)
 
     async def _talk(self, process):
         _, level, quirk = (*process.arguments, "")[:3]

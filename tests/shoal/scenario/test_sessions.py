@@ -63,7 +63,7 @@ def test_a_client_is_replaced_and_its_late_reply_answers_nothing(quirk, said):
 def test_a_client_ends_with_its_host():
     database = Database()
     assert database.played("serial", SET, KILL.replace("container: app", "node: node-1")).verdict
-    assert database.ends == database.starts
+    assert database.most_at_once == 2 + 1, "with that of the first read"
 
 
 def test_a_client_that_prints_too_much_fails_nobody():
