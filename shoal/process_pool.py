@@ -51,7 +51,7 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
             for processor in processors_for(workers):  # blocked until now, so no submit reused an idle worker
                 free.put(processor)
     try:
-        yield from _in_order(pool, play, chain(first, later), workers * AHEAD)
+        yield from in_order(pool, play, chain(first, later), workers * AHEAD)
     except BrokenProcessPool:
         raise Failed(
             "a process that plays seeds was killed, perhaps because the machine has too little memory: "
@@ -65,7 +65,7 @@ def play_seeds_on(
     machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
 ) -> Iterator[Outcome]:
     """Play seeds on a Dask cluster (dask_pool.py), and yield the outcomes in seed order."""
-    return _in_order(machines, partial(_alone, play), seeds, AHEAD_ELSEWHERE)
+    return in_order(machines, partial(_alone, play), seeds, AHEAD_ELSEWHERE)
 
 
 def processors_for(workers: int = 0) -> list[int]:
@@ -74,9 +74,10 @@ def processors_for(workers: int = 0) -> list[int]:
     return list(islice(cycle(allowed), workers or len(allowed)))
 
 
-def _in_order(
+def in_order(
     pool: Executor, play: Callable[[int], Outcome], seeds: Iterable[int], ahead: int
 ) -> Iterator[Outcome]:
+    """Yield the outcomes in seed order, with up to ``ahead`` seeds submitted."""
     waiting = iter(seeds)
     begun = deque(pool.submit(play, seed) for seed in islice(waiting, ahead))
     while begun:

@@ -34,6 +34,8 @@ class FaultyClock:
         """The clocks of the node and its containers. All update their rate at the same moments."""
         self._skewed: dict[str, FaultyClock] = {}
         """Keeps alive the clocks of containers that had their own fault, so a restart cannot rewind them."""
+        self.listeners: list[Callable[[], None]] = []
+        """Called when the faults have changed. The clocks of a node share this list."""
         table.listeners.append(self._repace)
 
     def of_container(self, name: str) -> FaultyClock:
@@ -61,6 +63,11 @@ class FaultyClock:
         """Return how many seconds this clock is ahead of the true one; exactly 0 if it was never skewed."""
         true = self._inner.now()
         return self._own_at(true) - true
+
+    def pace(self) -> ClockPace:
+        """Return how this clock runs now."""
+        self._own_at(self._inner.now())
+        return self._pace
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for ``seconds`` of this clock. A later change of rate does not affect the sleep."""
@@ -101,6 +108,8 @@ class FaultyClock:
         true = self._inner.now()
         self._own_at(true)
         self._turn(true)
+        for listener in self.listeners:
+            listener()
 
     def _turn(self, true: float) -> None:
         for clock in self._family.values():

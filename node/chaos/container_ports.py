@@ -272,8 +272,11 @@ def _read_ipv6_ends(frame: bytes) -> tuple[bytes, bytes, IpProtocol | None, tupl
     return head.source, head.destination, _PROTOCOLS.get(head.protocol), head.ports or ()
 
 
-def unreached(fault: Fault, containers: Iterable[ContainerRecord]) -> str:
-    """Return a warning about a node's running containers that a fault cannot affect, or ""."""
+def unreached(fault: Fault, containers: Iterable[ContainerRecord], *, can_skew: bool = False) -> str:
+    """Return a warning about a node's running containers that a fault cannot affect, or "".
+
+    ``can_skew``: the kernel can give real programs a wrong clock.
+    """
     known = {one.id: one for one in containers}
     running = [one for one in known.values() if one.state.status == "running"]
 
@@ -283,7 +286,7 @@ def unreached(fault: Fault, containers: Iterable[ContainerRecord]) -> str:
     scope = fault.scope
     chosen = [one for one in running if not scope.containers or is_among(one, scope.containers)]
     if isinstance(fault.kind, ClockSkew):
-        real = ", ".join(sorted(one.name for one in chosen if one.runtime == REAL_RUNTIME))
+        real = ", ".join(sorted(one.name for one in chosen if one.runtime == REAL_RUNTIME and not can_skew))
         return real and f"the clock of real programs stays right: they use that of this machine ({real})"
     others = [one for one in running if is_among(one, scope.to)]
     for one, other in product(chosen if scope.containers else (), others):

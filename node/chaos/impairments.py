@@ -76,12 +76,12 @@ class Impairment:
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 
-    def count_hit(self, *, is_own: bool) -> None:
+    def count_hit(self, *, is_own: bool, times: int = 1) -> None:
         """Count a hit that did not go through ``apply``, such as a skewed clock reading."""
-        self.hits += 1
-        self.matched += 1
-        self.own_hits += is_own
-        self.own_matched += is_own
+        self.hits += times
+        self.matched += times
+        self.own_hits += is_own * times
+        self.own_matched += is_own * times
 
     def draw(self, traffic: Traffic, segments: int, rng: random.Random) -> list[int]:
         """Return the numbers of the segments of a super-frame that this fault hits at random."""

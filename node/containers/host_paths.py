@@ -12,11 +12,16 @@ _OWN = ("/", "/etc/hostname", "/etc/machine-id", RUN, SOCKET, SHARED_MEMORY)
 _ALSO_CALLED = {"/var/run": RUN, "/var/run/docker.sock": SOCKET}
 
 
+def is_own_path(source: str) -> bool:
+    """Return whether a normalized path means a file of every emulated host."""
+    return _ALSO_CALLED.get(source, source) in _OWN or is_below(source, DOCKER_ROOT)
+
+
 def host_path_of(mount: MountPoint, config: NodeConfig) -> str:
     """Return the path on the emulated host that a bind's source means; "" for a path of the machine."""
     path = "/" + posixpath.normpath(mount.source).lstrip("/")
     path = _ALSO_CALLED.get(path, path)
-    if path in _OWN or is_below(path, DOCKER_ROOT) or path == mount.destination == DEVICES:
+    if is_own_path(path) or path == mount.destination == DEVICES:
         return path
     # A stack file has one path for all hosts, so that of any host of the cluster means the task's own.
     cluster = config.directory.absolute().parent

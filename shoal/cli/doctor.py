@@ -17,6 +17,8 @@ from shoal.cluster.address_blocks import claim
 from shoal.cluster.live import compose_binary, etcd_binary, fast_path
 from shoal.cluster.live.versions import NoVersion, dotted, parsed, version_of, version_text
 from shoal.cluster.record import ClusterError, home, make_directory
+from shoal.guest.kernel.build import place_of, why_no_build
+from shoal.guest.kernel.source import Source
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
@@ -200,6 +202,14 @@ def _disks() -> Finding:
     return Finding("ok", "data folders of real programs can lose power, and be slow, full or failing")
 
 
+def _guest_kernel() -> Finding:
+    if (kernel := place_of(Source.chosen())).program.exists():
+        return Finding("ok", f"Linux {kernel.version} plays real programs from a seed")
+    if reason := why_no_build():
+        return Finding("warning", f"shoal sim cannot play real programs: {reason}")
+    return Finding("ok", "shoal sim builds it when real programs first need it, in a few minutes")
+
+
 CHECKS: Mapping[str, Callable[[], Finding]] = {
     "python": _python,
     "etcd": _etcd,
@@ -214,5 +224,6 @@ CHECKS: Mapping[str, Callable[[], Finding]] = {
     "images": _images,
     "limits": _limits,
     "disks": _disks,
+    "guest kernel": _guest_kernel,
 }
 """The checks by name. Each depends only on earlier ones."""

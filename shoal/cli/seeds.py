@@ -13,10 +13,7 @@ from shoal.cli.seed_ranges import SEEDS_MAX, is_count, parse_seeds
 from shoal.cli.terminal import live_line
 
 if TYPE_CHECKING:
-    from concurrent.futures import Executor
-
     from shoal.scenario.results.result import Result
-    from shoal.scenario.schema.model import Scenario
 
 SEEDS_HELP = "Play many seeds until one fails: a count (starting at --seed), or ranges: 1-100, 3,7,20-25."
 
@@ -34,32 +31,29 @@ def chosen_seeds(text: str, first: int, *, limit: int = SEEDS_MAX, option: str =
 
 
 def played(
-    scenario: Scenario, seeds: Sequence[int], *, silent: bool, machines: Executor | None
+    results: Generator[Result, None, None], seeds: Sequence[int], *, silent: bool
 ) -> Generator[Result, None, None]:
-    """Play the seeds on all processors or on other machines, and yield the results in their order."""
-    from shoal.simulator.explore import explore
-
+    """Yield the results of the seeds, and show the progress."""
     begun = time.monotonic()
     if not silent:
         live_line(f"playing {len(seeds):,} seeds: waiting for the first result")
     try:
-        for count, result in enumerate(explore(scenario, seeds, machines=machines), start=1):
+        for count, result in enumerate(results, start=1):
             if not silent:
                 live_line(f"{count:,} of {len(seeds):,} seeds, {_rate(count, begun)}")
             yield result
     finally:
+        results.close()
         if not silent:
             live_line("")
 
 
-def until_one_fails(
-    scenario: Scenario, seeds: Sequence[int], *, silent: bool, machines: Executor | None
-) -> Result:
+def until_one_fails(results: Generator[Result, None, None], seeds: Sequence[int], *, silent: bool) -> Result:
     """Play the seeds until one fails. Return that run; else the first undecided one, or else the last."""
     from shoal.report.seeds import Seeds
 
     begun, seen = time.monotonic(), Seeds["Result"]()
-    for result in played(scenario, seeds, silent=silent, machines=machines):
+    for result in played(results, seeds, silent=silent):
         seen.add(result)
         if result.verdict.findings:
             break

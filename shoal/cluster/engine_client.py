@@ -10,12 +10,13 @@ import contextlib
 import http.client
 import json
 import select
+import shutil
 import socket
 import threading
 import time
 from collections.abc import Coroutine, Mapping, Sequence
 from pathlib import Path
-from typing import Any, cast
+from typing import IO, Any, cast
 from urllib.parse import urlencode
 
 from shoal import timeouts
@@ -127,6 +128,20 @@ class Engine:
         """Send a request; return the response body."""
         target = path + (f"?{urlencode(query)}" if query else "")
         return body_of(*self.request(method, target, body, timeout_s=timeout_s))
+
+    def stream(self, method: str, path: str, output: IO[bytes], body: IO[bytes] | None = None) -> None:
+        """Send a file, if there is one, and copy the response to another. Neither need fit into memory."""
+        with contextlib.closing(http.client.HTTPConnection("localhost", blocksize=1 << 20)) as connection:
+            connection.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+            try:
+                connection.sock.settimeout(max(self._timeout_s, timeouts.HANG_S) * timeouts.factor())
+                connection.sock.connect(str(self._path))
+                connection.request(method, path, body)
+                if (response := connection.getresponse()).status >= 400:
+                    body_of(response.status, response.read())
+                shutil.copyfileobj(response, output)
+            except (OSError, http.client.HTTPException) as error:
+                raise EngineError(f"a transfer with {self._name} has failed: {error}", 0) from None
 
     def run(
         self,

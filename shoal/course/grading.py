@@ -14,9 +14,9 @@ from pathlib import Path
 import msgspec
 
 from shoal.cluster.simulated.driver import Driver
+from shoal.code_digest import code_digest
 from shoal.course import cluster_checks
 from shoal.course.answer_script import AnswerScript
-from shoal.course.code_digest import code_digest
 from shoal.course.grade import Grade, Mark, marks, unchecked
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LabFile

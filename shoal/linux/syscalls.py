@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -35,6 +36,8 @@ _MOUNT_ATTR_RDONLY = 1
 _MNT_DETACH = 2
 _RESOLVE_NO_SYMLINKS, _RESOLVE_BENEATH, _RESOLVE_IN_ROOT = 0x4, 0x8, 0x10
 _PR_SET_DUMPABLE, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 4, 22, 38
+_PR_SET_SECUREBITS, _SECBIT_NOROOT = 28, 1
+_PR_SET_PDEATHSIG, _SIGKILL, _ADDR_NO_RANDOMIZE = 1, 9, 0x4_0000
 _SECCOMP_MODE_FILTER, _SECCOMP_SET_MODE_FILTER = 2, 1
 _LINUX_CAPABILITY_VERSION_3 = 0x2008_0522
 _KEYCTL_JOIN_SESSION_KEYRING = 1
@@ -185,6 +188,21 @@ def set_dumpable() -> None:
     _prctl(_PR_SET_DUMPABLE, 1)
 
 
+def end_with_parent() -> None:
+    """Have this process killed when the thread that started it ends (prctl(2), PR_SET_PDEATHSIG)."""
+    _prctl(_PR_SET_PDEATHSIG, _SIGKILL)
+
+
+def fix_addresses() -> bool:
+    """Turn address randomization off for the next exec (personality(2)); return whether that is allowed."""
+    return bool(_libc.personality(_ADDR_NO_RANDOMIZE) >= 0)
+
+
+def current_processor() -> int:
+    """Return the number of the processor that runs this thread (sched_getcpu(3))."""
+    return _check(_libc.sched_getcpu())
+
+
 def set_no_new_privs() -> None:
     """Keep all programs that this process starts from gaining privileges (prctl(2), PR_SET_NO_NEW_PRIVS)."""
     _prctl(_PR_SET_NO_NEW_PRIVS, 1)
@@ -206,6 +224,9 @@ def add_seccomp_listener(program: bytes, flags: int) -> int:
 
 def drop_capabilities() -> None:
     """Give up all capabilities (capset(2))."""
+    # Else each exec by root would try to regain them, and reset the personality. Others have none to lose.
+    with contextlib.suppress(PermissionError):
+        _prctl(_PR_SET_SECUREBITS, _SECBIT_NOROOT)
     _check(_libc.capset(struct.pack("=Ii", _LINUX_CAPABILITY_VERSION_3, 0), bytes(24)))
 
 

@@ -12,6 +12,7 @@ from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.scenario.checks.started import has_programs
 from shoal.scenario.results.fault_effects import fault_lines
+from shoal.scenario.results.guest_run import NO_LATENCIES
 from shoal.scenario.results.result import Line, Result, Sample, ServiceResult
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult
 from shoal.scenario.schema.model import Scenario
@@ -62,6 +63,8 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from result.troubles[:OUTAGES_SHOWN]
     if more := result.troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
+    if result.guest is not None:
+        yield from filter(None, (NO_LATENCIES, result.guest.warning))
     yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
 
 
@@ -193,6 +196,8 @@ def failure(result: Result, replay: str) -> Iterator[str]:
             yield _line(line)
     if result.replay_differs:
         yield result.replay_differs
+    elif result.guest is not None and result.guest.has_repeated:
+        yield f"The seed has repeated: the same {result.guest.calls:,} system calls, and the same output."
     yield f"Play it again: {replay}"
     if result.versions:
         yield f"This needs the same versions: {result.versions}"

@@ -6,7 +6,7 @@ import asyncio
 import os
 import warnings
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -16,6 +16,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.guest.choice import load_for_virtual_time
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.files.load import load
@@ -132,16 +133,24 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
     Verdict(needed.findings, tuple(one for one in needed.undecided if one not in reasons)).require()
 
 
-def play(scenario: str | Path, seed: int = 0, *, live: bool = False) -> Result:
-    """Play a scenario file in a simulated world or, with ``live``, on a live cluster of its own.
+def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool = False) -> Result:
+    """Play a scenario file on virtual time or, with ``live``, on a live cluster of its own.
 
-    ``seed`` draws the faults of `chaos` in both worlds. Raises ScenarioError if the file is wrong. The
-    verdict of the result is passed, failed or undecided:
+    Real programs play in the guest kernel, and with ``guest`` all do. ``seed`` draws the faults of `chaos` in
+    every world. Raises ScenarioError if the file is wrong. The verdict of the result is passed, failed or
+    undecided:
 
     >>> play("examples/partition.yaml", seed=3).verdict.word
     'passed'
     """
+    if live and guest:
+        raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
         return play_live(load(Path(scenario), read_model=read_model), seed=seed)
-    read = load(Path(scenario), simulated=True)
+    read, is_guest = load_for_virtual_time(Path(scenario), guest=guest)
+    if is_guest:
+        from shoal.guest.experiment import Experiment  # slow to import
+
+        with closing(Experiment(read)) as experiment:
+            return experiment.replayed(read, experiment.play(read, seed))
     return replayed(read, play_simulated(read, seed).result)

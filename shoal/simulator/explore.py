@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable
 from concurrent.futures import Executor
 from functools import partial
 
@@ -17,10 +17,10 @@ from shoal.simulator.play import play
 
 def explore(
     scenario: Scenario, seeds: Iterable[int], processes: int = 0, machines: Executor | None = None
-) -> Iterator[Result]:
+) -> Generator[Result, None, None]:
     """Play the seeds in parallel, and yield their results in order. Passed runs omit story and samples."""
     one = partial(_one, written(scenario))
-    return play_seeds_on(machines, one, seeds) if machines else play_seeds(one, seeds, processes)
+    yield from play_seeds_on(machines, one, seeds) if machines else play_seeds(one, seeds, processes)
 
 
 def _one(text: str, seed: int) -> Result:

@@ -10,13 +10,15 @@ from __future__ import annotations
 import math
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import closing
 from typing import TypeVar
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding
 from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.results.result import Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
@@ -45,21 +47,36 @@ class Shrinker:
     """Shrinks one failing scenario. ``emit`` gets a progress line for each candidate that still fails."""
 
     def __init__(self, seed: int, failure: Finding, emit: Callable[[str], None]) -> None:
-        self._seed = seed
+        self.seed = seed
+        """The seed with which the smallest scenario so far fails."""
         self._failure = failure
         self._emit = emit
         self._plays = 0
-        self._end = time.monotonic() + SECONDS_MAX
+        self._end = time.monotonic() + self._budget_s()
 
     def shrink(self, scenario: Scenario) -> Scenario:
         """Shrink until no candidate still fails, or the budget of runs or time is spent."""
-        scenario = self._without_rest(drawn(scenario, self._seed))
+        scenario = self._without_rest(drawn(scenario, self.seed))
         while True:
             before = scenario
-            for smaller in (self._fewer_parts, self._shorter, self._rounder):
+            for smaller in self._passes():
                 scenario = smaller(scenario)
             if scenario == before or self._is_over:
                 return scenario
+
+    def _budget_s(self) -> float:
+        return SECONDS_MAX
+
+    def _passes(self) -> Sequence[Callable[[Scenario], Scenario]]:
+        return self._fewer_parts, self._shorter, self._rounder
+
+    def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
+        """Yield the runs in which a candidate may fail."""
+        until = math.inf if self._failure.kind in AT_THE_END else self._failure.at + MARGIN_S
+        yield play(scenario, self.seed, until=until).result
+
+    def _is_alike(self, failure: Finding) -> bool:
+        return _alike(failure, self._failure)
 
     @property
     def _is_over(self) -> bool:
@@ -71,7 +88,7 @@ class Shrinker:
             return scenario
         rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
         end = Seconds(round(self._failure.at + ROUNDING_S, 3))
-        timeline = tuple(_ended_by(end, step) for step in scenario.timeline if step.at < end)
+        timeline = tuple(ended_by(end, step) for step in scenario.timeline if step.at < end)
         shorter = replace(scenario, timeline=timeline, judge=rules, watch={}, lasts=end)
         return shorter if self._still_fails(shorter) else scenario
 
@@ -79,13 +96,14 @@ class Shrinker:
         if self._is_over or next(problems(scenario), None) is not None:
             return False
         self._plays += 1
-        until = math.inf if self._failure.kind in AT_THE_END else self._failure.at + MARGIN_S
-        failures = play(scenario, self._seed, until=until).result.verdict.findings
-        for failure in failures[:1]:
-            if _alike(failure, self._failure):
-                self._failure = failure
-                self._emit(f"{len(scenario.timeline)} steps, {scenario.nodes} nodes still fail the same way")
-                return True
+        with closing(self._attempts(scenario)) as results:
+            for result in results:
+                if result.verdict.findings and self._is_alike(result.failures[0]):
+                    self._failure, self.seed = result.failures[0], result.seed
+                    self._emit(
+                        f"{len(scenario.timeline)} steps, {scenario.nodes} nodes still fail the same way"
+                    )
+                    return True
         return False
 
     # -- fewer parts ------------------------------------------------------------------------------
@@ -148,7 +166,7 @@ class Shrinker:
         return scenario
 
 
-def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
+def ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
     """Return the step, with its fault shortened so that it ends by ``end``."""
     if isinstance(step, FaultStep) and step.at + step.lasts > end:
         return replace(step, lasts=Seconds(round(end - step.at, 3)))

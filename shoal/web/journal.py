@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import msgspec
@@ -52,6 +52,14 @@ class Journal:
         self._packets: deque[Record] = deque(maxlen=PACKETS_MAX)
         self._before: dict[tuple[str, str], Record] = {}
         self._latest: dict[tuple[str, str], Any] = {}
+
+    @classmethod
+    def of(cls, records: Iterable[Record], begin: float | None, now: float) -> Journal:
+        """Return a finished journal with these records."""
+        journal = cls()
+        journal.begin, journal.now = begin, now
+        journal._records.extend(records)
+        return journal
 
     @property
     def records(self) -> list[Record]:

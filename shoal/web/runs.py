@@ -14,8 +14,8 @@ from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.model import ExpectStep, Scenario
-from shoal.scenario.schema.planned import length_of
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import length_of, measures_throughput
 from shoal.scenario.worlds.testbed import Testbed
 from shoal.scenario.worlds.transcript import Gap, Printed
 from shoal.simulator.play import play_watched
@@ -118,8 +118,7 @@ async def recorded_live(
     """
     from shoal.web.collector import Collector  # gRPC is slow to import
 
-    measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
-    journal = recording.journal
+    journal, measures = recording.journal, measures_throughput(scenario)
     collector = Collector(name, journal, lambda: () if measures else _networks(journal), is_passive=True)
     collecting = asyncio.create_task(collector.run())
     try:

@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 import shoal
-from shoal.course import code_digest
+from shoal import code_digest
 from shoal.course.classroom import Classroom
 from shoal.course.exports import find_submissions
 from shoal.course.grading import Job

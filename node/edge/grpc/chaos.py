@@ -16,6 +16,7 @@ from ...chaos.table import ActiveFault, FaultCount
 from ...interfaces import Clock, Telemetry, Timer
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
+from ..keeper.clocks import can_skew
 from .errors import errors_as_status
 from .messages import active_fault_message, fault_count_message, injection
 
@@ -74,7 +75,8 @@ class ChaosService:
                 duration_s=request.duration_s,
             )
             self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._ended, fault.id))
-            response.warning = unreached(fault, self._containers()) or await self._bypassed(fault)
+            warning = unreached(fault, self._containers(), can_skew=can_skew())
+            response.warning = warning or await self._bypassed(fault)
         return response
 
     async def _bypassed(self, fault: Fault) -> str:

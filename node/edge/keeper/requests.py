@@ -10,7 +10,7 @@ from typing import Any
 
 from shoal.linux import syscalls
 
-from . import archives, control_groups, files
+from . import archives, clocks, control_groups, files
 from .archives import Change, RootSpec
 from .files import PLACE
 from .interfaces import open_packet_sockets
@@ -182,6 +182,13 @@ class ProgramRequests:
         """Resume all processes of a paused container."""
         self._programs.resume(pid)
         reply.send(None)
+
+    def set_clock(self, reply: Reply[int], pid: int, rate: float, ahead_s: float) -> None:
+        """Set a container's clock, and reply with its readings since the last request; 0 if it has ended."""
+        try:
+            reply.send(clocks.set_clock(pid, rate, ahead_s))
+        except ProcessLookupError:
+            reply.send(0)
 
     def handles_signal(self, reply: Reply[bool], pid: int, signal: int) -> None:
         """Reply whether a container's main program has a handler for a signal; PID 1 ignores all others."""

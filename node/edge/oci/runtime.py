@@ -16,6 +16,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from ...chaos.clock import FaultyClock
 from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
@@ -27,8 +28,10 @@ from ...runtime import users
 from ...runtime.catalogue import Image
 from ...runtime.runtime import Limit, ProgramSpec
 from ...stack.sandbox import Sandbox
+from ...tasks import start_task
 from ..builtin_images.programs import find_init
 from ..builtin_images.root_trees import RootTrees
+from ..keeper.clocks import can_skew
 from ..keeper.mounts import MountRequests, Source
 from ..keeper.requests import FileRequests, ProgramRequests
 from ..keeper_client.connection import KeeperClient, KeeperError
@@ -37,7 +40,7 @@ from ..keeper_client.start import expected_controllers
 from ..keeper_client.traffic import start_keeper
 from ..netns.host_network import HostNetwork
 from ..netns.sandbox import KernelSandbox
-from . import bundle
+from . import bundle, clocks
 from .bind_sources import BindSources, in_keeper
 from .disks import WatchedVolumes
 from .files import KernelFiles, KernelVolumes
@@ -210,6 +213,9 @@ class CrunRuntime:
             network=sandbox.network,
         )
         files.process = task.pid
+        if can_skew() and isinstance(self._clock, FaultyClock):
+            clock = self._clock.of_container(program.container.name)
+            task.following = start_task(clocks.follow(clock, task, keeper), "clock of a container")
         return task
 
     async def limit(self, container: ContainerRecord) -> None:

@@ -65,6 +65,8 @@ class KernelTask:
         self._input: int | None = None
         """The file descriptor of the program's stdin pipe, or its pty master."""
         self._copying: list[asyncio.Task[None]] = []
+        self.following: asyncio.Task[None] | None = None
+        """Keeps its clock in step with the faults."""
         self.ended = keeper.ended(name)
         """Done when the program has ended; cancelled if the program could not start."""
 

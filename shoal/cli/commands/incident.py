@@ -130,7 +130,10 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
         return 2
     scenario = found.fixed if fixed else found.faulty
     if seeds is not None:
-        runs = played(scenario, chosen := chosen_seeds(seeds, seed), silent=as_json, machines=None)
+        from shoal.simulator.explore import explore
+
+        chosen = chosen_seeds(seeds, seed)
+        runs = played(explore(scenario, chosen), chosen, silent=as_json)
         seed = next((one.seed for one in runs if not found.shows(one, fixed=fixed)), chosen[-1])
         runs.close()
         last = f"The last was {seed}{'.' if as_json else ':'}"

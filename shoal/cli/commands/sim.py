@@ -1,22 +1,23 @@
-"""shoal sim: plays a scenario in the simulator, with one seed or many."""
+"""shoal sim: plays a scenario on virtual time, with one seed or many."""
 
 from __future__ import annotations
 
 import shlex
-import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from shoal.cli.output import json_option, machines_options, print_error, python_option, seed_option
+from shoal.cli.parameter_types import CLUSTER, TIME
 from shoal.cli.scenario_results import Reports, print_result, report_options
 from shoal.cli.seed_ranges import is_count
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
 from shoal.cli.terminal import live_line
-from shoal.suggestions import suggested
 
 if TYPE_CHECKING:
+    from shoal.cli.engines import Engine
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
 
@@ -47,12 +48,16 @@ if TYPE_CHECKING:
     metavar="STEP@SECONDS",
     help="Fork the run: from this time on, leave out the fault of this step. Steps count from 1.",
 )
+@click.option("--stop-at", type=TIME, metavar="TIME", help="Open the prompt of --debug at this time: 4.5s.")
+@click.option("--guest", is_flag=True, help="Play in the guest kernel, also what the simulator could play.")
+@click.option("--replay", metavar="ID", help="Check that this is the run of a guest kernel that had this id.")
+@click.option("--name", type=CLUSTER, help="Take the guest kernel's images from this running cluster.")
 @python_option
 @machines_options
 @report_options
 @json_option
 def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Reports, **options: Any) -> int:
-    """Play a scenario in a simulation, on virtual time.
+    """Play a scenario on virtual time, from a seed.
 
     \b
     shoal sim examples/partition.yaml
@@ -60,64 +65,80 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     shoal sim examples/partition.yaml --seeds 1000 --shrink
     shoal sim examples/partition.yaml --seeds 3,7,20-25
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
+    shoal sim examples/gallery/redis/power-failure.yaml      real programs
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
 
-    The same file and seed give the same run.
+    The same file and seed give the same run. Real programs play in a guest kernel, which Shoal builds when it
+    is first needed.
 
     Exit code 0: passed; 1: failed; 2: invalid file; 3: undecided.
     """
-    from msgspec import structs
+    from contextlib import closing
 
-    from shoal.cli.debug_prompt import debug
-    from shoal.dask_pool import machines_at
+    from shoal.cli.engines import engine_for
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
-    from shoal.scenario.faults.chaos import drawn
-    from shoal.scenario.faults.fork import forked
-    from shoal.scenario.files.load import ScenarioError, load
+    from shoal.scenario.files.load import ScenarioError
     from shoal.scenario.worlds.testbed import Unsupported
-    from shoal.simulator.play import replayed, with_messages
 
-    trace: Path | None = options["trace"]
+    options["debug"] |= options["stop_at"] is not None
     _check_options(seeds, options, reports)
     chosen = () if seeds is None else chosen_seeds(seeds, seed)
-    again = command_for(file, options["python"])
     try:
-        scenario = load(file, simulated=True)
-        scenario = structs.replace(scenario, settings={**scenario.settings, **options["python"]})
-        if options["without"]:
-            scenario = forked(drawn(scenario, seed), options["without"])
-        if options["debug"]:
-            return debug(scenario, seed).exit_code
-        if seeds is None:
-            result = _one(scenario, seed, trace, silent=as_json)
-        else:
-            with machines_at(options["on"], insecure=options["insecure"]) as machines:
-                if options["reconvergence"]:
-                    results = list(played(scenario, chosen, silent=as_json, machines=machines))
-                    return _reconvergence(scenario, again, seeds, results, reports, as_json=as_json)
-                result = until_one_fails(scenario, chosen, silent=as_json, machines=machines)
+        scenario, engine = engine_for(file, seed, options)
+        with closing(engine):
+            if options["debug"]:
+                return engine.debug(scenario, seed).exit_code
+            if seeds is None:
+                result = engine.play(scenario, seed, None if as_json else _emit)
+                return _finish(engine, scenario, result, reports, shows=True, as_json=as_json)
+            return _many(engine, scenario, seeds, chosen, reports, as_json=as_json)
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         print_error(str(error))
         return 2
-    if seeds is not None and reports.pages and result.passed:
-        result = _one(scenario, result.seed, None, silent=True)  # passed runs of --seeds keep no events
-    result = replayed(scenario, result)
-    scenario = drawn(scenario, result.seed)
-    again = " --without ".join([f"{again} --seed {result.seed}", *options["without"]])
-    if not result.passed or reports.pages:
-        result = structs.replace(result, versions=_versions(scenario))
-    if result.verdict.findings and result.versions and not result.replay_differs:
-        result = with_messages(scenario, result)
-    if seeds is None or not result.passed or as_json:  # if all seeds passed, the summary is enough
-        print_result(scenario, result, again, as_json=as_json)
-    exit_code = result.verdict.exit_code
-    if options["shrink"] and result.replay_differs:
+
+
+def _emit(at: float, what: str) -> None:
+    from shoal.report.summary import moment
+
+    click.echo(moment(at, what))
+
+
+def _many(
+    engine: Engine, scenario: Scenario, seeds: str, chosen: Sequence[int], reports: Reports, *, as_json: bool
+) -> int:
+    from shoal.dask_pool import machines_at
+
+    options = engine.options
+    with machines_at(options["on"], insecure=options["insecure"]) as machines:
+        results = engine.explore(scenario, chosen, machines)
+        if options["reconvergence"]:
+            every = list(played(results, chosen, silent=as_json))
+            return _reconvergence(
+                scenario, engine.command(engine.file), seeds, every, reports, as_json=as_json
+            )
+        result = until_one_fails(results, chosen, silent=as_json)
+    if reports.pages and result.passed:
+        result = engine.play(scenario, result.seed, None)  # passed runs of --seeds keep no events
+    # If all seeds have passed, their summary is enough.
+    return _finish(engine, scenario, result, reports, shows=as_json or not result.passed, as_json=as_json)
+
+
+def _finish(
+    engine: Engine, scenario: Scenario, result: Result, reports: Reports, *, shows: bool, as_json: bool
+) -> int:
+    """Check that a failure repeats, show the result, shrink it, and write the reports."""
+    result = engine.checked(scenario, result, has_pages=bool(reports.pages))
+    again, exit_code = engine.again(engine.file, result), result.verdict.exit_code
+    if shows:
+        print_result(engine.as_played(scenario, result.seed), result, again, as_json=as_json)
+    if engine.options["shrink"] and result.replay_differs:
         click.echo("\nNothing is shrunk, because the run does not repeat.", err=True)
-    elif options["shrink"] and result.verdict.findings:
-        scenario, result, again = _shrink(scenario, result, file, options["python"])
-    reports.write(scenario, result, again)
+    elif engine.options["shrink"] and result.verdict.findings:
+        scenario, result, again = _shrink(engine, scenario, result, is_quiet=as_json)
+    reports.recording = engine.recording(scenario, result) if reports.pages else None
+    reports.write(engine.as_played(scenario, result.seed), result, again)
     return exit_code
 
 
@@ -134,35 +155,8 @@ def _check_options(seeds: str | None, options: dict[str, Any], reports: Reports)
         raise click.UsageError("--without forks a single run: use it without --seeds")
     if seeds is None and options["on"]:
         raise click.UsageError("--on distributes many seeds over machines: add --seeds")
-
-
-def command_for(file: Path, python: dict[str, str]) -> str:
-    """Return the command that plays this file with this Python."""
-    interpreter = f" --python {shlex.quote(python['python'])}" if python else ""
-    return suggested(f"sim {shlex.quote(str(file))}{interpreter}")
-
-
-def _versions(scenario: Scenario) -> str:
-    """Return the versions needed to reproduce a run of a scenario's programs; "" if it has no programs."""
-    from shoal.scenario.validation.problems import all_programs
-    from shoal.simulator.versions import versions
-
-    folders = {program.files for _, program in all_programs(scenario) if program.files}
-    return versions(scenario.settings.get("python", sys.executable), sorted(folders)) if folders else ""
-
-
-def _one(scenario: Scenario, seed: int, trace: Path | None, *, silent: bool) -> Result:
-    from shoal.report.summary import moment
-    from shoal.simulator.play import play
-
-    def emit(at: float, what: str) -> None:
-        if not silent:
-            click.echo(moment(at, what))
-
-    played = play(scenario, seed, emit=emit, trace=trace is not None)
-    if trace is not None:
-        trace.write_text(played.trace)
-    return played.result
+    if seeds is not None and options["replay"]:
+        raise click.UsageError("--replay checks a single run: use it without --seeds")
 
 
 def _reconvergence(
@@ -201,29 +195,26 @@ def _reconvergence(
 
 
 def _shrink(
-    scenario: Scenario, result: Result, file: Path, python: dict[str, str]
+    engine: Engine, scenario: Scenario, result: Result, *, is_quiet: bool
 ) -> tuple[Scenario, Result, str]:
     """Shrink a failing scenario into FILE.smaller.yaml; return it, its result and its command line."""
     from msgspec.structs import replace
 
     from shoal.report.messages import text
     from shoal.scenario.files.load import with_relative_folders, written
-    from shoal.simulator.play import play, with_messages
-    from shoal.simulator.shrink import Shrinker
 
-    shrunk = Shrinker(result.seed, result.failures[0], live_line).shrink(scenario)
+    file, drawn = engine.file, engine.as_played(scenario, result.seed)
+    shrunk, smaller = engine.shrink(drawn, result)
     live_line("")
     into = file.with_name(f"{file.stem}.smaller.yaml")
-    settings = {name: value for name, value in scenario.settings.items() if name not in python}
-    smallest = with_relative_folders(replace(shrunk, settings=settings), file.parent)
-    into.write_text(written(smallest))
-    before, after = len(scenario.timeline), len(shrunk.timeline)
-    click.echo(f"\nThe smallest scenario that fails has {after} of {before} steps. It is in {into}.")
-    smaller = play(shrunk, result.seed).result
-    if result.messages:
-        smaller = with_messages(shrunk, smaller)
-        for line in text(smaller):
-            click.echo(line)
-    again = f"{command_for(into, python)} --seed {result.seed}"
-    click.echo(f"Play it: {again}")
+    settings = {
+        name: value for name, value in scenario.settings.items() if name not in engine.options["python"]
+    }
+    into.write_text(written(with_relative_folders(replace(shrunk, settings=settings), file.parent)))
+    steps = f"{len(shrunk.timeline)} of {len(drawn.timeline)} steps"
+    click.echo(f"\nThe smallest scenario that fails has {steps}. It is in {into}.", err=is_quiet)
+    for line in text(smaller) if result.messages else ():
+        click.echo(line, err=is_quiet)
+    again = engine.again(into, smaller)
+    click.echo(f"Play it: {again}", err=is_quiet)
     return shrunk, smaller, again

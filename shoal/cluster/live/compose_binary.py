@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+from pathlib import Path
 
 from shoal.cluster.live.versions import NoVersion, Version, dotted, version_of
 from shoal.packages import System, install_command
@@ -10,6 +12,9 @@ from shoal.packages import System, install_command
 OLDEST = 2, 19
 """The first version with --progress."""
 PLUGIN, STANDALONE = ("docker", "compose"), ("docker-compose",)
+PLUGIN_FOLDERS = tuple(
+    f"{top}/{name}/docker/cli-plugins" for top in ("/usr/local", "/usr") for name in ("lib", "libexec")
+)
 FROM_DEBIAN_13 = (
     "curl -fO https://deb.debian.org/debian/pool/main/d/docker-compose/"
     "docker-compose_2.26.1-4_$(dpkg --print-architecture).deb && sudo dpkg -i docker-compose_2.26.1-4_*.deb"
@@ -38,6 +43,15 @@ def find() -> tuple[tuple[str, ...], Version]:
     raise NoCompose(
         f"Compose projects need Docker Compose {dotted(OLDEST)} or newer, but {found}: {remedy()}"
     )
+
+
+def program() -> Path:
+    """Return the file of the Compose that `find` finds. A plugin runs by itself, too. Raises NoCompose."""
+    own = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "cli-plugins"
+    folders = os.pathsep.join((str(own), *PLUGIN_FOLDERS)) if find()[0] == PLUGIN else None
+    if (found := shutil.which("docker-compose", path=folders)) is None:
+        raise NoCompose(f"the plugin docker-compose is in none of the usual folders: link it into {own}")
+    return Path(found).resolve()
 
 
 def remedy() -> str:

@@ -131,6 +131,36 @@ def variables_of(file: Path) -> list[str]:
     ]
 
 
+def _dockerfiles(project: Project) -> dict[str, str]:
+    return {name: _dockerfile(one["build"]) for name, one in project.services.items() if "build" in one}
+
+
+def _command() -> tuple[str, ...]:
+    """Return the command for a project on standard input: it can hold passwords, so it is no file."""
+    return *_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain"
+
+
+def _environment(socket: Path) -> dict[str, str]:
+    own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
+    return {**own, "DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
+
+
+def _log_end(output: str, log: Log) -> None:
+    for line in [line for line in output.splitlines() if line.strip()][-OUTPUT_LINES:]:
+        log(f"  {line}")
+
+
+def build_images(project: Project, socket: Path, log: Log) -> None:
+    """Build the images of all hosts on the one with this socket. Raises Unsupported."""
+    dockerfiles, file = _dockerfiles(project), json.dumps(project.file())
+    for name in dict.fromkeys(one for node in project.nodes for one in project.builds_on(node, dockerfiles)):
+        log(f"Building {name}")
+        done = _run(*_command(), "build", name, input=file, env=_environment(socket))
+        if done.returncode:
+            _log_end(output := ESCAPE.sub("", done.stdout + done.stderr), log)
+            raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
+
+
 def _dockerfile(build: Mapping[str, Any]) -> str:
     """Return the text of a Dockerfile; "" if it is not on this machine."""
     file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
@@ -171,27 +201,19 @@ class RunningProject:
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._project, self._testbed, self._log, self._warn = project, testbed, log, warn
-        self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
-        self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
+        self._file = json.dumps(project.file())
         self._used: list[str] = []
         testbed.project = NAME
 
     def _environment(self, node: str) -> dict[str, str]:
-        own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
-        return {
-            **own,
-            "DOCKER_HOST": f"unix://{self._testbed.configs[node].socket_path}",
-            "DOCKER_BUILDKIT": "0",
-        }
+        return _environment(self._testbed.configs[node].socket_path)
 
     async def up(self, docker: DockerClient) -> str:
         """Build and start all services, and wait until they are healthy. Return an error message, or ""."""
         project = self._project
         for warning in project.warnings():
             self._warn(warning)
-        dockerfiles = {
-            name: _dockerfile(one["build"]) for name, one in project.services.items() if "build" in one
-        }
+        dockerfiles = _dockerfiles(project)
         try:
             for node in dict.fromkeys(host for name in project.services for host in project.hosts_of(name)):
                 await self._check_volumes(node)
@@ -237,7 +259,7 @@ class RunningProject:
 
     async def _do(self, node: str, *arguments: str) -> None:
         process = await asyncio.create_subprocess_exec(
-            *self._command,
+            *_command(),
             *arguments,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -254,8 +276,7 @@ class RunningProject:
         for warning in warnings_in(text):
             self._warn(warning)
         if process.returncode:
-            for line in [line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:]:
-                self._log(f"  {line}")
+            _log_end(text, self._log)
             raise _Failed(
                 f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
             )
@@ -307,7 +328,7 @@ class RunningProject:
         """Remove everything that `up` created. Return an error message for each host where that failed."""
         problems = []
         for node in self._used:
-            command = (*self._command, "down", "--volumes", "--timeout", "0")
+            command = (*_command(), "down", "--volumes", "--timeout", "0")
             done = await asyncio.to_thread(_run, *command, input=self._file, env=self._environment(node))
             if done.returncode:
                 problems.append(f"the project stays on {node}: {last_line(done.stderr)}")

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from pathlib import Path
+from typing import Any
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
@@ -20,7 +21,8 @@ from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.timeline import Timeline
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
-from shoal.scenario.schema.model import ExpectStep, Scenario
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.worlds.testbed import Unsupported
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
@@ -99,16 +101,26 @@ async def _play(
         if callable(signal.getsignal(number)):
             # Cancel, as asyncio does for Ctrl-C: an exception from a signal handler could hit another task.
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
-    measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
     async with (
-        LiveTestbed(name, observes=not measures, is_new=name == _own_name()) as testbed,
+        LiveTestbed(name, observes=not measures_throughput(scenario), is_new=name == _own_name()) as testbed,
         beside(name, testbed),
     ):
-        start = None
-        if scenario.compose:
-            output = ComposeOutput(log)
-            project = Project.of(read_model(Path(scenario.compose), output.warn), scenario)
-            running = RunningProject(project, testbed, output.log, output.warn)
-            testbed.undo_first.append(running.down)
-            scenario, start = project.completed(scenario), running.up
-        return await timeline(scenario, testbed).play(project=start)
+        return await play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log)
+
+
+async def play_on(
+    testbed: LiveTestbed,
+    scenario: Scenario,
+    timeline: Callable[[Scenario], Timeline],
+    log: Log | None,
+    model: Mapping[str, Any] | None = None,
+) -> Result:
+    """Start the scenario's project, from ``model`` or else from its file, and play the timeline."""
+    start = None
+    if scenario.compose:
+        output = ComposeOutput(log)
+        project = Project.of(model or read_model(Path(scenario.compose), output.warn), scenario)
+        running = RunningProject(project, testbed, output.log, output.warn)
+        testbed.undo_first.append(running.down)
+        scenario, start = project.completed(scenario), running.up
+    return await timeline(scenario).play(project=start)

@@ -7,18 +7,20 @@ from shoal.cluster.record import NODES_MAX, existing
 from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.validation import data_folders
+from shoal.scenario.validation.problems import skews_real_programs
 from shoal.suggestions import suggested
 
 
-def impossible(scenario: model.Scenario) -> str:
-    """Return why no live cluster can play this scenario, or ""."""
+def impossible(scenario: model.Scenario, *, is_guest: bool = False) -> str:
+    """Return why no live cluster can play this scenario, on this machine or in the guest kernel; or ""."""
     if scenario.nodes > NODES_MAX:
         simulated = suggested("sim")
         return (
             f"{scenario.nodes} nodes are too many for one machine ({NODES_MAX} at most): "
-            f'"{simulated}" plays it in a simulation'
+            f'"{simulated}" plays it in a simulation, if it has no real programs'
         )
     for _, nodes, containers in data_folders.disk_faults(scenario):
         if names := data_folders.without_data(scenario, nodes, containers):
@@ -26,6 +28,10 @@ def impossible(scenario: model.Scenario) -> str:
                 f"real programs on {names[0]} notice no fault of a disk: {data_folders.ADVICE}, "
                 f'or use "{suggested("sim")}"'
             )
+    if is_guest:
+        return ""
+    if skews_real_programs(scenario):
+        return f"real programs keep the clock of this machine. {CLOCK_ADVICE}"
     return why_unavailable() if data_folders.has_data(scenario) else ""
 
 

@@ -182,6 +182,14 @@ class Project:
             },
         }
 
+    def without_builds(self) -> dict[str, Any]:
+        """Return the model for hosts that have all images, and can neither build nor pull."""
+        services = {
+            name: _without(service, "build", "pull_policy") | {"image": self._image_of(name)}
+            for name, service in self.model["services"].items()
+        }
+        return {**self.model, "services": services}
+
     def problems(self, scenario: Scenario) -> Iterator[Problem]:
         """Yield all problems of a scenario with this project."""
         for problem in self._place_problems():

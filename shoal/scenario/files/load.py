@@ -292,6 +292,7 @@ def with_folders(scenario: Scenario, beside: Path) -> Scenario:
 
 def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
     """Return the scenario with folder paths relative to ``beside``, for writing it there."""
+    scenario = replace(scenario, compose=scenario.compose and os.path.relpath(scenario.compose, beside))
     return _with_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
 
 

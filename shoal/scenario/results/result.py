@@ -9,6 +9,7 @@ import msgspec
 from shoal.judge.verdict import Finding, Verdict
 from shoal.judge.verdict import Line as Line
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.workload_result import WorkloadResult
 
 SET_UP = "set-up"
@@ -172,6 +173,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The story and all container output of a failed simulation, kept until it is compared with a replay."""
     replay_differs: str = ""
     """The first difference, if the seed failed and gave another run when it was played again."""
+    guest: GuestRun | None = None
+    """What a replay compares, if the run was played to its end in the guest kernel."""
 
     @property
     def passed(self) -> bool:

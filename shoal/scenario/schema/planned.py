@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.scenario.schema.model import HealStep, Scenario, duration_of
+from shoal.scenario.schema.model import ExpectStep, HealStep, Scenario, duration_of
 from shoal.scenario.schema.step import Step
 
 
@@ -22,3 +22,8 @@ def end_of(timeline: Sequence[Step], number: int) -> float:
 def length_of(scenario: Scenario) -> float:
     """Return when the timeline is over, and its last fault."""
     return max([scenario.lasts, *(end_of(scenario.timeline, one) for one in range(len(scenario.timeline)))])
+
+
+def measures_throughput(scenario: Scenario) -> bool:
+    """Return whether a step measures throughput, which the recording of packets would lower."""
+    return any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)

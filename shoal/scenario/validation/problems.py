@@ -12,7 +12,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import Program
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
-from shoal.scenario.schema.injections import CLOCK_ADVICE, injections, skews_only_hosts
+from shoal.scenario.schema.injections import injections, skews_only_hosts
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import end_of
 from shoal.scenario.schema.roles import is_role, roles_of
@@ -362,10 +362,14 @@ def _in_no_world(scenario: Scenario) -> Iterator[Problem]:
                 key,
                 f"only `data` folders and the image python notice a disk's faults, and {where} has none",
             )
-    for key, nodes, containers in _clock_faults(scenario):
-        programs = _programs_at(scenario, nodes, containers)
-        if scenario.compose or any(_is_always_real(program) for program in programs):
-            yield key, f"real programs keep the clock of this machine. {CLOCK_ADVICE}"
+
+
+def skews_real_programs(scenario: Scenario) -> bool:
+    """Return whether a fault is meant for the clock of a program that no simulation runs."""
+    return any(
+        scenario.compose or any(map(_is_always_real, _programs_at(scenario, nodes, containers)))
+        for _, nodes, containers in _clock_faults(scenario)
+    )
 
 
 def _clock_faults(scenario: Scenario) -> Iterator[Target]:

@@ -65,7 +65,7 @@ function ofNetwork(page, network) {
       <button ?disabled=${!span.some(Number.isFinite)} @click=${() => page.change({ span: [-Infinity, Infinity] })}>Clear the span</button>
       <button ?disabled=${!saved.length} @click=${() => save(page, saved)}>Save as pcapng</button>
       ${counted(saved.length, "packet")}${leftOut ? `; at least ${leftOut} more were too many to keep` : ""}</p>
-    ${page.about.run?.result.world === "live" ? html`<p>Packets on the fast path, to which no fault applies, are not shown.</p>` : nothing}
+    ${page.about.run && page.about.run.result.world !== "simulated" ? html`<p>Packets on the fast path, to which no fault applies, are not shown.</p>` : nothing}
     <ul aria-label="The last packets" @focusin=${() => (page.mode = "paused")}>${last.map((packet) => html`<li><button class="row" @click=${() => page.showPacket(packet)}>
       <span class="name">${packet.value.lost && "✕ "}${packet.value.text}</span></button></li>`)}</ul>`];
 }

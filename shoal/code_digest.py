@@ -7,7 +7,7 @@ import hashlib
 import os
 from pathlib import Path
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parent
 SUFFIXES = (".py", ".sh", ".js", ".go")
 LEFT_OUT = ("__pycache__", "labs")
 """Folders that are not hashed. Each job includes its lab's text, and solutions are not installed."""

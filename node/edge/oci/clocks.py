@@ -1,0 +1,43 @@
+"""Keeps the kernel's clock of a real container in step with the faults of its clock."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+
+from ...chaos.clock import FaultyClock
+from ...chaos.table import ClockPace
+from ..keeper.requests import ProgramRequests
+from ..keeper_client.connection import KeeperClient, KeeperError
+from .task import KernelTask
+
+COUNT_S = 0.05
+"""While a fault lasts, the kernel's count of readings is fetched this often."""
+
+
+async def follow(clock: FaultyClock, task: KernelTask, keeper: KeeperClient) -> None:
+    """Pass each change of ``clock`` on to the kernel, until the container's program ends."""
+    changed, known = asyncio.Event(), ClockPace(1.0, 0.0, 0.0)
+    is_right = not clock.lead()
+    clock.listeners.append(changed.set)
+    task.ended.add_done_callback(lambda _: changed.set())
+    try:
+        while not task.ended.done():
+            changed.clear()
+            pace = clock.pace()
+            is_right &= (pace.rate, pace.offset_s) == (known.rate, known.offset_s)
+            if known.causes or not is_right:
+                rate, ahead_s = 0 if is_right else pace.rate, clock.lead() + pace.offset_s
+                readings = await keeper.ask(ProgramRequests.set_clock, task.pid, rate, ahead_s)
+                for fault in known.causes:
+                    fault.count_hit(is_own=False, times=readings)
+            known, is_right = pace, True
+            wait_s = min(COUNT_S, pace.until - time.monotonic()) if pace.causes else None
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(changed.wait(), wait_s)
+    except KeeperError:
+        if not keeper.is_closed:
+            raise
+    finally:
+        clock.listeners.remove(changed.set)

@@ -1,0 +1,116 @@
+"""Reads the commands with which a user looks into a stopped run.
+
+Virtual time advances only while a command at the prompt needs it.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from shoal.cli.parameter_types import TIME
+from shoal.judge.verdict import Verdict
+from shoal.report.summary import moment
+from shoal.scenario.play.prompt import HELP, Prompt
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.simulator.kernel.fork_server import enable_debugger
+from shoal.simulator.play import play
+from shoal.simulator.testbed import SimulatedTestbed
+
+if TYPE_CHECKING:
+    from shoal.guest.machine import Machine
+
+CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so, as pcapng\n"
+
+
+def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:
+    """Play a scenario until ``stop_s`` or its first failure, and open the prompt. Return the verdict.
+
+    The first run finds the failure, and the second one stops. In the second one, `breakpoint()` in a program
+    opens a debugger.
+    """
+    verdict = play(scenario, seed).result.verdict
+    failures = verdict.findings if stop_s is None else ()
+    enable_debugger(scenario.settings.get("python", sys.executable))
+
+    async def at_end(testbed: SimulatedTestbed) -> None:
+        if failures:
+            click.echo(f"\nseed {seed} fails here: {failures[0].text}")
+        click.echo(f"\nThe simulation is paused at {testbed.now():.3f} s. Commands:\n{HELP}quit")
+        prompt = Prompt(testbed, {name: container.on for name, container in scenario.containers.items()})
+        while words := _typed(testbed.now()):  # it blocks the event loop on purpose
+            click.echo(await prompt.answer(words))
+
+    until = failures[0].at if failures else math.inf if stop_s is None else stop_s
+    play(scenario, seed, emit=lambda at, what: click.echo(moment(at, what)), until=until, at_end=at_end)
+    return verdict
+
+
+def in_guest(machine: Machine) -> None:
+    """Show the run of a guest until it stops or ends, and open the prompt. Raises Unsupported."""
+    from shoal.guest.machine import GuestEnded
+    from shoal.guest.messages import Command, Data, Played, Said, Stopped
+
+    file, is_first = None, True
+    try:
+        while True:
+            match machine.receive():
+                case Said(at, what):
+                    click.echo(what if at is None else moment(at, what))
+                case Played(result):
+                    click.echo(
+                        f"The run is over, and has {result.verdict.word}."
+                        if not result.undecided
+                        else "The run is over."
+                    )
+                case Data(packets) if file is not None and packets:
+                    _write(file, packets)
+                case Stopped(at, answer):
+                    click.echo(
+                        f"\nThe run is paused at {at:.3f} s. Commands:\n{HELP}{CAPTURE}quit"
+                        if is_first
+                        else answer
+                    )
+                    is_first, (words, file) = False, _for_guest(at)
+                    if not words:
+                        return
+                    machine.send(Command(tuple(words)))
+    except GuestEnded as error:
+        raise Unsupported(str(error)) from None
+
+
+def _for_guest(now: float) -> tuple[list[str], Path | None]:
+    """Read a command. Return it, and the file that it may write: the guest itself names none."""
+    while (words := _typed(now))[:1] == ["capture"]:
+        try:
+            return ["capture", "--for", f"{TIME.convert(words[2], None, None)}s", *words[3:]], Path(words[1])
+        except (IndexError, click.BadParameter):
+            click.echo("name a file and a time: capture lost.pcapng 2s port 5432")
+    return words, None
+
+
+def _write(file: Path, packets: bytes) -> None:
+    try:
+        file.write_bytes(packets)
+    except OSError as error:
+        click.echo(f"cannot write {file}: {error.strerror}")
+
+
+def _typed(now: float) -> list[str]:
+    """Read the words of a command; none for "quit" and at the end of the input."""
+    while True:
+        try:
+            words = shlex.split(input(f"{now:.3f} s> "))
+        except EOFError:
+            return []
+        except ValueError as error:  # an unclosed quote
+            click.echo(str(error))
+            continue
+        if words := words[1:] if words[:1] == ["docker"] else words:
+            return [] if words[0] in ("quit", "exit") else words

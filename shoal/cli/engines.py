@@ -1,0 +1,221 @@
+"""Gives `shoal sim` one way to use its two engines: the simulator, and the guest kernel."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Generator, Mapping, Sequence
+from concurrent.futures import Executor
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from msgspec.structs import replace
+
+from shoal.cli import debug
+from shoal.cli.terminal import live_line
+from shoal.guest.choice import load_for_virtual_time
+from shoal.judge.verdict import Verdict
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.faults.fork import forked
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.results import guest_run
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.validation.problems import all_programs
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.simulator import play as simulator
+from shoal.simulator.explore import explore
+from shoal.simulator.shrink import Shrinker
+from shoal.simulator.versions import versions
+from shoal.suggestions import suggested
+
+if TYPE_CHECKING:
+    from shoal.web.runs import Recording
+
+
+def engine_for(file: Path, seed: int, options: Mapping[str, Any]) -> tuple[Scenario, Engine]:
+    """Read a scenario, and prepare the engine that plays it. Raises ScenarioError, Unsupported, NodeError."""
+    scenario, is_guest = load_for_virtual_time(file, guest=options["guest"])
+    scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
+    if options["without"]:
+        forked(drawn(scenario, seed), options["without"])  # to refuse a wrong one at once
+    for name in ("trace",) if is_guest else ("replay", "name"):
+        if options[name]:
+            needs = (
+                "shows the simulator's events: use --keep"
+                if is_guest
+                else "is for the guest kernel: add --guest"
+            )
+            raise click.UsageError(f"--{name} {needs}")
+    if options["replay"] and not guest_run.ID.fullmatch(options["replay"]):
+        raise click.BadParameter("copy it from the command that the run has printed", param_hint="--replay")
+    return scenario, GuestKernel(file, options, scenario) if is_guest else Simulator(file, options)
+
+
+class Engine(ABC):
+    """Plays the scenario of ``file``, with the ``options`` of `shoal sim`."""
+
+    def __init__(self, file: Path, options: Mapping[str, Any]) -> None:
+        self.file, self.options = file, options
+        self._without: Sequence[str] = options["without"]
+
+    def as_played(self, scenario: Scenario, seed: int) -> Scenario:
+        """Return the scenario with the faults that a seed draws, and as --without forks it."""
+        return forked(drawn(scenario, seed), self._without) if self._without else drawn(scenario, seed)
+
+    def command(self, file: Path) -> str:
+        """Return the command that plays a file in the same way."""
+        return command_for(file, self.options["python"])
+
+    def again(self, file: Path, result: Result) -> str:
+        """Return the command that repeats a run."""
+        return " --without ".join([f"{self.command(file)} --seed {result.seed}", *self._without])
+
+    def recording(self, scenario: Scenario, result: Result) -> Recording | None:
+        """Return the recording of a run; None if the reports make it themselves."""
+        return None
+
+    def close(self) -> None:  # noqa: B027 - the simulator holds nothing
+        """Free what was prepared."""
+
+    @abstractmethod
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        """Play one seed."""
+
+    @abstractmethod
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        """Play the seeds on all processors or on other machines, and yield the results in their order."""
+
+    @abstractmethod
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        """Return the result with whether it repeats, and with all that explains it."""
+
+    @abstractmethod
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
+        """Return the smallest scenario that fails like a played one, and its result. It has no fork left."""
+
+    @abstractmethod
+    def debug(self, scenario: Scenario, seed: int) -> Verdict:
+        """Open the prompt at --stop-at, or at the first failure."""
+
+
+def command_for(file: Path, python: Mapping[str, str]) -> str:
+    """Return the command that plays this file with this Python."""
+    interpreter = f" --python {shlex.quote(python['python'])}" if python else ""
+    return suggested(f"sim {shlex.quote(str(file))}{interpreter}")
+
+
+class Simulator(Engine):
+    """Plays stub programs and Python programs, in this process."""
+
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        trace: Path | None = self.options["trace"]
+        played = simulator.play(self.as_played(scenario, seed), seed, emit=emit or ignore, trace=bool(trace))
+        if trace is not None:
+            trace.write_text(played.trace)
+        return played.result
+
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        return explore(scenario, seeds, machines=machines)
+
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        scenario = self.as_played(scenario, result.seed)
+        result = simulator.replayed(scenario, result)
+        folders = sorted({program.files for _, program in all_programs(scenario) if program.files})
+        if folders and (has_pages or not result.passed):
+            result = replace(
+                result, versions=versions(scenario.settings.get("python", sys.executable), folders)
+            )
+        if result.verdict.findings and result.versions and not result.replay_differs:
+            result = simulator.with_messages(scenario, result)
+        return result
+
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
+        self._without = ()
+        shrunk = Shrinker(result.seed, result.failures[0], live_line).shrink(scenario)
+        smaller = simulator.play(shrunk, result.seed).result
+        return shrunk, simulator.with_messages(shrunk, smaller) if result.messages else smaller
+
+    def debug(self, scenario: Scenario, seed: int) -> Verdict:
+        return debug.in_simulator(self.as_played(scenario, seed), seed, self.options["stop_at"])
+
+
+class GuestKernel(Engine):
+    """Plays any program, in user-mode Linux."""
+
+    def __init__(self, file: Path, options: Mapping[str, Any], scenario: Scenario) -> None:
+        from shoal.cluster.testbed.compose import variables_of  # these are slow to import
+        from shoal.guest.experiment import Experiment
+        from shoal.guest.progress import Progress
+
+        super().__init__(file, options)
+        self._experiment = Experiment(scenario, Progress(_log, live_line), options["name"] or "")
+        self._variables = variables_of(Path(scenario.compose)) if scenario.compose else []
+
+    def command(self, file: Path) -> str:
+        cluster = ["--name", shlex.quote(self.options["name"])] if self.options["name"] else []
+        return " ".join(
+            [*self._variables, super().command(file), *["--guest"] * self.options["guest"], *cluster]
+        )
+
+    def again(self, file: Path, result: Result) -> str:
+        return super().again(file, result) + (f" --replay {result.guest.id}" if result.guest else "")
+
+    def recording(self, scenario: Scenario, result: Result) -> Recording:
+        return self._experiment.recording(scenario, result, self._without)
+
+    def close(self) -> None:
+        self._experiment.close()
+
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        if emit is not None:
+            _log(f"{scenario.title}: on {scenario.nodes} nodes in the guest kernel")
+        return self._experiment.play(scenario, seed, emit or ignore, self._without)
+
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        return self._experiment.explore(scenario, seeds, machines)
+
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        if not (wanted := self.options["replay"]) or result.guest is None:
+            return self._experiment.replayed(scenario, result, self._without)
+        if not (difference := result.guest.difference(wanted)):
+            return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
+        result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
+        return self._experiment.replayed(scenario, result, self._without)
+
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
+        from shoal.guest.shrink import GuestShrinker
+
+        shrinker = GuestShrinker(self._experiment, result, live_line)
+        shrunk, self._without = shrinker.shrink(scenario), ()
+        return shrunk, self._experiment.play(shrunk, shrinker.seed)
+
+    def debug(self, scenario: Scenario, seed: int) -> Verdict:
+        stop_s, verdict = self.options["stop_at"], Verdict(undecided=("the run was stopped",))
+        if stop_s is None or self.options["replay"]:
+            _log(f"Playing seed {seed} to its end first")
+            result = self._experiment.play(scenario, seed, without=self._without)
+            if result.guest is None:
+                raise Unsupported(result.undecided[0])
+            if self.options["replay"] and (difference := result.guest.difference(self.options["replay"])):
+                raise Unsupported(f"{difference}. Leave out --replay to look into this run")
+            verdict = result.verdict
+        if stop_s is None and verdict.findings:
+            stop_s = verdict.findings[0].at
+            _log(f"seed {seed} fails at {stop_s:.3f} s: {verdict.findings[0].text}")
+        with self._experiment.started(scenario, seed, self._without, stop_s) as machine:
+            debug.in_guest(machine)
+        return verdict
+
+
+def _log(text: str) -> None:
+    live_line("")
+    click.echo(text, err=True)

@@ -1,0 +1,113 @@
+"""Writes cpio archives of the format "newc", as the kernel reads them (initramfs buffer format).
+
+The same files give the same bytes: entries are sorted, and have no inode number, owner or time of this machine.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import stat
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import IO
+
+from shoal.node.edge.builtin_images.layers import made_once
+from shoal.node.errors import InvalidParameter
+
+TIME = 1_700_000_000
+FILE_BYTES_MAX = (1 << 32) - 1
+PIECE_BYTES = 1 << 20
+
+
+class Writer:
+    """Writes entries, each behind its parent folders. With ``is_exact``, owners and times are kept."""
+
+    def __init__(self, write: Callable[[bytes], object], *, is_exact: bool = False) -> None:
+        self._write, self._is_exact = write, is_exact
+        self._folders = {PurePosixPath("/")}
+        self._inodes: dict[object, int] = {}
+
+    def add(self, name: str | Path, mode: int, data: bytes = b"", device: int = 0) -> None:
+        """Add an entry that is no file of this machine. ``data`` is a file's content, or a link's target."""
+        self._header(PurePosixPath(name), (0, mode, 0, 0, 1, TIME, len(data)), device)
+        self._write(data + bytes(-len(data) % 4))
+
+    def copy(self, source: Path, name: str | Path, left_out: Collection[str] = ()) -> None:
+        """Add a file, or a folder with all in it but some names. Raises OSError, InvalidParameter."""
+        for path in walk(source, left_out):
+            self._copy_one(path, PurePosixPath(name, path.relative_to(source)), path.lstat())
+
+    def add_file(self, source: Path, name: str) -> None:
+        """Add the file to which a link leads. Raises as `copy` does."""
+        self._copy_one(source, PurePosixPath(name), source.stat())
+
+    def close(self) -> None:
+        """End the archive."""
+        self._header(PurePosixPath("TRAILER!!!"), (0, 0, 0, 0, 1, 0, 0), 0)
+
+    def _copy_one(self, path: Path, name: PurePosixPath, found: os.stat_result) -> None:
+        target = os.fsencode(os.readlink(path)) if stat.S_ISLNK(found.st_mode) else b""
+        is_file, inode, links = stat.S_ISREG(found.st_mode), 0, 1
+        if is_file and self._is_exact and found.st_nlink > 1:  # only the first name has the content
+            is_file, links = found.st_ino not in self._inodes, 2
+            inode = self._inodes.setdefault(found.st_ino, len(self._inodes) + 1)
+        if (size := found.st_size if is_file else len(target)) > FILE_BYTES_MAX:
+            raise InvalidParameter(f"{path} has more than 4 GiB, which is too much for a guest")
+        user, group, time = (
+            (found.st_uid, found.st_gid, int(found.st_mtime)) if self._is_exact else (0, 0, TIME)
+        )
+        self._header(name, (inode, found.st_mode, user, group, links, time, size), found.st_rdev)
+        if is_file:
+            with path.open("rb") as file:
+                for done in range(0, size, PIECE_BYTES):  # a file that shrinks must not shift the entries
+                    wanted = min(PIECE_BYTES, size - done)
+                    self._write(file.read(wanted).ljust(wanted, b"\0"))
+        self._write(target + bytes(-size % 4))
+
+    def _header(self, name: PurePosixPath, fields: tuple[int, ...], device: int) -> None:
+        if name.is_absolute() and name.parent not in self._folders:
+            self.add(str(name.parent), stat.S_IFDIR | (0o1777 if name.parent.name == "tmp" else 0o755))
+        if stat.S_ISDIR(fields[1]):
+            self._folders.add(name)
+        encoded = os.fsencode(name) + b"\0"
+        numbers = (*fields, 0, 0, os.major(device), os.minor(device), len(encoded), 0)
+        header = b"070701" + b"".join(b"%08X" % (number & 0xFFFF_FFFF) for number in numbers) + encoded
+        self._write(header + bytes(-len(header) % 4))
+
+
+def walk(top: Path, left_out: Collection[str] = ()) -> Iterator[Path]:
+    """Yield a path and all below it, in the order of their names. Links are not followed."""
+    waiting = [top]
+    while waiting:
+        yield (path := waiting.pop())
+        if path.is_dir() and not path.is_symlink():
+            waiting += sorted((one for one in path.iterdir() if one.name not in left_out), reverse=True)
+
+
+def path_of(file: IO[bytes]) -> Path:
+    """Return a path for an open file without a name. Such a file is gone however this process ends."""
+    return Path(f"/proc/self/fd/{file.fileno()}")
+
+
+@dataclass(frozen=True, slots=True)
+class Archive:
+    """An archive in a cache, and its SHA-256."""
+
+    path: Path
+    digest: str
+
+
+def cached(folder: Path, fill: Callable[[Callable[[bytes], object]], None]) -> Archive:
+    """Return the archive in a cache's folder. If it is missing, ``fill`` writes it. Raises NodeError."""
+
+    def make(new: Path) -> None:
+        with (new / "files.cpio").open("w+b") as file:
+            fill(file.write)
+            file.seek(0)
+            (new / "digest").write_text(hashlib.file_digest(file, "sha256").hexdigest())
+            os.fsync(file.fileno())
+
+    made_once(folder, make)
+    return Archive(folder / "files.cpio", (folder / "digest").read_text())

@@ -1,0 +1,1 @@
+"""Runs in the guest, as its process 1."""

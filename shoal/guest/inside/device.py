@@ -1,0 +1,49 @@
+"""Talks to the host and to the kernel through /dev/seeded (../patch/host.c)."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import struct
+from typing import cast
+
+import msgspec
+
+from shoal.guest.messages import LENGTH, MARK, Message, Request, Status, framed
+
+STATUS, WAIT_FOR_STOP = 0x5301, 0x5302
+_STATUS = struct.Struct("<5Q16s72s")
+
+
+class Device:
+    """While it waits for the host, the whole guest stands still, and no virtual time passes."""
+
+    def __init__(self) -> None:
+        self._file = os.open("/dev/seeded", os.O_RDWR)
+
+    def say(self, message: Message) -> None:
+        """Send a message to the host."""
+        os.write(self._file, framed(message))
+
+    def hear(self) -> Request:
+        """Wait for the host's next message."""
+        (size,) = LENGTH.unpack(self._read(len(MARK) + LENGTH.size).removeprefix(MARK))
+        return cast(Request, msgspec.msgpack.decode(self._read(size), type=Request))
+
+    def status(self, origin: float) -> Status:
+        """Return the kernel's counts. ``origin`` is the monotonic time at which the timeline began."""
+        filled = fcntl.ioctl(self._file, STATUS, bytes(_STATUS.size))
+        fingerprint, calls, faults, forced, at_ns, *names = _STATUS.unpack(filled)
+        thread, host = (name.partition(b"\0")[0].decode(errors="replace") for name in names)
+        first = f'"{thread}" on {host}, at {at_ns / 1e9 - origin:.3f} s' if forced else ""
+        return Status(f"{fingerprint:016x}", calls, faults, forced, first)
+
+    def wait_for_stop(self, origin: float) -> None:
+        """Block until the time that the host has chosen, which only the kernel knows."""
+        fcntl.ioctl(self._file, WAIT_FOR_STOP, struct.pack("<Q", round(origin * 1e9)))
+
+    def _read(self, size: int) -> bytes:
+        data = bytearray()
+        while len(data) < size:
+            data += os.read(self._file, min(size - len(data), 1 << 16))
+        return bytes(data)

@@ -1,0 +1,92 @@
+"""Sets the guest up as a small Linux machine, and does what the host asks for."""
+
+from __future__ import annotations
+
+import os
+import resource
+import signal
+import subprocess
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+
+from shoal.guest.inside.device import Device
+from shoal.guest.messages import HOME, Play, Unpack
+from shoal.linux import syscalls
+
+MS_RDONLY, MS_MOVE = 1, 0x2000
+OPEN_FILES = 65_536
+MOUNTS = (
+    ("proc", "/proc"),
+    ("sysfs", "/sys"),
+    ("cgroup2", "/sys/fs/cgroup"),
+    ("devtmpfs", "/dev"),
+    ("devpts", "/dev/pts"),
+    ("tmpfs", "/dev/shm"),  # noqa: S108
+)
+
+
+def main() -> None:
+    """Run the guest. If this process ends, the kernel does."""
+    _mount()
+    os.environ.clear()
+    os.environ.update(
+        PATH="/shoal/bin",
+        HOME=HOME,
+        SHOAL_HOME="/shoal/run",
+        SHOAL_NODE_INTERNET="false",
+        PYTHONPATH=sys.path[-1],
+        PYTHONDONTWRITEBYTECODE="1",
+    )
+    if work := os.fork():
+        while (ended := os.wait())[0] != work:  # process 1 inherits all orphans
+            pass
+        sys.exit(f"Shoal's process in the guest has ended with code {os.waitstatus_to_exitcode(ended[1])}")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
+    syscalls.sethostname("guest")
+    subprocess.run(["/shoal/bin/ip", "link", "set", "lo", "up"], check=True)
+    device = Device()
+    request = device.hear()
+    if isinstance(request, Play):
+        from shoal.guest.inside.play import play
+
+        _share(request.shared)
+        play(device, request)
+    else:
+        from shoal.guest.inside.layers import send_layers
+
+        assert isinstance(request, Unpack), "a command only answers Stopped"
+        send_layers(device, request)
+
+
+def _mount() -> None:
+    # pivot_root, which containers need, refuses the kernel's first mount. So put a copy on top of it.
+    syscalls.mount("/", "/dev", flags=syscalls.MS_BIND)
+    os.chdir("/dev")
+    syscalls.mount(".", "/", flags=MS_MOVE)
+    os.chroot(".")
+    os.chdir("/")
+    for kind, folder in MOUNTS:
+        os.makedirs(folder, exist_ok=True)
+        syscalls.mount(kind, folder, kind)
+    for folder in ("/tmp", "/run", "/var/tmp", HOME):  # noqa: S108
+        os.makedirs(folder, exist_ok=True)
+    os.symlink("/proc/self/fd", "/dev/fd")
+    os.chmod("/dev/fuse", 0o666)  # noqa: S103 - as on other machines
+    # A process that the kernel kills for lack of memory would look like a failure of the user's system.
+    Path("/proc/sys/vm/panic_on_oom").write_text("1")
+    syscalls.mount("", "/", flags=0x20, options="size=0,nr_inodes=0")  # MS_REMOUNT: files may fill all memory
+
+
+def _share(folders: Iterable[str]) -> None:
+    """Mount folders of the host. What the guest has there itself stays visible below them."""
+    for number, folder in enumerate(folders):
+        for path in (folder, host := f"/shoal/shared/{number}"):
+            os.makedirs(path, exist_ok=True)
+        syscalls.mount("none", host, "hostfs", MS_RDONLY, folder)
+        if os.listdir(folder):
+            syscalls.mount("overlay", folder, "overlay", MS_RDONLY, f"lowerdir={host}:{folder}")
+        else:
+            syscalls.mount(host, folder, flags=syscalls.MS_BIND)

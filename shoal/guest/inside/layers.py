@@ -1,0 +1,97 @@
+"""Moves the layers of images out of a guest and into later ones, so that each is unpacked only once.
+
+The host cannot do it: without subordinate ids, its own copy of a layer has lost the owners.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import tarfile
+from collections.abc import Iterable
+from pathlib import Path
+from typing import IO
+
+import msgspec
+
+from shoal.cluster import lifecycle
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.guest.archives.cpio import PIECE_BYTES, Writer, walk
+from shoal.guest.inside.device import Device
+from shoal.guest.messages import ATTRIBUTES, HOME, LAYERS, SAVED, Data, Image, Refused, Request, Unpack
+from shoal.node.edge.images.store import LayerStore
+from shoal.node.edge.keeper.user_ids import FIRST_ID
+from shoal.node.model.image import read_description
+
+STORE = LayerStore(Path(HOME, f".cache/shoal/layers/ids-{FIRST_ID}"), Path(HOME))
+Attributes = list[tuple[bytes, str, bytes]]
+"""The path, name and value of each extended attribute."""
+
+
+def send_layers(device: Device, request: Request) -> None:
+    """Load SAVED as `docker load` does, and send each layer that the host asks for."""
+    cluster = lifecycle.start(ClusterOptions(nodes=1, temporary=True, broker=""), lambda _: None)
+    with open(SAVED, "rb") as saved:
+        if problem := _load(Engine(cluster.nodes[0].config.socket_path), saved):
+            device.say(Refused(problem))
+    while isinstance(request, Unpack):
+        folder = STORE.folder("layer", request.layer)
+        (folder / "blob").unlink()
+        attributes = [
+            (bytes(path.relative_to(folder)), name, os.getxattr(path, name, follow_symlinks=False))
+            for path in walk(folder)
+            for name in os.listxattr(path, follow_symlinks=False)
+        ]
+        (folder / ATTRIBUTES).write_bytes(msgspec.msgpack.encode(attributes))
+        _send(device, folder)
+        request = device.hear()
+
+
+def _send(device: Device, folder: Path) -> None:
+    waiting = bytearray()
+
+    def write(data: bytes, least: int = PIECE_BYTES) -> None:
+        waiting.extend(data)
+        if len(waiting) >= least:
+            device.say(Data(bytes(waiting)))
+            waiting.clear()
+
+    writer = Writer(write, is_exact=True)
+    writer.copy(folder, f"{LAYERS}/{folder.name}")
+    writer.close()
+    write(b"", least=1)
+    device.say(Data(b""))
+
+
+def store_layers() -> None:
+    """Move the layers that the guest was given into the store of its nodes."""
+    STORE.prepare()
+    for folder in sorted(Path(LAYERS).glob("*")):
+        for path, name, value in msgspec.msgpack.decode((folder / ATTRIBUTES).read_bytes(), type=Attributes):
+            os.setxattr(folder / os.fsdecode(path), name, value, follow_symlinks=False)
+        folder.rename(STORE.root / folder.name)
+
+
+def add_images(socket: Path, images: Iterable[Image]) -> str:
+    """Give a node the images, whose layers are in the store. Return an error message, or ""."""
+    files = {str(number): image.document for number, image in enumerate(images)}
+    entries = [
+        {"Config": name, "RepoTags": image.tags, "Layers": read_description(image.document).rootfs.diff_ids}
+        for name, image in zip(files, images, strict=True)
+    ]
+    with tarfile.open(fileobj=(saved := io.BytesIO()), mode="w") as archive:
+        for name, data in {**files, "manifest.json": json.dumps(entries).encode()}.items():
+            (member := tarfile.TarInfo(name)).size = len(data)
+            archive.addfile(member, io.BytesIO(data))
+    saved.seek(0)
+    return _load(Engine(socket), saved)
+
+
+def _load(engine: Engine, saved: IO[bytes]) -> str:
+    answer = io.BytesIO()
+    engine.stream("POST", "/images/load?quiet=1", answer, saved)
+    return next(
+        (one["error"] for one in map(json.loads, answer.getvalue().splitlines()) if "error" in one), ""
+    )

@@ -1,0 +1,162 @@
+"""Patches and builds the guest kernel, or finds it in the cache."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import platform
+import re
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.guest.kernel.source import OTHERS, Source, version_of
+from shoal.guest.progress import Progress
+from shoal.node.edge.builtin_images.layers import made_once
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
+from shoal.node.errors import Failed, Unavailable
+from shoal.packages import install_command
+
+CACHE = IMAGES_CACHE.with_name("guest")
+PATCH = Path(__file__).parents[1] / "patch"
+TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
+"""The package of each program that the build needs."""
+OBJECTS = 850
+"""About how many files are compiled."""
+FREE_BYTES = 2_500_000_000
+FAST_FROM = 6, 16
+"""From this version on, user-mode Linux can intercept system calls with seccomp instead of ptrace."""
+STUB, STUB_PLACE = "arch/um/kernel/skas/stub_exe.c", "PR_SET_PDEATHSIG"
+TRAP_CPUID = "\tstub_syscall2(__NR_arch_prctl, 0x1012 /* ARCH_SET_CPUID */, 0);\n"
+REPEATABLE = {"TIMESTAMP": "@0", "USER": "shoal", "HOST": "shoal", "VERSION": "1"}
+
+
+@dataclass(frozen=True, slots=True)
+class Kernel:
+    """A kernel in the cache."""
+
+    folder: Path
+
+    @property
+    def program(self) -> Path:
+        return self.folder / "linux"
+
+    @property
+    def version(self) -> str:
+        return (self.folder / "version").read_text()
+
+    @property
+    def has_fast_mode(self) -> bool:
+        return tuple(map(int, self.version.split("."))) >= FAST_FROM
+
+
+def place_of(source: Source) -> Kernel:
+    """Return where the kernel of this source and this patch is, or will be."""
+    parts = [
+        source.given.encode(),
+        *(file.read_bytes() for file in sorted(PATCH.iterdir()) if file.is_file()),
+    ]
+    return Kernel(CACHE / f"kernel-{hashlib.sha256(b''.join(parts)).hexdigest()[:12]}")
+
+
+def why_no_build() -> str:
+    """Return what this machine lacks to build the kernel, with the remedy; or ""."""
+    if platform.machine() != "x86_64":
+        return (
+            f"the guest kernel runs only on x86-64, and this machine is {platform.machine()}: "
+            "play real programs in real time, with shoal play"
+        )
+    missing = [package for tool, package in TOOLS.items() if shutil.which(tool) is None]
+    missing += [] if Path("/usr/include/stdio.h").exists() else ["libc6-dev"]
+    return f"building the guest kernel needs more tools: {install_command(*missing)}" if missing else ""
+
+
+def kernel(progress: Progress, *, downloads: bool, source: Source | None = None) -> Kernel:
+    """Return the kernel; build it if the cache lacks it. Raises NodeError."""
+    source = source or Source.chosen()
+    found = place_of(source)
+
+    def build(folder: Path) -> None:
+        if reason := why_no_build():
+            raise Unavailable(reason)
+        if shutil.disk_usage(folder).free < FREE_BYTES:
+            raise Unavailable(f"building the guest kernel needs {FREE_BYTES / 1e9} GB in {CACHE}: free some")
+        progress.log(
+            f"Real programs run on virtual time in a guest kernel. Shoal builds it now, from {source}.\n"
+            f"That takes a few minutes, once, and needs no root. The kernel is kept in {CACHE}."
+        )
+        (work := folder / "work").mkdir()
+        try:
+            tree = source.unpack(work, progress, downloads=downloads)
+            _patch(tree)
+            _compile(tree, progress)
+        finally:
+            progress.status("")
+        shutil.copy(tree / "linux", folder)
+        (folder / "version").write_text(".".join(map(str, version_of(tree))))
+        shutil.rmtree(work)
+
+    made_once(found.folder, build)
+    return found
+
+
+def _patch(tree: Path) -> None:
+    """Add our folder to the build, and have the linker send the calls that it wraps there."""
+    shutil.copytree(PATCH, tree / "arch/um/kernel/seeded")
+    shutil.copy(PATCH / "vdso.c", tree / "arch/x86/um/vdso/um_vdso.c")
+    code = "".join(file.read_text() for file in sorted(PATCH.glob("*.c")))
+    wraps = " ".join(f"-Wl,--wrap,{name}" for name in re.findall(r"^\w+ __wrap_(\w+)", code, re.MULTILINE))
+    for name, line in (
+        ("kernel/Makefile", "obj-y += seeded/"),
+        ("Makefile", f"CFLAGS_vmlinux += -pthread {wraps}"),
+    ):
+        with (tree / "arch/um" / name).open("a") as file:
+            file.write(f"\n{line}\n")
+    if (stub := tree / STUB).exists():
+        text, count = re.subn(
+            f".*{STUB_PLACE}.*\n", lambda line: line[0] + TRAP_CPUID, stub.read_text(), count=1
+        )
+        if not count:
+            raise Failed(f"the patch does not fit {STUB} of this source: {OTHERS}")
+        stub.write_text(text)
+
+
+def _compile(tree: Path, progress: Progress) -> None:
+    names = re.sub("#.*", "", (PATCH / "options").read_text()).split()
+    wanted = [f"CONFIG_{name}=y" for name in names]
+    (tree / "wanted.config").write_text("\n".join([*wanted, ""]))
+    _make(tree, progress, "KCONFIG_ALLCONFIG=wanted.config", "allnoconfig")
+    if missing := sorted({*wanted} - {*(tree / ".config").read_text().splitlines()}):
+        raise Failed(f"this source does not take {', '.join(missing)}: {OTHERS}")
+    _make(tree, progress, f"--jobs={len(os.sched_getaffinity(0))}", "linux")
+
+
+def _make(tree: Path, progress: Progress, *arguments: str) -> None:
+    variables = {f"KBUILD_BUILD_{name}": value for name, value in REPEATABLE.items()}
+    variables |= {
+        "PATH": os.environ.get("PATH", os.defpath),
+        "ARCH": "um",
+        "LC_ALL": "C",
+        "TMPDIR": str(tree),
+    }
+    lines, compiled = [], 0
+    with subprocess.Popen(  # noqa: S603 - no shell
+        ["make", *arguments],  # noqa: S607 - the user's own
+        cwd=tree,
+        env=variables,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        errors="replace",
+    ) as make:
+        for line in make.stdout or ():
+            lines.append(line)
+            compiled += line.startswith("  CC ")
+            progress.bar("Building the guest kernel", min(0.99, compiled / OBJECTS))
+    if make.returncode:
+        (log := CACHE / "failed-build.log").write_text("".join(lines))
+        first = next(
+            (line for line in lines if re.search("error|undefined", line, re.IGNORECASE)), "".join(lines[-1:])
+        )
+        raise Failed(f"the guest kernel did not build ({first.strip()}; all is in {log}): {OTHERS}")

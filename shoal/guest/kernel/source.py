@@ -1,0 +1,153 @@
+"""Gets the source of Linux: a pinned release, the distribution's package, or what the user names."""
+
+from __future__ import annotations
+
+import hashlib
+import http.client
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+import urllib.request
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.guest.progress import Progress
+from shoal.node.edge.builtin_images.commands import output_of
+from shoal.node.errors import Failed, InvalidParameter, Unavailable
+
+VARIABLE = "SHOAL_KERNEL_SOURCE"
+DISTRIBUTION = "distribution"
+OLDEST = 6, 12
+PINNED = "linux-source-7.2_7.2.13-1_all.deb"
+PINNED_BYTES = 164_108_840
+PINNED_SHA256 = "30a8c5fc63f9028a62e6d7b3f7f43bee67425dbce2a05fceba83f9b87c92083d"
+ADDRESSES = (
+    f"http://deb.debian.org/debian/pool/main/l/linux/{PINNED}",
+    "http://snapshot.debian.org/file/60368f43b412a8b7a3d89caf48222aaa1c434364",
+)
+"""Debian's archive drops old versions, and its snapshots keep them. The hash makes plain HTTP safe."""
+OTHERS = f"set {VARIABLE} to {DISTRIBUTION}, or to a folder or archive with Linux 6.12 or newer"
+STALL_S, APT_S = 30, 3600
+AR_START, AR_HEADER = 8, 60
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """Where the source comes from. ``given`` is "" for the pinned release, DISTRIBUTION, or a path."""
+
+    given: str = ""
+
+    @classmethod
+    def chosen(cls) -> Source:
+        """Return the source that the environment names."""
+        given = os.environ.get(VARIABLE, "")
+        return cls(given if given in ("", DISTRIBUTION) else os.path.abspath(given))
+
+    def __str__(self) -> str:
+        pinned = f"Debian's {PINNED.split('_')[0]} (a download of {PINNED_BYTES / 1e6:.0f} MB)"
+        return {"": pinned, DISTRIBUTION: "your distribution's package linux-source"}.get(
+            self.given, self.given
+        )
+
+    def unpack(self, work: Path, progress: Progress, *, downloads: bool) -> Path:
+        """Put a copy of the source into the folder ``work``, and return its top. Raises NodeError, OSError."""
+        if self.given == DISTRIBUTION:
+            found = _of_distribution(work, downloads=downloads)
+        elif self.given:
+            found = Path(self.given)
+        elif downloads:
+            found = _pinned(work, progress)
+        else:
+            raise Unavailable(
+                f"the kernel's source is a download, which SHOAL_NODE_INTERNET forbids: {OTHERS}"
+            )
+        if not found.exists():
+            raise InvalidParameter(f"{found} does not exist: {OTHERS}")
+        progress.status("Unpacking the source")
+        tree = work / "tree"
+        if found.is_dir():
+            version_of(found)
+            shutil.copytree(found, tree, symlinks=True, ignore=shutil.ignore_patterns(".git", "*.o"))
+        else:
+            _extract(_archive_in(found, work) if found.suffix == ".deb" else found, tree)
+        if version_of(tree) < OLDEST:
+            raise InvalidParameter(f"{self} has Linux {'.'.join(map(str, version_of(tree)))}: {OTHERS}")
+        return tree
+
+
+def version_of(tree: Path) -> tuple[int, ...]:
+    """Return the version of a source tree. Raises InvalidParameter."""
+    makefile = tree / "Makefile"
+    text = makefile.read_text(errors="replace") if makefile.is_file() else ""
+    found = re.findall(r"^(?:VERSION|PATCHLEVEL|SUBLEVEL) = (\d+)$", text, re.MULTILINE)
+    if len(found) != 3 or not (tree / "arch/um").is_dir():
+        raise InvalidParameter(f"{tree} is not the source of Linux: {OTHERS}")
+    return tuple(map(int, found))
+
+
+def _pinned(work: Path, progress: Progress) -> Path:
+    reasons = []
+    for address in ADDRESSES:
+        try:
+            if _download(address, work / PINNED, progress) == PINNED_SHA256:
+                return work / PINNED
+            reasons.append(f"{address} has another SHA-256")
+        except (OSError, http.client.HTTPException) as error:
+            reasons.append(f"{address}: {error}")
+    raise Unavailable(f"the kernel's source cannot be downloaded ({'; '.join(reasons)}): {OTHERS}")
+
+
+def _download(address: str, file: Path, progress: Progress) -> str:
+    digest = hashlib.sha256()
+    with urllib.request.urlopen(address, timeout=STALL_S) as response, file.open("wb") as output:  # noqa: S310 - ADDRESSES
+        while output.tell() <= PINNED_BYTES and (piece := response.read(1 << 20)):
+            output.write(piece)
+            digest.update(piece)
+            progress.bar("Downloading the source", min(1, output.tell() / PINNED_BYTES))
+    return digest.hexdigest()
+
+
+def _of_distribution(work: Path, *, downloads: bool) -> Path:
+    """Return the newest source that is installed, or else that apt can download. Neither needs root."""
+
+    def numbers(name: object) -> tuple[int, ...]:
+        return tuple(map(int, re.findall(r"\d+", str(name))))
+
+    installed = max(Path("/usr/src").glob("linux-source-*.tar.*"), key=numbers, default=None)
+    if installed is not None and numbers(installed) >= OLDEST:
+        return installed
+    names = output_of("apt-cache", "pkgnames", "linux-source-").split() if shutil.which("apt-cache") else []
+    if numbers(newest := max(names, key=numbers, default="")) < OLDEST:
+        raise Unavailable(f"your distribution has no linux-source of 6.12 or newer: unset {VARIABLE}")
+    if not downloads:
+        raise Unavailable(f"SHOAL_NODE_INTERNET forbids downloads: sudo apt install {newest}")
+    output_of("apt-get", "download", newest, folder=work, timeout_s=APT_S)
+    return next(work.glob("*.deb"))
+
+
+def _archive_in(package: Path, work: Path) -> Path:
+    """Copy the archive of the source out of a Debian package (deb(5)), and return the copy."""
+    with package.open("rb") as file:
+        file.seek(AR_START)
+        try:
+            while not (header := file.read(AR_HEADER)).startswith(b"data.tar"):
+                file.seek((size := int(header[48:58])) + size % 2, os.SEEK_CUR)
+            with tarfile.open(fileobj=file, mode="r|*") as data:
+                for member in data:
+                    if member.isfile() and re.search(r"/linux-source-[\d.]+\.tar\.\w+$", member.name):
+                        with (work / "source.tar").open("wb") as copy:
+                            shutil.copyfileobj(data.extractfile(member), copy)  # type: ignore[arg-type]
+                        return work / "source.tar"
+        except (ValueError, tarfile.TarError) as error:
+            raise InvalidParameter(f"{package.name} cannot be read ({error}): {OTHERS}") from None
+    raise InvalidParameter(f"{package.name} has no source of Linux: {OTHERS}")
+
+
+def _extract(archive: Path, tree: Path) -> None:
+    tree.mkdir()
+    command = ["tar", "--extract", "--no-same-owner", "--strip-components=1", "--file", str(archive)]
+    done = subprocess.run(command, cwd=tree, capture_output=True, errors="replace", check=False)  # noqa: S603 - no shell
+    if done.returncode:
+        raise Failed(f"tar cannot unpack the kernel's source: {done.stderr.splitlines()[0]}")

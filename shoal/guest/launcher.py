@@ -1,0 +1,95 @@
+"""Starts the guest kernel in a jail, and ends it with Shoal: python -m shoal.guest.launcher SETTINGS.
+
+Its fast mode lets a program of the guest take the kernel over. So without a jail, the safe mode is used.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import select
+import signal
+import sys
+from typing import Any
+
+from shoal.linux import jail, namespaces, syscalls
+from shoal.linux.rlimits import Limits
+
+FIRST = 3
+"""The kernel finds the plan, the pipe to the host and the archives from this descriptor on."""
+PROCESSES_MAX = 16_384
+"""Each address space of the guest is a process of the host."""
+RANDOM_ADDRESSES = (
+    "this machine forbids fixed addresses, without which no run repeats. "
+    "If it is a container, start it with --security-opt seccomp=unconfined"
+)
+ARGUMENTS = (
+    *("seeded", "time-travel=inf-cpu", "time-travel-start=1800000000000000000", "rootfstype=tmpfs"),
+    *("uml_dir=/dev/null", "umid=guest", "con=null", "quiet", "noreboot"),
+    "panic=-1",
+)
+
+
+def main(settings: dict[str, Any]) -> None:
+    """Run the kernel until it ends, or until the pipe from the host is closed."""
+    os.sched_setaffinity(0, {syscalls.current_processor()})  # one thread runs at a time; moving it is slow
+    kernel = _renumber(settings["descriptors"])
+    is_jailed = settings["has_jail"] and not namespaces.attempt(
+        lambda: _enter(_prepare(settings), settings, 0)
+    )
+    template = _prepare(settings) if is_jailed else None
+    child = jail.fork(template) if template else os.fork()
+    if child == 0:
+        if template:
+            _enter(template, settings, kernel, is_child=True)
+        syscalls.end_with_parent()
+        if not syscalls.fix_addresses():
+            sys.exit(RANDOM_ADDRESSES)
+        mode = ["seccomp=on"] if is_jailed and settings["has_fast_mode"] else []
+        hidden = [] if settings["shared"] else ["hostfs=/dev/null"]
+        os.set_inheritable(kernel, False)
+        # User-mode Linux finds the top of its stack by a variable other than PATH.
+        os.execve(
+            kernel, ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, *ARGUMENTS], {"LC_ALL": "C"}
+        )  # noqa: S606
+    os.close(FIRST + 1)
+    poll = select.poll()
+    poll.register(FIRST, select.POLLHUP)
+    poll.register(syscalls.pidfd_open(child), select.POLLIN)
+    poll.poll()
+    os.kill(child, signal.SIGKILL)
+    os.waitpid(child, 0)
+
+
+def _renumber(descriptors: list[int]) -> int:
+    """Give the descriptors the numbers from FIRST on, and return the last."""
+    copies = [fcntl.fcntl(one, fcntl.F_DUPFD_CLOEXEC, FIRST + len(descriptors)) for one in descriptors]
+    for one in descriptors:
+        os.close(one)
+    for number, copy in enumerate(copies, FIRST):
+        os.dup2(copy, number)
+        os.close(copy)
+    return FIRST + len(descriptors) - 1
+
+
+def _prepare(settings: dict[str, Any]) -> jail.Template:
+    """Continue as process 1 of new namespaces. Their mounts cover an empty folder, and leave it empty."""
+    jail.unshare()
+    template = jail.prepare(f"{settings['place']}/template", settings["shared"])
+    jail.make_disk(f"{settings['place']}/root", 1 << 20, 1000, os.geteuid() or jail.NOBODY)
+    return template
+
+
+def _enter(template: jail.Template, settings: dict[str, Any], last: int, *, is_child: bool = False) -> None:
+    if not is_child and (child := jail.fork(template)):
+        os._exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    memory = (settings["memory_mb"] + 1024) << 20  # the kernel adds a gap of its own
+    limits = Limits(memory, memory, 4 * PROCESSES_MAX, PROCESSES_MAX, 1 << 31, counts_addresses=False)
+    jail.enter(
+        template, jail.Jail(f"{settings['place']}/root", "guest", limits=limits), range(FIRST, last + 1)
+    )
+
+
+if __name__ == "__main__":
+    main(json.loads(sys.argv[1]))

@@ -1,0 +1,191 @@
+"""Boots a guest, exchanges messages with it, and limits its memory and real time."""
+
+from __future__ import annotations
+
+import json
+import os
+import select
+import struct
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO, cast
+
+import msgspec
+
+from shoal import timeouts
+from shoal.guest.kernel.build import CACHE, Kernel
+from shoal.guest.messages import LENGTH, MARK, Refused, Reply, Request, framed
+from shoal.node.errors import InvalidParameter
+from shoal.scenario.worlds.testbed import Unsupported
+
+MEMORY, SECONDS = "SHOAL_GUEST_MEMORY_MB", "SHOAL_GUEST_SECONDS"
+DEFAULTS = {MEMORY: 4096, SECONDS: 1800}
+MESSAGE_BYTES_MAX = 1 << 30
+CONSOLE_BYTES_MAX = 20_000
+NEVER_NS = 1 << 62
+STEP_NS = 5000
+"""The mean virtual time that a system call takes."""
+STALLS = ((0, 0), (100, 1000), (30, 200), (1000, 20_000))
+"""One in how many calls of a container first sleeps, and for up to how many microseconds."""
+_PLAN = struct.Struct("<6Q")
+
+
+class GuestEnded(Exception):
+    """The guest has reached a limit, or has crashed. The message says which, and what to do."""
+
+
+def limit(name: str) -> int:
+    """Return the setting MEMORY or SECONDS. Raises InvalidParameter."""
+    text = os.environ.get(name) or str(DEFAULTS[name])
+    if not (text.isascii() and text.isdecimal() and 0 < int(text) < 1 << 20):
+        raise InvalidParameter(f'{name} must be a whole number from 1 to 1048575, not "{text}"')
+    return int(text)
+
+
+@dataclass(frozen=True, slots=True)
+class Boot:
+    """All that decides what a guest does, beside the messages that it gets."""
+
+    kernel: Kernel
+    archives: Sequence[Path]
+    shared: Sequence[str] = ()
+    """The folders of this machine that it may read."""
+    seed: int = 0
+    stop_s: float | None = None
+    """The time of the timeline at which it opens the prompt. Nothing in the guest can tell it earlier."""
+    memory_mb: int = field(default_factory=lambda: limit(MEMORY))
+    """Beyond what the archives take."""
+    has_jail: bool = True
+    """Whether to use a jail, if this machine can make one."""
+
+
+class Machine:
+    """A running guest. It ends with the context, with this process, and when ``cancelled`` is set."""
+
+    def __init__(self, boot: Boot, cancelled: threading.Event | None = None) -> None:
+        self._boot, self._cancelled = boot, cancelled or threading.Event()
+        self._left_s = float(limit(SECONDS))
+        self._heard, self._console = bytearray(), bytearray()
+        self._open = ExitStack()
+
+    def __enter__(self) -> Machine:
+        boot = self._boot
+        for name in ("template", "root"):
+            (CACHE / "jail" / name).mkdir(parents=True, exist_ok=True)
+        with ExitStack() as theirs, ExitStack() as ours:
+            files = [theirs.enter_context(path.open("rb")) for path in (*boot.archives, boot.kernel.program)]
+            (plan, self._to_guest), (self._from_guest, said) = os.pipe(), os.pipe()
+            for stack, descriptor in ((theirs, plan), (theirs, said), (ours, self._from_guest)):
+                stack.callback(os.close, descriptor)
+            ours.callback(self._end)
+            descriptors = [plan, said, *(file.fileno() for file in files)]
+            self._launcher: subprocess.Popen[bytes] | None = None
+            self._launcher = self._launch(descriptors, sum(path.stat().st_size for path in boot.archives))
+            self._open = ours.pop_all()
+        stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
+        stalls = STALLS[boot.seed % len(STALLS)]
+        self._write(_PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, *stalls, stop_ns))
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._open.close()
+
+    def _launch(self, descriptors: list[int], archive_bytes: int) -> subprocess.Popen[bytes]:
+        boot = self._boot
+        settings = {
+            "descriptors": descriptors,
+            "memory_mb": boot.memory_mb + (archive_bytes >> 20),
+            "place": str(CACHE / "jail"),
+            "shared": boot.shared,
+            "has_jail": boot.has_jail,
+            "has_fast_mode": boot.kernel.has_fast_mode,
+        }
+        return subprocess.Popen(  # noqa: S603 - our own module
+            [sys.executable, "-P", "-m", "shoal.guest.launcher", json.dumps(settings)],
+            env={"PYTHONPATH": os.pathsep.join(sys.path)},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            pass_fds=descriptors,
+            start_new_session=True,  # a signal from the terminal would be an input of the run
+        )
+
+    def _end(self) -> None:
+        os.close(self._to_guest)
+        if self._launcher is not None:
+            self._launcher.communicate()
+
+    def send(self, message: Request) -> None:
+        """Send a message. The guest reads it when it is ready for it."""
+        self._write(framed(message))
+
+    def _write(self, data: bytes) -> None:
+        with suppress(BrokenPipeError):  # `receive` tells why the guest has ended
+            while data:
+                data = data[os.write(self._to_guest, data) :]
+
+    def receive(self) -> Reply:
+        """Wait for the next message. Raises GuestEnded, and Unsupported if the guest refuses its task."""
+        while (frame := self._frame()) is None:
+            self._wait()
+        try:
+            message = cast(Reply, msgspec.msgpack.decode(frame, type=Reply))
+        except (msgspec.DecodeError, RecursionError) as error:
+            raise GuestEnded(f"the guest has sent what Shoal cannot read ({error}): report it") from None
+        if isinstance(message, Refused):
+            raise Unsupported(message.reason)
+        return message
+
+    def _frame(self) -> bytes | None:
+        heard = self._heard
+        text = len(heard) if (mark := heard.find(MARK)) < 0 else mark
+        self._note(heard[:text])
+        del heard[:text]
+        if len(heard) < (start := len(MARK) + LENGTH.size):
+            return None
+        if (end := start + LENGTH.unpack_from(heard, len(MARK))[0]) > MESSAGE_BYTES_MAX:
+            raise GuestEnded("the guest has sent a message of more than 1 GiB: play a shorter run")
+        if len(heard) < end:
+            return None
+        frame = bytes(heard[start:end])
+        del heard[:end]
+        return frame
+
+    def _note(self, text: bytes | bytearray) -> None:
+        self._console += text
+        if os.environ.get("GUESTDEBUG") and text:
+            print(text.decode(errors="replace"), end="", flush=True)
+        del self._console[:-CONSOLE_BYTES_MAX]
+
+    def _wait(self) -> None:
+        assert self._launcher is not None
+        console, began = cast(IO[bytes], self._launcher.stdout).fileno(), time.monotonic()
+        poll = select.poll()
+        for descriptor in (self._from_guest, console):
+            poll.register(descriptor, select.POLLIN)
+        ready = dict(poll.poll(timeouts.STEP_S * 1000))
+        self._left_s -= min(time.monotonic() - began, timeouts.GAP_S)  # a laptop may have slept
+        if self._cancelled.is_set():
+            raise GuestEnded("the run was interrupted")
+        if self._left_s < 0:
+            raise GuestEnded(f"the guest has used its {limit(SECONDS)} s of real time: raise {SECONDS}")
+        if self._from_guest in ready and (data := os.read(self._from_guest, 1 << 20)):
+            self._heard += data
+        elif console in ready:
+            if not (data := os.read(console, 1 << 16)):
+                raise GuestEnded(self._why_ended())
+            self._note(data)
+
+    def _why_ended(self) -> str:
+        text = self._console.decode(errors="replace")
+        if "out of memory" in text.lower() or "deadlocked on memory" in text:
+            return f"the guest has used its {self._boot.memory_mb} MB of memory: raise {MEMORY}"
+        lines = text.partition("Kernel panic - not syncing: Attempted")[0].splitlines()
+        lines = [line.strip() for line in lines if line.strip() and "umid" not in line]
+        return f"the guest has ended early, by no fault of the scenario: {' / '.join(lines[-5:]) or 'it was killed'}"

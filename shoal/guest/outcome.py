@@ -1,0 +1,60 @@
+"""Turns the last message of a guest into a result and a recording."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from shoal.guest.messages import Played
+from shoal.scenario.results.guest_run import WORLD, GuestRun, replay_id
+from shoal.scenario.results.result import Result
+from shoal.scenario.results.workload_result import OperationResult
+from shoal.web.journal import Journal
+from shoal.web.runs import Recording
+
+
+def result_of(played: Played, inputs: Mapping[str, str]) -> Result:
+    """Return the result of a run, with all that a replay compares. ``inputs`` are hashes by name."""
+    result, status = played.result, played.status
+    # The fingerprint has no contents, so it would not show random bytes from the processor.
+    output = hashlib.sha256(msgspec.msgpack.encode(played)).hexdigest()
+    run = GuestRun(
+        id=replay_id(output, inputs),
+        fingerprint=status.fingerprint,
+        output=output,
+        inputs=dict(inputs),
+        calls=status.calls,
+        forced=status.forced,
+        first_forced=status.first_forced,
+    )
+    workloads = (
+        replace(one, operations=tuple(map(_with_tuples, one.operations))) for one in result.workloads
+    )
+    log = (
+        sorted((*played.printed.lines, *result.story), key=lambda line: line.at)
+        if result.verdict.findings
+        else ()
+    )
+    return replace(result, world=WORLD, guest=run, workloads=tuple(workloads), run_log=tuple(log))
+
+
+def recording_of(played: Played) -> Recording:
+    """Return the journal and the logs of a run."""
+    return Recording(
+        Journal.of(played.records, played.begin, played.now), played.origin, printed=played.printed
+    )
+
+
+def _with_tuples(one: OperationResult) -> OperationResult:
+    """Undo what the way to the host does to values of any type: it makes lists of their tuples."""
+    return replace(
+        one, **{name: _tupled(getattr(one, name)) for name in ("argument", "result", "key", "values")}
+    )
+
+
+def _tupled(value: Any) -> Any:
+    return tuple(map(_tupled, value)) if isinstance(value, list | tuple) else value

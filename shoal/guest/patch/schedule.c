@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Derives random bytes and the schedule from the seed, keeps the fingerprint, and ends spins. */
+#include <linux/delay.h>
+#include <linux/mm_types.h>
+#include <linux/pid_namespace.h>
+#include <linux/utsname.h>
+#include "seeded.h"
+
+#define FIRST_SPIN_MS 5000 /* host CPU time without a call or page fault, after which a thread is preempted */
+#define LATER_SPIN_MS 20   /* the run cannot repeat any more, so it need not be slow, too */
+#define LOOK_MS 20
+
+struct seeded_status seeded_status;
+static u64 for_random, for_schedule;
+static u64 entries; /* into user space */
+static int running; /* the host's process that may be preempted, or 0 */
+static bool is_preempted;
+
+static u64 next(u64 *state) /* SplitMix64 */
+{
+	u64 z = *state += 0x9e3779b97f4a7c15;
+
+	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9;
+	z = (z ^ z >> 27) * 0x94d049bb133111eb;
+	return z ^ z >> 31;
+}
+
+ssize_t __wrap_os_getrandom(void *buffer, size_t size, unsigned int flags)
+{
+	if (!for_schedule) {
+		for_random = seeded_plan.seed;
+		for_schedule = next(&for_random);
+	}
+	for (size_t i = 0; i < size; i++)
+		((u8 *)buffer)[i] = next(&for_random);
+	return size;
+}
+
+/* These would mix addresses of the host into the entropy pool. */
+void __wrap_add_device_randomness(const void *buffer, size_t size) {}
+void __wrap_add_interrupt_randomness(int irq) {}
+
+/* Returns the monotonic time. With interrupts on, a reading would advance it. */
+u64 seeded_now(void)
+{
+	unsigned long flags;
+	u64 now;
+
+	local_irq_save(flags);
+	now = ktime_get_ns();
+	local_irq_restore(flags);
+	return now;
+}
+
+/* Returns 0 for Shoal, 1 for a keeper, and more for a container. */
+static int depth(void)
+{
+	return task_active_pid_ns(current)->level;
+}
+
+void __real_handle_syscall(struct uml_pt_regs *regs);
+void __wrap_handle_syscall(struct uml_pt_regs *regs)
+{
+	int number = PT_SYSCALL_NR(regs->gp);
+
+	seeded_close_page();
+	ndelay(1 + next(&for_schedule) % (2 * seeded_plan.step_ns));
+	if (seeded_plan.stall_one_in && depth() > 1 && next(&for_schedule) % seeded_plan.stall_one_in == 0) {
+		ulong us = 1 + next(&for_schedule) % seeded_plan.stall_us;
+
+		usleep_range(us, us);
+	}
+	seeded_clock_call(regs, number, __real_handle_syscall);
+
+	u64 now = seeded_now(), parts[] = { current->pid, number, UPT_IP(regs), UPT_AX(regs), now };
+
+	for (int i = 0; i < ARRAY_SIZE(parts); i++) {
+		seeded_status.fingerprint ^= parts[i];
+		seeded_status.fingerprint = next(&seeded_status.fingerprint);
+	}
+	seeded_status.calls++;
+	seeded_check_stop(now);
+}
+
+/* Runs before each entry into user space. A preemption is the one step that depends on the host. */
+void __real_interrupt_end(void);
+void __wrap_interrupt_end(void)
+{
+	WRITE_ONCE(running, 0);
+	seeded_close_page();
+	if (READ_ONCE(is_preempted)) {
+		WRITE_ONCE(is_preempted, false);
+		if (!seeded_status.forced++) {
+			seeded_status.first_forced_ns = seeded_now();
+			strscpy(seeded_status.first_forced, current->comm);
+			strscpy(seeded_status.its_host, utsname()->nodename);
+		}
+		usleep_range(LATER_SPIN_MS * 1000, LATER_SPIN_MS * 1000);
+	}
+	__real_interrupt_end();
+	seeded_open_page();
+	WRITE_ONCE(entries, entries + 1);
+	WRITE_ONCE(running, depth() ? current->mm->context.id.pid : 0);
+}
+
+/* A thread of the host. It counts CPU time, so that a busy machine preempts nobody. */
+static void *watch_for_spins(void *unused)
+{
+	struct __kernel_timespec pause = { 0, LOOK_MS * NSEC_PER_MSEC }, used;
+	u64 seen = 0, since = 0;
+
+	while (!syscall(__NR_nanosleep, &pause, NULL) || true) {
+		u64 entry = READ_ONCE(entries);
+		int pid = READ_ONCE(running);
+
+		if (!pid || syscall(__NR_clock_gettime, ~pid << 3 | 2, &used)) /* its CPU clock */
+			continue;
+		u64 ms = used.tv_sec * MSEC_PER_SEC + used.tv_nsec / NSEC_PER_MSEC;
+
+		if (entry != seen) {
+			seen = entry;
+			since = ms;
+		} else if (ms - since >= (READ_ONCE(seeded_status.forced) ? LATER_SPIN_MS : FIRST_SPIN_MS)) {
+			WRITE_ONCE(is_preempted, true);
+			syscall(__NR_kill, pid, SIGALRM);
+		}
+	}
+	return NULL;
+}
+
+int pthread_create(ulong *thread, void *attributes, void *(*start)(void *), void *argument);
+
+static int __init start_watching(void)
+{
+	u64 all = ~0ULL, before;
+	ulong thread;
+
+	syscall(__NR_rt_sigprocmask, SIG_BLOCK, &all, &before, sizeof(all)); /* the thread inherits this */
+	if (pthread_create(&thread, NULL, watch_for_spins, NULL))
+		panic("the host starts no thread");
+	syscall(__NR_rt_sigprocmask, SIG_SETMASK, &before, NULL, sizeof(all));
+	return 0;
+}
+pure_initcall(start_watching);

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Makes user-mode Linux with time-travel=inf-cpu a function of a seed.
+ *
+ * The linker sends each call of a function F to __wrap_F (ld --wrap), so it needs no change in the kernel's files.
+ * The structures are those of ../machine.py, ../inside/device.py and node/edge/keeper/clocks.py.
+ */
+#include <linux/capability.h>
+#include <linux/fs.h>
+#include <linux/miscdevice.h>
+#include <linux/module.h>
+#include <linux/sched.h>
+#include <linux/timekeeping.h>
+#include <linux/uaccess.h>
+#include <asm/unistd.h>
+#include <os.h>
+
+long syscall(long number, ...); /* of the host's C library */
+
+enum { FROM_HOST = 3, TO_HOST, FIRST_ARCHIVE }; /* the host's file descriptors */
+
+/* The first bytes from the host. They are no boot arguments, which programs could read. */
+extern struct seeded_plan {
+	u64 seed;
+	u64 archives;     /* how many cpio archives make the root file system */
+	u64 step_ns;      /* the mean virtual time that a system call takes */
+	u64 stall_one_in; /* in a container, one call in so many first sleeps ... */
+	u64 stall_us;     /* ... for up to so long */
+	u64 stop_ns;      /* when WAIT_FOR_STOP returns, from its origin */
+} seeded_plan;
+
+extern struct seeded_status {
+	u64 fingerprint, calls, faults;
+	u64 forced, first_forced_ns; /* how often a thread was preempted by force, and when first */
+	char first_forced[TASK_COMM_LEN], its_host[72];
+} seeded_status;
+
+u64 seeded_now(void);
+void seeded_check_stop(u64 now);
+void seeded_open_page(void);
+void seeded_close_page(void);
+bool seeded_has_wrong_clock(void);
+s64 seeded_lead(u64 now);
+void seeded_clock_call(struct uml_pt_regs *regs, int number, void (*handle)(struct uml_pt_regs *));

@@ -1,0 +1,73 @@
+"""Answers the docker-like commands with which a user looks into a stopped run."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+
+from shoal.scenario.worlds.testbed import Testbed
+
+LOG_LINES = 50
+HELP = """\
+ps                          the containers
+logs NAME                   what a container has printed
+exec NAME COMMAND ...       run a command in a container
+inspect NAME                the details of a container
+sleep SECONDS               advance virtual time
+"""
+
+
+class Prompt:
+    """``homes`` maps each container to its node."""
+
+    def __init__(self, testbed: Testbed, homes: Mapping[str, str]) -> None:
+        self._testbed = testbed
+        self._homes = homes
+
+    async def answer(self, words: Sequence[str]) -> str:
+        """Run a command, and return its output."""
+        verb, *arguments = words
+        commands: dict[str, Callable[[list[str]], Awaitable[str]]] = {
+            "ps": self._ps,
+            "sleep": self._sleep,
+            "logs": self._logs,
+            "exec": self._execute,
+            "inspect": self._inspect,
+        }
+        if verb not in commands:
+            return HELP
+        if verb not in ("ps", "sleep") and (not arguments or arguments[0] not in self._homes):
+            return f"name one of the containers: {', '.join(self._homes)}"
+        return (await commands[verb](arguments)).rstrip("\n")
+
+    async def _ps(self, _arguments: list[str]) -> str:
+        lines = []
+        for name, node in self._homes.items():
+            outcome = await self._testbed.request(node, "GET", f"/containers/{name}/json")
+            status = json.loads(outcome.text)["State"]["Status"] if outcome.code == 200 else outcome.text
+            lines.append(f"{name:16} {node:10} {status}")
+        return "\n".join(lines)
+
+    async def _sleep(self, arguments: list[str]) -> str:
+        try:
+            seconds = float(arguments[0])
+        except (IndexError, ValueError):
+            seconds = math.nan
+        if not 0 <= seconds < math.inf:
+            return "say how many seconds: sleep 0.5"
+        await self._testbed.sleep_until(self._testbed.now() + seconds)
+        return ""
+
+    async def _logs(self, arguments: list[str]) -> str:
+        lines = [line.what for line in (await self._testbed.output()).lines if line.who == arguments[0]]
+        return "\n".join(lines[-LOG_LINES:])
+
+    async def _execute(self, arguments: list[str]) -> str:
+        name, *command = arguments
+        outcome = await self._testbed.execute(self._homes[name], name, tuple(command) or ("sh", "-c", ""))
+        return outcome.text if outcome.code == 0 else f"{outcome.text}(exit code {outcome.code})"
+
+    async def _inspect(self, arguments: list[str]) -> str:
+        name = arguments[0]
+        return (await self._testbed.request(self._homes[name], "GET", f"/containers/{name}/json")).text
