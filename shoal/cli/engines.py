@@ -155,7 +155,8 @@ class GuestKernel(Engine):
         from shoal.guest.progress import Progress
 
         super().__init__(file, options)
-        self._experiment = Experiment(scenario, Progress(_log, live_line), options["name"] or "")
+        progress = Progress(_log, live_line)
+        self._experiment = Experiment(scenario, progress, options["name"] or "", kept=options["keep"])
         self._variables = variables_of(Path(scenario.compose)) if scenario.compose else []
 
     def command(self, file: Path) -> str:
@@ -175,7 +176,7 @@ class GuestKernel(Engine):
 
     def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
         if emit is not None:
-            _log(f"{scenario.title}: on {scenario.nodes} nodes in the guest kernel")
+            _log(f"{scenario.title}: in the guest kernel")
         return self._experiment.play(scenario, seed, emit or ignore, self._without)
 
     def explore(

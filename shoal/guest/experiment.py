@@ -60,7 +60,9 @@ class Experiment:
         progress: Progress | None = None,
         cluster: str = "",
         model: Mapping[str, Any] | None = None,
+        kept: Path | None = None,
     ) -> None:
+        """``model`` is the Compose project, if it was read elsewhere. ``kept`` is the folder of --keep."""
         if reason := impossible(scenario, is_guest=True):
             raise Unsupported(f"this scenario cannot be played here: {reason}")
         self._progress = progress = progress or Progress()
@@ -69,7 +71,7 @@ class Experiment:
             model = read_model(Path(scenario.compose), progress.log)
         self.model, self._cluster = model, cluster
         project = Project.of(model, scenario) if model else None
-        self._paths = given.mounted_paths(scenario, model or {})
+        paths = given.mounted_paths(scenario, model or {})
         own = [*system.system(progress), *([system.compose()] if project else [])]
         boot = Boot(kernel(progress, downloads=downloads), [one.path for one in own])
         try:
@@ -84,7 +86,7 @@ class Experiment:
             "kernel": _hash(boot.kernel.program.read_bytes()),
             "shoal": _hash([one.digest for one in own]),
             "images": _hash([one.digest for one in packed], self._images.stored),
-            "project": given.write_files(self._paths, self._files.write),
+            "project": given.write_files(paths, kept and kept.resolve(), self._files.write),
             "machine": _hash(_processor(), boot.memory_mb, built_in.state),
         }
         self._files.flush()
@@ -133,7 +135,6 @@ class Experiment:
         project = _hash(
             self._inputs["project"], self._request(scenario, without).scenario, self._model, without
         )
-        if os.environ.get("GUESTDEBUG"): print(message.status, message.origin, message.begin, file=sys.stderr)
         self._last = last = result_of(message, self._inputs | {"project": project}), message
         return last[0]
 

@@ -52,7 +52,7 @@ def main(settings: dict[str, Any]) -> None:
         # User-mode Linux finds the top of its stack by a variable other than PATH.
         os.execve(
             kernel, ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, *ARGUMENTS], {"LC_ALL": "C"}
-        )  # noqa: S606
+        )
     os.close(FIRST + 1)
     poll = select.poll()
     poll.register(FIRST, select.POLLHUP)

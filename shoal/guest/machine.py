@@ -31,9 +31,9 @@ CONSOLE_BYTES_MAX = 20_000
 NEVER_NS = 1 << 62
 STEP_NS = 5000
 """The mean virtual time that a system call takes."""
-STALLS = ((0, 0), (100, 1000), (30, 200), (1000, 20_000))
-"""One in how many calls of a container first sleeps, and for up to how many microseconds."""
-_PLAN = struct.Struct("<6Q")
+STALLS_US = (300, 30_000, 3000)
+"""How long a container's thread may stall. The seeds take these in turn, and seed 0 has no stalls."""
+_PLAN = struct.Struct("<5Q")
 
 
 class GuestEnded(Exception):
@@ -89,8 +89,8 @@ class Machine:
             self._launcher = self._launch(descriptors, sum(path.stat().st_size for path in boot.archives))
             self._open = ours.pop_all()
         stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
-        stalls = STALLS[boot.seed % len(STALLS)]
-        self._write(_PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, *stalls, stop_ns))
+        stall_us = STALLS_US[boot.seed % len(STALLS_US)] if boot.seed else 0
+        self._write(_PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, stall_us, stop_ns))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -159,8 +159,6 @@ class Machine:
 
     def _note(self, text: bytes | bytearray) -> None:
         self._console += text
-        if os.environ.get("GUESTDEBUG") and text:
-            print(text.decode(errors="replace"), end="", flush=True)
         del self._console[:-CONSOLE_BYTES_MAX]
 
     def _wait(self) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Generator, Sequence
 from msgspec.structs import replace
 
 from shoal.guest.experiment import Experiment
-from shoal.guest.machine import STALLS
+from shoal.guest.machine import STALLS_US
 from shoal.judge.verdict import Finding
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import AnyStep, Scenario
@@ -38,7 +38,8 @@ class GuestShrinker(Shrinker):
         return self._without_steps, self._sooner
 
     def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
-        seeds = range(self.seed, self.seed + SEEDS * len(STALLS), len(STALLS))  # they stall threads alike
+        step = len(STALLS_US)  # these seeds stall threads alike
+        seeds = range(self.seed, self.seed + SEEDS * step, step)
         self._emit(f"trying {len(scenario.timeline)} steps in {length_of(scenario):g} s, with {SEEDS} seeds")
         return self._experiment.explore(scenario, seeds)
 

@@ -111,7 +111,7 @@ SEEN = {
         "swordfish",
         "Removing network shop_front",
         "visit 1, ",
-        "rollback: update rolled back",
+        "rollback: ",  # "update rolled back" or, if the task failed at once, only "rollback completed"
         "visit 2, ",
         "no store",
         "is dead",

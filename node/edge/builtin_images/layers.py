@@ -51,23 +51,23 @@ def made_once(folder: Path, build: Callable[[Path], None]) -> Path:
     lock = folder.with_name(f"{folder.name}.lock")
     try:
         if folder.is_dir():
-            lock.touch()  # for _forget_unused
+            lock.touch()  # for forget_unused
             return folder
         folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with lock.open("w") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             if not folder.is_dir():
-                _forget_unused(folder.parent)
+                forget_unused(folder.parent)
                 _build(folder, build)
     except OSError as error:
         raise Failed(f"cannot write the image to {folder}: {error.strerror or error}") from None
     return folder
 
 
-def _forget_unused(cache: Path) -> None:
-    """Delete layers unused for UNUSED_DAYS_MAX: each update of the machine leaves one behind."""
-    for lock in cache.glob("*.lock"):
-        if lock.stat().st_mtime < time.time() - UNUSED_DAYS_MAX * 24 * 3600:
+def forget_unused(cache: Path, names: str = "*", days: float = UNUSED_DAYS_MAX) -> None:
+    """Delete what was not used for so many days: each update of the machine leaves a layer behind."""
+    for lock in cache.glob(f"{names}.lock"):
+        if lock.stat().st_mtime < time.time() - days * 24 * 3600:
             shutil.rmtree(lock.with_suffix(""), ignore_errors=True)
             lock.unlink()
 

@@ -86,7 +86,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     _check_options(seeds, options, reports)
     chosen = () if seeds is None else chosen_seeds(seeds, seed)
     try:
-        scenario, engine = engine_for(file, seed, options)
+        scenario, engine = engine_for(file, seed, options | {"keep": reports.folder})
         with closing(engine):
             if options["debug"]:
                 return engine.debug(scenario, seed).exit_code

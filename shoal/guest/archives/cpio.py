@@ -8,8 +8,9 @@ from __future__ import annotations
 import hashlib
 import os
 import stat
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import filterfalse
 from pathlib import Path, PurePosixPath
 from typing import IO
 
@@ -19,6 +20,7 @@ from shoal.node.errors import InvalidParameter
 TIME = 1_700_000_000
 FILE_BYTES_MAX = (1 << 32) - 1
 PIECE_BYTES = 1 << 20
+Filter = Callable[[Path], bool]
 
 
 class Writer:
@@ -34,9 +36,9 @@ class Writer:
         self._header(PurePosixPath(name), (0, mode, 0, 0, 1, TIME, len(data)), device)
         self._write(data + bytes(-len(data) % 4))
 
-    def copy(self, source: Path, name: str | Path, left_out: Collection[str] = ()) -> None:
-        """Add a file, or a folder with all in it but some names. Raises OSError, InvalidParameter."""
-        for path in walk(source, left_out):
+    def copy(self, source: Path, name: str | Path, is_left_out: Filter | None = None) -> None:
+        """Add a file, or a folder with all in it. Raises OSError, InvalidParameter."""
+        for path in walk(source, is_left_out):
             self._copy_one(path, PurePosixPath(name, path.relative_to(source)), path.lstat())
 
     def add_file(self, source: Path, name: str) -> None:
@@ -77,13 +79,17 @@ class Writer:
         self._write(header + bytes(-len(header) % 4))
 
 
-def walk(top: Path, left_out: Collection[str] = ()) -> Iterator[Path]:
+def walk(top: Path, is_left_out: Filter | None = None) -> Iterator[Path]:
     """Yield a path and all below it, in the order of their names. Links are not followed."""
     waiting = [top]
     while waiting:
         yield (path := waiting.pop())
         if path.is_dir() and not path.is_symlink():
-            waiting += sorted((one for one in path.iterdir() if one.name not in left_out), reverse=True)
+            waiting += sorted(filterfalse(is_left_out or _never, path.iterdir()), reverse=True)
+
+
+def _never(_: Path) -> bool:
+    return False
 
 
 def path_of(file: IO[bytes]) -> Path:

@@ -7,6 +7,7 @@ import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -25,8 +26,9 @@ from shoal.scenario.validation.problems import all_programs
 from shoal.scenario.worlds.testbed import Unsupported
 
 BYTES_MAX = 512 << 20
-LEFT_OUT = (".git", "__pycache__")
-"""Folders that change by themselves, and would so change the run."""
+LEFT_OUT = (".git", "__pycache__", "*.smaller.yaml", "*.pcapng")
+SIGNS = {".html": b"<title>Shoal</title>", ".xml": b"(guest kernel, seed "}
+"""What the beginning of a report has."""
 OF_THE_KERNEL = ("proc", "sys", "dev", "shoal")
 PACKAGE_LISTS = ("/var/lib/dpkg/status", "/var/lib/rpm", "/var/lib/pacman/local")
 
@@ -48,8 +50,21 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
     return found
 
 
-def write_files(paths: Iterable[Path], write: Callable[[bytes], object]) -> str:
-    """Write an archive with copies at the same paths, and return its SHA-256. Raises Unsupported, NodeError."""
+def _is_output(kept: Path | None, path: Path) -> bool:
+    """Return whether Shoal or a tool has written a path. Else each run would change the input of the next."""
+    if any(map(path.match, LEFT_OUT)) or path == kept or os.path.exists(path / "verdict.json"):
+        return True
+    if path.suffix not in SIGNS or not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return SIGNS[path.suffix] in file.read(2048)
+
+
+def write_files(paths: Iterable[Path], kept: Path | None, write: Callable[[bytes], object]) -> str:
+    """Write an archive with copies at the same paths, and return its SHA-256. Raises Unsupported, NodeError.
+
+    ``kept`` is the folder of --keep.
+    """
     hashed, size = hashlib.sha256(), 0
 
     def count(data: bytes) -> None:
@@ -64,7 +79,7 @@ def write_files(paths: Iterable[Path], write: Callable[[bytes], object]) -> str:
     writer = Writer(count)
     for path in paths:
         try:
-            writer.copy(path.resolve(), path, LEFT_OUT)
+            writer.copy(path.resolve(), path, partial(_is_output, kept))
         except OSError as error:
             raise Unsupported(f"{error.filename} cannot be copied into the guest: {error.strerror}") from None
     writer.close()

@@ -14,7 +14,7 @@ from shoal.guest.inside.device import Device
 from shoal.guest.messages import HOME, Play, Unpack
 from shoal.linux import syscalls
 
-MS_RDONLY, MS_MOVE = 1, 0x2000
+MS_RDONLY, MS_REMOUNT, MS_MOVE = 1, 0x20, 0x2000
 OPEN_FILES = 65_536
 MOUNTS = (
     ("proc", "/proc"),
@@ -36,6 +36,7 @@ def main() -> None:
         SHOAL_HOME="/shoal/run",
         SHOAL_NODE_INTERNET="false",
         PYTHONPATH=sys.path[-1],
+        LD_LIBRARY_PATH=f"{sys.base_prefix}/lib",  # a shared /usr may have the libraries of another Python
         PYTHONDONTWRITEBYTECODE="1",
     )
     if work := os.fork():
@@ -77,7 +78,7 @@ def _mount() -> None:
     os.chmod("/dev/fuse", 0o666)  # noqa: S103 - as on other machines
     # A process that the kernel kills for lack of memory would look like a failure of the user's system.
     Path("/proc/sys/vm/panic_on_oom").write_text("1")
-    syscalls.mount("", "/", flags=0x20, options="size=0,nr_inodes=0")  # MS_REMOUNT: files may fill all memory
+    syscalls.mount("", "/", flags=MS_REMOUNT, options="size=400%,nr_inodes=0")  # nor may a full disk
 
 
 def _share(folders: Iterable[str]) -> None:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Derives random bytes and the schedule from the seed, keeps the fingerprint, and ends spins. */
 #include <linux/delay.h>
+#include <linux/jhash.h>
 #include <linux/mm_types.h>
 #include <linux/pid_namespace.h>
 #include <linux/utsname.h>
@@ -9,6 +10,7 @@
 #define FIRST_SPIN_MS 5000 /* host CPU time without a call or page fault, after which a thread is preempted */
 #define LATER_SPIN_MS 20   /* the run cannot repeat any more, so it need not be slow, too */
 #define LOOK_MS 20
+#define REST 50 /* times the length of a stall */
 
 struct seeded_status seeded_status;
 static u64 for_random, for_schedule;
@@ -58,6 +60,25 @@ static int depth(void)
 	return task_active_pid_ns(current)->level;
 }
 
+/*
+ * Lets the thread sleep, as a busy machine might. Each kind of call of a program rests after a stall. So the rare
+ * ones, around which races hide, stall as often as the frequent ones, and no program becomes much slower.
+ */
+static void maybe_stall(int number)
+{
+	static u64 rests_until[4096];
+	const char *host = utsname()->nodename;
+	u32 kind = jhash(current->comm, strlen(current->comm), jhash(host, strlen(host), number));
+	u64 now = seeded_now(), *until = &rests_until[kind % ARRAY_SIZE(rests_until)];
+
+	if (now < *until || next(&for_schedule) % 2)
+		return;
+	ulong us = 1 + next(&for_schedule) % seeded_plan.stall_us;
+
+	*until = now + REST * us * NSEC_PER_USEC;
+	usleep_range(us, us);
+}
+
 void __real_handle_syscall(struct uml_pt_regs *regs);
 void __wrap_handle_syscall(struct uml_pt_regs *regs)
 {
@@ -65,11 +86,8 @@ void __wrap_handle_syscall(struct uml_pt_regs *regs)
 
 	seeded_close_page();
 	ndelay(1 + next(&for_schedule) % (2 * seeded_plan.step_ns));
-	if (seeded_plan.stall_one_in && depth() > 1 && next(&for_schedule) % seeded_plan.stall_one_in == 0) {
-		ulong us = 1 + next(&for_schedule) % seeded_plan.stall_us;
-
-		usleep_range(us, us);
-	}
+	if (seeded_plan.stall_us && depth() > 1)
+		maybe_stall(number);
 	seeded_clock_call(regs, number, __real_handle_syscall);
 
 	u64 now = seeded_now(), parts[] = { current->pid, number, UPT_IP(regs), UPT_AX(regs), now };

@@ -24,8 +24,7 @@ extern struct seeded_plan {
 	u64 seed;
 	u64 archives;     /* how many cpio archives make the root file system */
 	u64 step_ns;      /* the mean virtual time that a system call takes */
-	u64 stall_one_in; /* in a container, one call in so many first sleeps ... */
-	u64 stall_us;     /* ... for up to so long */
+	u64 stall_us;     /* how long a thread of a container may sleep before a call; 0: never */
 	u64 stop_ns;      /* when WAIT_FOR_STOP returns, from its origin */
 } seeded_plan;
 

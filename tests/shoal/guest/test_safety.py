@@ -1,0 +1,114 @@
+"""A guest has limits, sees only what it was given, and leaves nothing behind."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import time
+from contextlib import closing, suppress
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from shoal.guest.choice import load_for_virtual_time
+from shoal.guest.experiment import Experiment
+from shoal.guest.kernel.build import CACHE, kernel
+from shoal.guest.kernel.source import DISTRIBUTION, VARIABLE, Source
+from shoal.guest.progress import Progress
+from tests.shoal.guest.scenarios import SMALL
+
+pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1800)]
+
+
+def with_steps(*commands):
+    return (
+        SMALL
+        + "timeline:\n"
+        + "".join(f"  - {{at: 0s, do: exec, container: one, {one}}}\n" for one in commands)
+    )
+
+
+def descendants(pid):
+    with suppress(OSError):
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            for child in (task / "children").read_text().split():
+                yield int(child)
+                yield from descendants(child)
+
+
+def command_of(pid):
+    with suppress(OSError):
+        return Path(f"/proc/{pid}/cmdline").read_text()
+    return ""
+
+
+def until(condition):
+    end = time.monotonic() + 120
+    while not (found := condition()):
+        assert time.monotonic() < end
+        time.sleep(0.05)
+    return found
+
+
+def test_a_run_that_reaches_a_limit_is_undecided(sh):
+    (sh.folder / "it.yaml").write_text(with_steps("command: [dd, if=/dev/zero, of=/big, bs=1M, count=2000]"))
+    (reason,) = sh.sim("it.yaml", 3, "SHOAL_GUEST_MEMORY_MB=600")["undecided"]
+    assert reason == "the guest has used its 600 MB of memory: raise SHOAL_GUEST_MEMORY_MB"
+    (sh.folder / "it.yaml").write_text(SMALL.replace("2s", "1h"))
+    (reason,) = sh.sim("it.yaml", 3, "SHOAL_GUEST_SECONDS=1")["undecided"]
+    assert reason == "the guest has used its 1 s of real time: raise SHOAL_GUEST_SECONDS"
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number):
+    (sh.folder / "it.yaml").write_text(SMALL.replace("2s", "1h"))
+    command = ["shoal", "sim", "it.yaml"]
+    with subprocess.Popen(
+        command, cwd=sh.folder, env=sh.environment, stdout=subprocess.PIPE, text=True
+    ) as sim:
+        try:
+            assert "the scenario begins" in sim.stdout.readline()
+            started = [*descendants(sim.pid)]
+            (linux,) = [pid for pid in started if command_of(pid).startswith("linux\0")]
+            assert "seccomp=on" in command_of(linux)
+            assert not Path(f"/proc/{linux}/root{sh.folder}").exists()
+            assert [
+                line.split()[0] for line in Path(f"/proc/{linux}/net/dev").read_text().splitlines()[2:]
+            ] == ["lo:"]
+        finally:
+            sim.send_signal(number)
+    until(lambda: not any(map(command_of, started)))
+    assert not [*(CACHE / "jail").glob("*/*"), *CACHE.glob("tmp*")]
+    assert {one.name for one in sh.folder.iterdir()} == {"app", "docker", "it.yaml"}
+
+
+def test_without_a_jail_the_safe_mode_plays_the_same_run(sh):
+    (sh.folder / "it.yaml").write_text(SMALL)
+    scenario, _ = load_for_virtual_time(sh.folder / "it.yaml")
+    with closing(Experiment(scenario)) as experiment:
+        jailed = experiment.play(scenario, 2)
+        experiment._boot = replace(experiment._boot, has_jail=False)
+        with experiment.started(scenario, 2):
+            started = until(
+                lambda: [
+                    one for one in map(command_of, descendants(os.getpid())) if one.startswith("linux\0")
+                ]
+            )
+        assert "seccomp=on" not in started[0]
+        assert jailed.passed
+        assert experiment.play(scenario, 2).guest == jailed.guest
+
+
+@pytest.mark.further
+def test_the_source_of_the_distribution_gives_a_kernel_that_repeats(sh):
+    assert (
+        kernel(Progress(), downloads=True, source=Source(DISTRIBUTION)).version
+        != kernel(Progress(), downloads=True).version
+    )
+    (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")
+    one, other = (sh.sim("it.yaml --seed 1", 0, f"{VARIABLE}={DISTRIBUTION}")["guest"] for _ in range(2))
+    assert one == other
+    (reason,) = sh.sim(f"it.yaml --seed 1 --replay {one['id']}", 3)["undecided"]
+    assert reason.endswith("What has changed: the guest kernel")

@@ -1,0 +1,118 @@
+"""What can be tested before a kernel is built: the choice of the engine, archives, and each remedy."""
+
+from __future__ import annotations
+
+import io
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from shoal.guest.archives import given
+from shoal.guest.choice import load_for_virtual_time
+from shoal.guest.kernel import build, source
+from shoal.guest.machine import MEMORY, limit
+from shoal.guest.progress import Progress
+from shoal.node.errors import NodeError
+from shoal.scenario.files.load import parse
+from tests.support.session import need_command
+
+
+@pytest.mark.parametrize(
+    ("text", "is_guest"),
+    [
+        ("containers: {one: {on: node-1}}", False),
+        ("containers: {one: {on: node-1, image: python, files: .}}", False),
+        ("services: {one: {image: missing}}", False),
+        ("containers: {one: {on: node-1, image: redis}}", True),
+        ("containers: {one: {on: node-1, image: 'postgres:15'}}", True),
+        ("containers: {one: {on: node-1, files: .}}", True),
+    ],
+)
+def test_the_guest_plays_what_the_simulator_cannot(tmp_path, text, is_guest):
+    (file := tmp_path / "it.yaml").write_text(f"title: It\n{text}")
+    assert load_for_virtual_time(file)[1] == is_guest
+    assert load_for_virtual_time(file, guest=True)[1]
+
+
+def packed(folder):
+    archive = io.BytesIO()
+    return given.write_files([folder], folder / "run-2", archive.write), archive.getvalue()
+
+
+def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
+    folder, files = tmp_path / "app", {"a": "1", "b/c": "22", "b/d": "", "e": "333"}
+    digests = []
+    for names in (files, reversed(files)):
+        shutil.rmtree(folder, ignore_errors=True)
+        for name in names:
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_text(files[name])
+            os.utime(folder / name, (len(digests), len(digests)))
+        digests.append(packed(folder)[0])
+    for name in ("run-1/verdict.json", "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).touch()
+    digest, archive = packed(folder)
+    assert digests == [digest, digest]
+    cpio = [need_command("busybox", "busybox-static"), "cpio", "-i", "--to-stdout", "*/b/c", "*/e"]
+    assert subprocess.run(cpio, input=archive, capture_output=True, check=True).stdout == b"22333"
+    (folder / "a").write_text("2")
+    assert packed(folder)[0] != digest
+
+
+def test_a_guest_is_not_given_the_home_directory():
+    model = {"services": {"one": {"volumes": [{"type": "bind", "source": str(Path.home())}]}}}
+    with pytest.raises(NodeError, match="it is your home directory"):
+        given.mounted_paths(parse("title: It"), model)
+
+
+@pytest.fixture
+def built(tmp_path, monkeypatch):
+    """Builds a kernel in an empty cache, and returns the error."""
+    monkeypatch.setattr(build, "CACHE", tmp_path / "cache")
+    monkeypatch.setattr(build, "FREE_BYTES", 0)
+
+    def run(given="", *, downloads=False):
+        with pytest.raises(NodeError) as raised:
+            build.kernel(Progress(lambda _: None), downloads=downloads, source=source.Source(str(given)))
+        assert not [one for one in build.CACHE.iterdir() if one.is_dir()]
+        return str(raised.value)
+
+    return run
+
+
+def test_a_machine_that_cannot_build_gets_the_remedy(built, monkeypatch, tmp_path):
+    monkeypatch.setattr("platform.machine", lambda: "x86_64")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "flex" in built()
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    assert "this machine is aarch64: play real programs in real time, with shoal play" in built()
+
+
+def test_a_source_that_does_not_serve_gets_the_remedy(built, monkeypatch, tmp_path):
+    need_command("make", "make")
+    monkeypatch.setattr(build, "why_no_build", str)
+    assert "which SHOAL_NODE_INTERNET forbids: set SHOAL_KERNEL_SOURCE" in built()
+    assert "does not exist" in built(tree := tmp_path / "linux")
+    (tree / "arch/um/kernel").mkdir(parents=True)
+    (tree / "arch/x86/um/vdso").mkdir(parents=True)
+    assert "is not the source of Linux" in built(tree)
+    makefile = "VERSION = 6\nPATCHLEVEL = {}\nSUBLEVEL = 0\nallnoconfig:\n\t@echo 'error: no luck'; false\n"
+    (tree / "Makefile").write_text(makefile.format(1))
+    assert "has Linux 6.1.0" in built(tree)
+    (tree / "Makefile").write_text(makefile.format(12))
+    assert "did not build (error: no luck; all is in " in built(tree)
+    assert not (tree / "arch/um/kernel/seeded").exists()
+    (tmp_path / "other.deb").write_text("not what was pinned")
+    monkeypatch.setattr(source, "ADDRESSES", [(tmp_path / "other.deb").as_uri()])
+    assert "has another SHA-256" in built(downloads=True)
+
+
+@pytest.mark.parametrize("text", ["0", "4G", "-1"])
+def test_a_wrong_limit_is_refused(monkeypatch, text):
+    monkeypatch.setenv(MEMORY, text)
+    with pytest.raises(NodeError, match=f"{MEMORY} must be a whole number"):
+        limit(MEMORY)
