@@ -33,6 +33,8 @@ from shoal.guest.outcome import recording_of, result_of
 from shoal.guest.progress import Progress
 from shoal.judge.verdict import Verdict
 from shoal.node.config import ENVIRONMENT_PREFIX
+from shoal.node.edge.builtin_images.programs import find_init
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import InvalidParameter
 from shoal.node.settings import converted
 from shoal.process_pool import in_order, play_seeds_on, processors_for
@@ -72,6 +74,8 @@ class Experiment:
         self.model, self._cluster = model, cluster
         project = Project.of(model, scenario) if model else None
         paths = given.mounted_paths(scenario, model or {})
+        if project and any(service.get("init") for service in project.services.values()):
+            find_init(IMAGES_CACHE, downloads=downloads)
         own = [*system.system(progress), *([system.compose()] if project else [])]
         boot = Boot(kernel(progress, downloads=downloads), [one.path for one in own])
         try:
@@ -160,7 +164,7 @@ class Experiment:
             return structs.replace(result, run_log=(), guest=structs.replace(result.guest, has_repeated=True))
         else:
             differs = first_difference(result.run_log, again.run_log) or (
-                "The same seed made other system calls when it was played again, so the failure may not repeat."
+                "The same seed gave another fingerprint when it was played again, so it may not repeat."
             )
         return structs.replace(result, run_log=(), replay_differs=differs)
 

@@ -50,9 +50,8 @@ def main(settings: dict[str, Any]) -> None:
         hidden = [] if settings["shared"] else ["hostfs=/dev/null"]
         os.set_inheritable(kernel, False)
         # User-mode Linux finds the top of its stack by a variable other than PATH.
-        os.execve(
-            kernel, ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, *ARGUMENTS], {"LC_ALL": "C"}
-        )
+        arguments = ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, *ARGUMENTS]
+        os.execve(kernel, arguments, {"LC_ALL": "C"})  # noqa: S606 - no shell
     os.close(FIRST + 1)
     poll = select.poll()
     poll.register(FIRST, select.POLLHUP)

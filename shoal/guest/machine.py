@@ -186,4 +186,4 @@ class Machine:
             return f"the guest has used its {self._boot.memory_mb} MB of memory: raise {MEMORY}"
         lines = text.partition("Kernel panic - not syncing: Attempted")[0].splitlines()
         lines = [line.strip() for line in lines if line.strip() and "umid" not in line]
-        return f"the guest has ended early, by no fault of the scenario: {' / '.join(lines[-5:]) or 'it was killed'}"
+        return f"Shoal's guest has ended early: {' / '.join(lines[-5:]) or 'it was killed'}"

@@ -1,6 +1,6 @@
 """Each case of examples/gallery fails in one form and passes in the other, for the reason that it names.
 
-SHOAL_GALLERY_RUNS=10 plays each form ten times.
+Each is played live, and in the guest kernel. SHOAL_GALLERY_RUNS=10 plays each form ten times.
 """
 
 from __future__ import annotations
@@ -14,11 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from shoal.guest.kernel.build import kernel
+from shoal.guest.progress import Progress
 from tests.e2e.gallery_images import PATRONI, images, mongodb, saved
 from tests.node.images.terminal import Terminal
 from tests.support.choice import sampled
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1200)]
 
 GALLERY = Path(__file__).parents[2] / "examples/gallery"
 LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")
@@ -40,12 +42,19 @@ def laptop(needs_root, docker_cli, crun):
             terminal("shoal down")
 
 
+@pytest.fixture(params=["play", pytest.param("sim", marks=pytest.mark.further)])
+def engine(request):
+    return request.param
+
+
 @pytest.fixture(params=range(int(os.environ.get("SHOAL_GALLERY_RUNS", "1"))))
-def play(laptop, request):
+def play(laptop, engine, request):
     """Plays a scenario, and returns its result. The system alone must decide the verdict."""
+    if engine == "sim":
+        kernel(Progress(), downloads=True)
 
     def run(file, variables="", *, fails):
-        command = f"{variables} shoal play gallery/{file} --name default --seed {request.param} --json"
+        command = f"{variables} shoal {engine} gallery/{file} --name default --seed {request.param} --json"
         code = laptop(f"{command} >result.json 2>progress.txt && echo 0 || echo $?")
         progress = (laptop.folder / "progress.txt").read_text()
         text = (laptop.folder / "result.json").read_text()
@@ -56,6 +65,7 @@ def play(laptop, request):
         assert not [step for step in result["steps"] if step["problem"]]
         assert not result["undecided"]
         assert not result["broken"]
+        assert engine == "play" or result["guest"]["has_repeated"] == fails
         assert [one["passed"] for one in result["workloads"]] == [not fails]
         return result
 
@@ -116,6 +126,7 @@ def reads_while_cut_off(result):
     ]
 
 
+@pytest.mark.parametrize("engine", ["play", "sim"])  # so that CI plays one project in the guest
 def test_a_member_of_etcd_that_is_cut_off_gives_stale_serializable_reads(play):
     result = play("etcd/serializable.yaml", fails=True)
     writes = confirmed(result)

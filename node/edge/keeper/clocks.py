@@ -27,4 +27,4 @@ def set_clock(pid: int, rate: float, ahead_s: float) -> int:
     rates = (round(rate * ONE), round(ONE / rate)) if rate else (0, 0)
     with open(DEVICE, "rb", buffering=0) as device:
         request = bytearray(_REQUEST.pack(pid, *rates, round(ahead_s * 1e9)))
-        return fcntl.ioctl(device, SET_CLOCK, request, True)
+        return int(fcntl.ioctl(device, SET_CLOCK, request, True))

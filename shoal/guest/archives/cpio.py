@@ -1,6 +1,6 @@
 """Writes cpio archives of the format "newc", as the kernel reads them (initramfs buffer format).
 
-The same files give the same bytes: entries are sorted, and have no inode number, owner or time of this machine.
+The same files give the same bytes: entries are sorted, and have no inode, owner or time of this machine.
 """
 
 from __future__ import annotations

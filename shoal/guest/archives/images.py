@@ -59,7 +59,7 @@ class Images:
 def gather(
     scenario: Scenario, project: Project | None, cluster: str, boot: Boot, progress: Progress
 ) -> Images:
-    """Get the images from the named cluster, or else through a temporary one. Raises Unsupported, NodeError."""
+    """Get the images from the named cluster, or through a temporary one. Raises Unsupported, NodeError."""
     needed = {one.image for one in scenario.containers.values()}
     services = project.file()["services"].values() if project else ()
     needed |= {service["image"] for service in services}

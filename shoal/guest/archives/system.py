@@ -102,9 +102,8 @@ def _compile(root: Path) -> None:
     """Compile the Python files. Else each process of each run would."""
     options = ("-qq", "--invalidation-mode=unchecked-hash", "-s", str(root), "-p", "/", str(root))
     # Some packages have files that do not compile, and that nobody imports.
-    subprocess.run(
-        [sys.executable, "-P", "-m", "compileall", *options], env={"PYTHONHASHSEED": "0"}, check=False
-    )
+    command = [sys.executable, "-P", "-m", "compileall", *options]
+    subprocess.run(command, env={"PYTHONHASHSEED": "0"}, check=False)  # noqa: S603 - this Python
 
 
 def _tools() -> dict[str, Path]:
@@ -128,7 +127,7 @@ def _tools() -> dict[str, Path]:
     try:
         return found | {"docker-init": programs.find_init(IMAGES_CACHE, downloads=False)}
     except Unavailable:
-        return found  # a node says so if a container needs it
+        return found  # only a container with `init` needs it
 
 
 def _packages() -> list[metadata.Distribution]:
@@ -151,7 +150,8 @@ def _write_runtime(root: Path, tools: Mapping[str, Path], packages: Iterable[met
     for name in ("bin", "sbin", "lib", "lib64"):
         (root / "usr" / name).mkdir(parents=True)
         (root / name).symlink_to(f"usr/{name}")
-    (root / "usr/bin/sh").symlink_to("/shoal/bin/sh")
+    for name in {"sh", "docker-init"} & {*tools}:  # nodes do not look for these on PATH
+        (root / "usr/bin" / name).symlink_to(f"/shoal/bin/{name}")
     (root / "etc").mkdir()
     for name, text in ETC.items():
         (root / "etc" / name).write_text(text)

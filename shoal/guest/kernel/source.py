@@ -52,7 +52,7 @@ class Source:
         )
 
     def unpack(self, work: Path, progress: Progress, *, downloads: bool) -> Path:
-        """Put a copy of the source into the folder ``work``, and return its top. Raises NodeError, OSError."""
+        """Put a copy of the source into ``work``, and return its top. Raises NodeError, OSError."""
         if self.given == DISTRIBUTION:
             found = _of_distribution(work, downloads=downloads)
         elif self.given:

@@ -1,4 +1,7 @@
-"""A seed gives the same run of real programs, and a replay is checked. SHOAL_GUEST_RUNS=10 plays more often."""
+"""A seed gives the same run of real programs, and a replay is checked.
+
+SHOAL_GUEST_RUNS=10 plays a seed ten times.
+"""
 
 from __future__ import annotations
 
@@ -108,8 +111,8 @@ def test_the_prompt_looks_into_the_same_run(sh):
         SMALL.replace("2s", "5s").replace("[/app/in-c]", "[/app/in-c], network: bridge")
     )
     sh.sim("it.yaml --seed 1 --keep kept")
-    commands = "logs one\nexec one sh -c 'ping -c 3 -i 0.5 172.17.0.1 >/dev/null & pidof in-c'\ncapture it.pcapng 1s icmp"
-    (sh.folder / "typed").write_text(commands)
+    pings = "exec one sh -c 'ping -i 0.2 172.17.0.1 >/dev/null 2>&1 & pidof in-c'"
+    (sh.folder / "typed").write_text(f"logs one\n{pings}\ncapture it.pcapng 1s icmp")
     said = sh("shoal sim it.yaml --seed 1 --stop-at 2.5s <typed || echo exit $?")
     assert re.search(r"The run is paused at 2\.5\d\d s", said)
     before = [line.split(maxsplit=1) for line in (sh.folder / "kept/logs/one.log").read_text().splitlines()]

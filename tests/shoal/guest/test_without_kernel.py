@@ -96,7 +96,8 @@ def test_a_source_that_does_not_serve_gets_the_remedy(built, monkeypatch, tmp_pa
     need_command("make", "make")
     monkeypatch.setattr(build, "why_no_build", str)
     assert "which SHOAL_NODE_INTERNET forbids: set SHOAL_KERNEL_SOURCE" in built()
-    assert "does not exist" in built(tree := tmp_path / "linux")
+    tree = tmp_path / "linux"
+    assert "does not exist" in built(tree)
     (tree / "arch/um/kernel").mkdir(parents=True)
     (tree / "arch/x86/um/vdso").mkdir(parents=True)
     assert "is not the source of Linux" in built(tree)
