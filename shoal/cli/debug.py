@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import shlex
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,7 +19,6 @@ from shoal.judge.verdict import Verdict
 from shoal.report.summary import moment
 from shoal.scenario.play.prompt import HELP, Prompt
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.kernel.fork_server import enable_debugger
 from shoal.simulator.play import play
 from shoal.simulator.testbed import SimulatedTestbed
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from shoal.guest.machine import Machine
 
 CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so, as pcapng\n"
+ANOTHER_RUN = "This may be another run than before: a thread was preempted by force, or the events differ."
 
 
 def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:
@@ -52,37 +53,39 @@ def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict
     return verdict
 
 
-def in_guest(machine: Machine) -> None:
-    """Show the run of a guest until it stops or ends, and open the prompt. Raises Unsupported."""
+def in_guest(machine: Machine, events: Sequence[tuple[float, str]]) -> Verdict:
+    """Show the run of a guest until it stops or ends, and open the prompt. Raises Unsupported.
+
+    ``events`` are those of an earlier run of the seed, if there was one. The verdict is undecided if this run
+    is another, or reaches a limit.
+    """
     from shoal.guest.machine import GuestEnded
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
 
-    file, is_first = None, True
+    file, seen, doubt, has_stopped = None, [], "", False
     try:
         while True:
             match machine.receive():
                 case Said(at, what):
                     click.echo(what if at is None else moment(at, what))
-                case Played(result):
-                    click.echo(
-                        f"The run is over, and has {result.verdict.word}."
-                        if not result.undecided
-                        else "The run is over."
-                    )
+                    seen += [] if at is None else [(at, what)]
+                case Played():
+                    click.echo("The run is over.")
                 case Data(packets) if file is not None and packets:
                     _write(file, packets)
-                case Stopped(at, answer):
-                    click.echo(
-                        f"\nThe run is paused at {at:.3f} s. Commands:\n{HELP}{CAPTURE}quit"
-                        if is_first
-                        else answer
-                    )
-                    is_first, (words, file) = False, _for_guest(at)
+                case Stopped(at, answer, status):
+                    if not has_stopped:
+                        if status.forced or (events and seen != events[: len(seen)]):
+                            doubt = ANOTHER_RUN
+                        answer = f"{doubt}\nThe run is paused at {at:.3f} s. Commands:\n{HELP}{CAPTURE}quit"
+                    click.echo(answer)
+                    has_stopped, (words, file) = True, _for_guest(at)
                     if not words:
-                        return
+                        return Verdict(undecided=(doubt,) if doubt else ())
                     machine.send(Command(tuple(words)))
     except GuestEnded as error:
-        raise Unsupported(str(error)) from None
+        click.echo(f"not decided: {error}", err=True)
+        return Verdict(undecided=(str(error),))
 
 
 def _for_guest(now: float) -> tuple[list[str], Path | None]:

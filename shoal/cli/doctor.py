@@ -206,8 +206,8 @@ def _guest_kernel() -> Finding:
     if (kernel := place_of(Source.chosen())).program.exists():
         return Finding("ok", f"Linux {kernel.version} plays real programs from a seed")
     if reason := why_no_build():
-        return Finding("warning", f"shoal sim cannot play real programs: {reason}")
-    return Finding("ok", "shoal sim builds it when real programs first need it, in a few minutes")
+        return Finding("warning", f"real programs cannot run on virtual time: {reason}")
+    return Finding("ok", "it is built when real programs first need it, in a few minutes")
 
 
 CHECKS: Mapping[str, Callable[[], Finding]] = {

@@ -95,8 +95,8 @@ class Engine(ABC):
         """Return the result with whether it repeats, and with all that explains it."""
 
     @abstractmethod
-    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
-        """Return the smallest scenario that fails like a played one, and its result. It has no fork left."""
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
+        """Return the smallest scenario that fails like a played one, and its result; None if none does."""
 
     @abstractmethod
     def debug(self, scenario: Scenario, seed: int) -> Verdict:
@@ -192,20 +192,26 @@ class GuestKernel(Engine):
         result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
         return self._experiment.replayed(scenario, result, self._without)
 
-    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
         from shoal.guest.shrink import GuestShrinker
 
         shrinker = GuestShrinker(self._experiment, result, live_line)
-        shrunk, self._without = shrinker.shrink(scenario), ()
-        return shrunk, self._experiment.play(shrunk, shrinker.seed)
+        if (shrunk := shrinker.shrink(scenario)) == scenario:
+            return None
+        if not (smaller := self._experiment.play(shrunk, shrinker.seed)).verdict.findings:
+            return None
+        self._without = ()
+        return shrunk, smaller
 
     def debug(self, scenario: Scenario, seed: int) -> Verdict:
         stop_s, verdict = self.options["stop_at"], Verdict(undecided=("the run was stopped",))
+        events: list[tuple[float, str]] = []
         if stop_s is None or self.options["replay"]:
             _log(f"Playing seed {seed} to its end first")
-            result = self._experiment.play(scenario, seed, without=self._without)
+            result = self._experiment.play(scenario, seed, lambda *event: events.append(event), self._without)
             if result.guest is None:
-                raise Unsupported(result.undecided[0])
+                _log(f"not decided: {result.undecided[0]}")
+                return result.verdict
             if self.options["replay"] and (difference := result.guest.difference(self.options["replay"])):
                 raise Unsupported(f"{difference}. Leave out --replay to look into this run")
             verdict = result.verdict
@@ -213,8 +219,7 @@ class GuestKernel(Engine):
             stop_s = verdict.findings[0].at
             _log(f"seed {seed} fails at {stop_s:.3f} s: {verdict.findings[0].text}")
         with self._experiment.started(scenario, seed, self._without, stop_s) as machine:
-            debug.in_guest(machine)
-        return verdict
+            return verdict + debug.in_guest(machine, events)
 
 
 def _log(text: str) -> None:

@@ -14,8 +14,9 @@ def load_for_virtual_time(file: Path, *, guest: bool = False) -> tuple[Scenario,
     """Read a scenario, and tell whether the guest kernel plays it. Raises ScenarioError, Unsupported."""
     with suppress(ScenarioError):  # if the file is wrong for the guest kernel too, the second reading says so
         scenario = load(file, simulated=True)
-        # The simulator has no other images. In a service or a step, a scenario may mean one to be missing.
-        if not guest and all(catalogue.find(one.image) for one in scenario.containers.values()):
+        # The simulator has only built-in images. A step may mean to miss its own.
+        at_start = (*scenario.containers.values(), *scenario.services.values())
+        if not guest and all(catalogue.find(one.image) for one in at_start):
             return scenario, False
     from shoal.cluster.testbed.compose import read_model  # slow to import
 

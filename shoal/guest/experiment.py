@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import queue
 import re
 import sys
 import tempfile
@@ -39,7 +38,7 @@ from shoal.node.errors import InvalidParameter
 from shoal.node.settings import converted
 from shoal.process_pool import in_order, play_seeds_on, processors_for
 from shoal.report.difference import first_difference
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import Project, without_builds
 from shoal.scenario.files.load import parse, written
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.results.guest_run import WORLD
@@ -96,7 +95,7 @@ class Experiment:
         self._files.flush()
         archives = [*boot.archives, *(one.path for one in packed), path_of(self._files)]
         self._boot = replace(boot, archives=archives, shared=built_in.shared)
-        self._model = project and project.without_builds()
+        self._model = project and without_builds(project)
         self._last: tuple[Result, Played] | None = None
 
     def close(self) -> None:
@@ -160,6 +159,10 @@ class Experiment:
             self._last = kept
         if again.guest is None:
             differs = f"The seed was played again, and that run did not end: {again.undecided[0]}."
+        elif again.guest.inputs != result.guest.inputs:  # another machine has played it
+            if again.verdict.findings:
+                return self.replayed(scenario, again, without)
+            differs = f"The seed does not fail on this machine: {again.guest.difference(result.guest.id)}."
         elif again.guest.id == result.guest.id:
             return structs.replace(result, run_log=(), guest=structs.replace(result.guest, has_repeated=True))
         else:
@@ -188,15 +191,17 @@ class Experiment:
     ) -> Generator[Result, None, None]:
         """Play the seeds, one guest on each processor, and yield their results in order."""
         if machines is not None:
-            one = partial(_elsewhere, written(scenario), json.dumps(self.model), self._cluster, os.urandom(8))
+            one = partial(
+                _elsewhere,
+                written(scenario),
+                json.dumps(self.model),
+                self._cluster,
+                self._inputs["project"],
+                os.urandom(8),
+            )
             yield from play_seeds_on(machines, one, seeds)
             return
-        free, cancelled = queue.SimpleQueue[int](), threading.Event()
-        for processor in processors_for():
-            free.put(processor)
-        pool = ThreadPoolExecutor(
-            count := free.qsize(), initializer=lambda: os.sched_setaffinity(0, {free.get()})
-        )
+        pool, cancelled = ThreadPoolExecutor(count := len(processors_for())), threading.Event()
         try:
             yield from in_order(pool, partial(self.play, scenario, cancelled=cancelled), seeds, 2 * count)
         finally:
@@ -242,6 +247,9 @@ def _on_worker(text: str, model: str, cluster: str, _command: bytes) -> Experime
     return Experiment(parse(text), cluster=cluster, model=json.loads(model))
 
 
-def _elsewhere(text: str, model: str, cluster: str, command: bytes, seed: int) -> Result:
+def _elsewhere(text: str, model: str, cluster: str, files: str, command: bytes, seed: int) -> Result:
     """Play one seed on a worker of Dask, with a kernel and images of its own."""
-    return _on_worker(text, model, cluster, command).play(parse(text), seed)
+    experiment = _on_worker(text, model, cluster, command)
+    if experiment._inputs["project"] != files:
+        raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
+    return experiment.play(parse(text), seed)

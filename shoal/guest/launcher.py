@@ -33,8 +33,8 @@ ARGUMENTS = (
 
 def main(settings: dict[str, Any]) -> None:
     """Run the kernel until it ends, or until the pipe from the host is closed."""
-    os.sched_setaffinity(0, {syscalls.current_processor()})  # one thread runs at a time; moving it is slow
     kernel = _renumber(settings["descriptors"])
+    _take_processor(settings["place"])
     is_jailed = settings["has_jail"] and not namespaces.attempt(
         lambda: _enter(_prepare(settings), settings, 0)
     )
@@ -59,6 +59,21 @@ def main(settings: dict[str, Any]) -> None:
     poll.poll()
     os.kill(child, signal.SIGKILL)
     os.waitpid(child, 0)
+
+
+def _take_processor(place: str) -> None:
+    """Stay on one processor, if possible on one without a guest. Only one thread runs, and moving it is slow."""
+    chosen = syscalls.current_processor()
+    for number in (chosen, *sorted(os.sched_getaffinity(0))):
+        lock = os.open(f"{place}/processor-{number}", os.O_WRONLY | os.O_CREAT, 0o600)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # until this process ends
+        except BlockingIOError:
+            os.close(lock)
+        else:
+            chosen = number
+            break
+    os.sched_setaffinity(0, {chosen})
 
 
 def _renumber(descriptors: list[int]) -> int:

@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, cast
@@ -71,7 +71,7 @@ class Machine:
     def __init__(self, boot: Boot, cancelled: threading.Event | None = None) -> None:
         self._boot, self._cancelled = boot, cancelled or threading.Event()
         self._left_s = float(limit(SECONDS))
-        self._heard, self._console = bytearray(), bytearray()
+        self._unsent, self._heard, self._console = bytearray(), bytearray(), bytearray()
         self._open = ExitStack()
 
     def __enter__(self) -> Machine:
@@ -90,7 +90,8 @@ class Machine:
             self._open = ours.pop_all()
         stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
         stall_us = STALLS_US[boot.seed % len(STALLS_US)] if boot.seed else 0
-        self._write(_PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, stall_us, stop_ns))
+        os.set_blocking(self._to_guest, False)
+        self._unsent += _PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, stall_us, stop_ns)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -122,13 +123,14 @@ class Machine:
             self._launcher.communicate()
 
     def send(self, message: Request) -> None:
-        """Send a message. The guest reads it when it is ready for it."""
-        self._write(framed(message))
+        """Queue a message, which goes out during `receive`."""
+        self._unsent += framed(message)
 
-    def _write(self, data: bytes) -> None:
-        with suppress(BrokenPipeError):  # `receive` tells why the guest has ended
-            while data:
-                data = data[os.write(self._to_guest, data) :]
+    def _write(self) -> None:
+        try:
+            del self._unsent[: os.write(self._to_guest, self._unsent)]
+        except BrokenPipeError:  # its console tells why the guest has ended
+            self._unsent.clear()
 
     def receive(self) -> Reply:
         """Wait for the next message. Raises GuestEnded, and Unsupported if the guest refuses its task."""
@@ -167,7 +169,11 @@ class Machine:
         poll = select.poll()
         for descriptor in (self._from_guest, console):
             poll.register(descriptor, select.POLLIN)
+        if self._unsent:
+            poll.register(self._to_guest, select.POLLOUT)
         ready = dict(poll.poll(timeouts.STEP_S * 1000))
+        if self._to_guest in ready:
+            self._write()
         self._left_s -= min(time.monotonic() - began, timeouts.GAP_S)  # a laptop may have slept
         if self._cancelled.is_set():
             raise GuestEnded("the run was interrupted")

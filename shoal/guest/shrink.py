@@ -50,9 +50,9 @@ class GuestShrinker(Shrinker):
     def _without_steps(self, scenario: Scenario) -> Scenario:
         if scenario.timeline and self._still_fails(bare := _with_steps(scenario, [])):
             return bare
-        return _with_steps(
-            scenario, self._fewest(scenario.timeline, lambda some: _with_steps(scenario, some))
-        )
+        steps = self._fewest(scenario.timeline, lambda some: _with_steps(scenario, some))
+        # Only a scenario that was played is known to fail: even one that means the same is another run.
+        return scenario if len(steps) == len(scenario.timeline) else _with_steps(scenario, steps)
 
     def _sooner(self, scenario: Scenario) -> Scenario:
         """End the run after its failure, or else after half of its time."""

@@ -204,8 +204,12 @@ def _shrink(
     from shoal.scenario.files.load import with_relative_folders, written
 
     file, drawn = engine.file, engine.as_played(scenario, result.seed)
-    shrunk, smaller = engine.shrink(drawn, result)
+    found = engine.shrink(drawn, result)
     live_line("")
+    if found is None:
+        click.echo("\nNo smaller scenario has failed in the same way.", err=is_quiet)
+        return scenario, result, engine.again(file, result)
+    shrunk, smaller = found
     into = file.with_name(f"{file.stem}.smaller.yaml")
     settings = {
         name: value for name, value in scenario.settings.items() if name not in engine.options["python"]

@@ -31,7 +31,9 @@ def impossible(scenario: model.Scenario, *, is_guest: bool = False) -> str:
     if is_guest:
         return ""
     if skews_real_programs(scenario):
-        return f"real programs keep the clock of this machine. {CLOCK_ADVICE}"
+        return (
+            f'real programs keep the clock of this machine, except with "{suggested("sim")}". {CLOCK_ADVICE}'
+        )
     return why_unavailable() if data_folders.has_data(scenario) else ""
 
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from shoal.guest.archives.cpio import Archive, Writer, cached
 from shoal.guest.kernel.build import CACHE
@@ -21,14 +22,18 @@ from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, RootTree, ro
 from shoal.node.edge.oci.bind_sources import BindSources
 from shoal.node.model.mount import MountPoint
 from shoal.node.runtime import catalogue
+from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.problems import all_programs
 from shoal.scenario.worlds.testbed import Unsupported
 
+Outcome = TypeVar("Outcome")
 BYTES_MAX = 512 << 20
-LEFT_OUT = (".git", "__pycache__", "*.smaller.yaml", "*.pcapng")
-SIGNS = {".html": b"<title>Shoal</title>", ".xml": b"(guest kernel, seed "}
-"""What the beginning of a report has."""
+PAGE = b'<head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy"'
+LEFT_OUT = (".git", "__pycache__", "*.smaller.yaml")
+SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
+"""What the beginning of a report or a capture has."""
+KEPT = ("verdict.json", "verdict.txt", "events.log")
 OF_THE_KERNEL = ("proc", "sys", "dev", "shoal")
 PACKAGE_LISTS = ("/var/lib/dpkg/status", "/var/lib/rpm", "/var/lib/pacman/local")
 
@@ -46,14 +51,18 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
     found = sorted(Path(one) for one in paths if not is_own_path(one) and os.path.exists(one))
     found = [one for one in found if one.parts[1] not in OF_THE_KERNEL]
     mounts = [MountPoint(type="bind", source=str(one), destination="/") for one in found]
-    asyncio.run(BindSources(CACHE, Path.home()).check(mounts))
+    _finished(BindSources(CACHE, Path.home()).check(mounts))
     return found
 
 
 def _is_output(kept: Path | None, path: Path) -> bool:
     """Return whether Shoal or a tool has written a path. Else each run would change the input of the next."""
-    if any(map(path.match, LEFT_OUT)) or path == kept or os.path.exists(path / "verdict.json"):
+    if any(map(path.match, LEFT_OUT)) or path == kept:
         return True
+    if path.is_dir() and not path.is_symlink():
+        inside = [*path.iterdir()]
+        is_kept = {*KEPT} <= {one.name for one in inside}
+        return is_kept or (bool(inside) and all(_is_output(kept, one) for one in inside))
     if path.suffix not in SIGNS or not path.is_file():
         return False
     with path.open("rb") as file:
@@ -106,11 +115,17 @@ def built_in(names: Iterable[str], python: Path | None, *, downloads: bool) -> B
     """Make the named images here, where their programs are, and pack them. Raises NodeError."""
     made, shared = BuiltIn(), set[str]()
     for image in (image for image in catalogue.IMAGES if image.name in names):
-        tree = asyncio.run(root_tree(image, IMAGES_CACHE, python, downloads=downloads))
+        tree = _finished(root_tree(image, IMAGES_CACHE, python, downloads=downloads))
         shared |= {bind.destination for bind in tree.binds}
         made.archives += _packed(tree)
     made.shared = sorted(shared)
     return made
+
+
+def _finished(work: Coroutine[None, None, Outcome]) -> Outcome:
+    """Run a coroutine in a thread, because the caller may be running an event loop."""
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(asyncio.run, work).result()
 
 
 def _packed(tree: RootTree) -> Iterator[Archive]:

@@ -60,7 +60,7 @@ def gather(
     scenario: Scenario, project: Project | None, cluster: str, boot: Boot, progress: Progress
 ) -> Images:
     """Get the images from the named cluster, or through a temporary one. Raises Unsupported, NodeError."""
-    needed = {one.image for one in scenario.containers.values()}
+    needed = {one.image for one in (*scenario.containers.values(), *scenario.services.values())}
     services = project.file()["services"].values() if project else ()
     needed |= {service["image"] for service in services}
     later = {program.image for _, program in all_programs(scenario)}

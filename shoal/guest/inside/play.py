@@ -14,7 +14,7 @@ from shoal.cluster.testbed.play import own_cluster, play_on
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import Device
 from shoal.guest.inside.layers import add_images, store_layers
-from shoal.guest.messages import Command, Data, Play, Played, Refused, Said, Stopped
+from shoal.guest.messages import Command, Data, Play, Played, Refused, Said, Status, Stopped
 from shoal.node.config import ConfigError
 from shoal.node.errors import NodeError
 from shoal.scenario.compose.project import Project
@@ -29,30 +29,55 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.runs import Recording, recorded_live
 
 
-class _Testbed(LiveTestbed):
-    """A live cluster whose timeline the host can stop."""
+class _Stop:
+    """Waits until the host stops the timeline, and then serves its prompt."""
 
-    load = staticmethod(lambda: 0.0)  # the guest has no other work, and runnable threads cost it no time
+    def __init__(self, device: Device, testbed: LiveTestbed, cluster: str) -> None:
+        self._device, self._testbed, self._cluster = device, testbed, cluster
+        self.is_reached = asyncio.Event()
+        self._waiting: threading.Thread | None = None
 
-    def __init__(self, device: Device, name: str, scenario: Scenario) -> None:
-        super().__init__(name, observes=not measures_throughput(scenario), is_new=True)
-        self.device, self.name = device, name
-        self.is_stopped = asyncio.Event()
+    def status(self) -> Status:
+        return self._device.status(self._origin())
 
-    def begin(self) -> None:
-        super().begin()
+    def _origin(self) -> float:
+        """Return the monotonic time at which the timeline began."""
+        return -self._testbed.since_start(0.0)
+
+    def arm(self) -> None:
+        """Begin to wait, once the timeline has begun."""
         loop = asyncio.get_running_loop()
 
         def wait() -> None:
-            self.device.wait_for_stop(self.origin)
-            loop.call_soon_threadsafe(self.is_stopped.set)
+            self._device.wait_for_stop(self._origin())
+            loop.call_soon_threadsafe(self.is_reached.set)
 
-        threading.Thread(target=wait, daemon=True).start()
+        if self._waiting is None:
+            self._waiting = threading.Thread(target=wait, daemon=True)
+            self._waiting.start()
 
-    @property
-    def origin(self) -> float:
-        """The monotonic time at which the timeline began."""
-        return -self.since_start(0.0)
+    async def serve(self, homes: dict[str, str]) -> None:
+        await self.is_reached.wait()
+        prompt, answer = Prompt(self._testbed, homes), ""
+        while True:
+            self._device.say(Stopped(self._testbed.now(), answer, self.status()))
+            command = self._device.hear()
+            assert isinstance(command, Command), "the host asks for one run"
+            try:
+                answer = await (self._capture if command.words[0] == "capture" else prompt.answer)(
+                    command.words
+                )
+            except Exception as error:  # noqa: BLE001 - the stopped run took long to get, and must outlive a command
+                answer = f"the command has failed: {error!r}"
+
+    async def _capture(self, words: tuple[str, ...]) -> str:
+        """Run `shoal capture`, and send its file."""
+        command = ("-P", "-m", "shoal", "capture", "all", "--name", self._cluster, "-w", "-", *words[1:])
+        pipe = asyncio.subprocess.PIPE
+        process = await asyncio.create_subprocess_exec(sys.executable, *command, stdout=pipe, stderr=pipe)
+        packets, said = await process.communicate()
+        self._device.say(Data(packets))
+        return said.decode(errors="replace").strip()
 
 
 def play(device: Device, asked: Play) -> None:
@@ -68,27 +93,31 @@ def play(device: Device, asked: Play) -> None:
 
 
 async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> None:
-    def emit(at: float | None, what: str) -> None:
+    testbed = LiveTestbed(name, observes=not measures_throughput(scenario), is_new=True)
+    testbed.load = lambda: 0.0  # the guest has no other work, and runnable threads cost it no time
+    stop, recording = _Stop(device, testbed, name), Recording(keeps_output=True)
+
+    def emit(at: float, what: str) -> None:
+        stop.arm()
         device.say(Said(at, what))
 
-    testbed, recording = _Testbed(device, name, scenario), Recording(keeps_output=True)
     for config in testbed.configs.values() if asked.images else ():
         if problem := add_images(config.socket_path, asked.images):
             raise Unsupported(problem)
     async with testbed:
-        prompt = asyncio.create_task(_serve_prompt(testbed, _homes(scenario, asked)))
+        prompt = asyncio.create_task(stop.serve(_homes(scenario, asked)))
         async with recorded_live(recording, scenario, name, testbed):
             result = await play_on(
                 testbed,
                 scenario,
                 lambda whole: Timeline(whole, testbed, asked.seed, emit=emit),
-                lambda what: emit(None, what),
+                lambda what: device.say(Said(None, what)),
                 asked.model,
             )
-        journal, status = recording.journal, device.status(testbed.origin)
+        journal, status = recording.journal, stop.status()
         times = recording.origin, journal.begin, journal.now
         device.say(Played(result, status, recording.printed, *times, tuple(journal.records)))
-        testbed.is_stopped.set()
+        stop.is_reached.set()
         await prompt
 
 
@@ -101,26 +130,3 @@ def _homes(scenario: Scenario, asked: Play) -> dict[str, str]:
         for service in project.services:
             containers = containers | project.containers_of(service)
     return {name: container.on for name, container in containers.items()}
-
-
-async def _serve_prompt(testbed: _Testbed, homes: dict[str, str]) -> None:
-    await testbed.is_stopped.wait()
-    device, prompt, answer = testbed.device, Prompt(testbed, homes), ""
-    while True:
-        device.say(Stopped(testbed.now(), answer, device.status(testbed.origin)))
-        command = device.hear()
-        assert isinstance(command, Command), "the host asks for one run"
-        if command.words[0] == "capture":
-            answer = await _capture(testbed, command.words[1:])
-        else:
-            answer = await prompt.answer(command.words)
-
-
-async def _capture(testbed: _Testbed, arguments: tuple[str, ...]) -> str:
-    """Run `shoal capture`, and send its file."""
-    command = ("-P", "-m", "shoal", "capture", "all", "--name", testbed.name, "-w", "-", *arguments)
-    pipe = asyncio.subprocess.PIPE
-    process = await asyncio.create_subprocess_exec(sys.executable, *command, stdout=pipe, stderr=pipe)
-    packets, said = await process.communicate()
-    testbed.device.say(Data(packets))
-    return said.decode(errors="replace").strip()

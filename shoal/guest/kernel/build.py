@@ -17,6 +17,7 @@ from shoal.node.edge.builtin_images.layers import made_once
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Failed, Unavailable
 from shoal.packages import install_command
+from shoal.suggestions import suggested
 
 CACHE = IMAGES_CACHE.with_name("guest")
 PATCH = Path(__file__).parents[1] / "patch"
@@ -65,7 +66,7 @@ def why_no_build() -> str:
     if platform.machine() != "x86_64":
         return (
             f"the guest kernel runs only on x86-64, and this machine is {platform.machine()}: "
-            "play real programs in real time, with shoal play"
+            f'play real programs in real time, with "{suggested("play")}"'
         )
     missing = [package for tool, package in TOOLS.items() if shutil.which(tool) is None]
     missing += [] if Path("/usr/include/stdio.h").exists() else ["libc6-dev"]

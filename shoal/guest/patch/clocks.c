@@ -117,6 +117,35 @@ int __wrap_get_itimerspec64(struct itimerspec64 *timer, const void __user *from)
 	return error;
 }
 
+/* Converts what is left of a wait, which the program may use for the next. */
+static struct timespec64 own_length(const struct timespec64 *time)
+{
+	struct wrong_clock *clock = clock_of(current);
+	unsigned __int128 own = (unsigned __int128)timespec64_to_ns(time) * (clock ? clock->rate : ONE) >> 32;
+
+	return ns_to_timespec64(min_t(unsigned __int128, own, KTIME_MAX));
+}
+
+int __real_put_timespec64(const struct timespec64 *time, void __user *to);
+int __wrap_put_timespec64(const struct timespec64 *time, void __user *to)
+{
+	struct timespec64 own = *time;
+
+	switch (UPT_SYSCALL_NR(&task_pt_regs(current)->regs)) {
+	case __NR_nanosleep: case __NR_clock_nanosleep: case __NR_restart_syscall: case __NR_ppoll: case __NR_pselect6:
+		own = own_length(time);
+	}
+	return __real_put_timespec64(&own, to);
+}
+
+int __real_put_itimerspec64(const struct itimerspec64 *timer, void __user *to);
+int __wrap_put_itimerspec64(const struct itimerspec64 *timer, void __user *to)
+{
+	struct itimerspec64 own = { own_length(&timer->it_interval), own_length(&timer->it_value) };
+
+	return __real_put_itimerspec64(&own, to);
+}
+
 /* Replaces what a clock has answered. `unit` is that of the fraction behind the seconds in ns, or 0. */
 static s64 reread(struct wrong_clock *clock, int id, unsigned long address, int unit)
 {

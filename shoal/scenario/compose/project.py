@@ -182,14 +182,6 @@ class Project:
             },
         }
 
-    def without_builds(self) -> dict[str, Any]:
-        """Return the model for hosts that have all images, and can neither build nor pull."""
-        services = {
-            name: _without(service, "build", "pull_policy") | {"image": self._image_of(name)}
-            for name, service in self.model["services"].items()
-        }
-        return {**self.model, "services": services}
-
     def problems(self, scenario: Scenario) -> Iterator[Problem]:
         """Yield all problems of a scenario with this project."""
         for problem in self._place_problems():
@@ -242,6 +234,16 @@ class Project:
         for key, alias, target in self._links():
             if (other := meant.setdefault((key, alias), target)) != target:
                 yield ("compose",), f'"{alias}" means both {other} and {target}: give the link another name'
+
+
+def without_builds(project: Project) -> dict[str, Any]:
+    """Return the model for hosts that have all images, and can neither build nor pull."""
+    made = project.file()["services"]
+    services = {
+        name: _without(service, "build", "pull_policy") | {"image": made[name]["image"]}
+        for name, service in project.model["services"].items()
+    }
+    return {**project.model, "services": services}
 
 
 def _hosts(project: Project, scenario: Scenario) -> list[str]:

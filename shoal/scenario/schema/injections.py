@@ -26,7 +26,7 @@ _ONE_WAY = {
     Plane.BALANCERS: Direction.OUTGOING,
 }
 GOSSIP_PORT = 7946
-CLOCK_ADVICE = "Play it with shoal sim, or skew only a host's own clock: on: [node-2], planes: [clock]"
+CLOCK_ADVICE = "Play it on virtual time, or skew only a host's own clock: on: [node-2], planes: [clock]"
 
 
 def injections(

@@ -25,7 +25,8 @@ from tests.support.session import need_command
     [
         ("containers: {one: {on: node-1}}", False),
         ("containers: {one: {on: node-1, image: python, files: .}}", False),
-        ("services: {one: {image: missing}}", False),
+        ("timeline: [{at: 1s, do: run, name: one, container: {on: node-1, image: missing}}]", False),
+        ("services: {one: {image: 'postgres:15'}}", True),
         ("containers: {one: {on: node-1, image: redis}}", True),
         ("containers: {one: {on: node-1, image: 'postgres:15'}}", True),
         ("containers: {one: {on: node-1, files: .}}", True),
@@ -52,15 +53,16 @@ def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
             (folder / name).write_text(files[name])
             os.utime(folder / name, (len(digests), len(digests)))
         digests.append(packed(folder)[0])
-    for name in ("run-1/verdict.json", "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
+    for name in (*(f"out/{one}" for one in given.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).touch()
     digest, archive = packed(folder)
     assert digests == [digest, digest]
     cpio = [need_command("busybox", "busybox-static"), "cpio", "-i", "--to-stdout", "*/b/c", "*/e"]
     assert subprocess.run(cpio, input=archive, capture_output=True, check=True).stdout == b"22333"
-    (folder / "a").write_text("2")
-    assert packed(folder)[0] != digest
+    for name in ("a", "b/verdict.json", "b/own.pcapng"):
+        (folder / name).write_text("2")
+        assert digest != (digest := packed(folder)[0])
 
 
 def test_a_guest_is_not_given_the_home_directory():
@@ -89,7 +91,7 @@ def test_a_machine_that_cannot_build_gets_the_remedy(built, monkeypatch, tmp_pat
     monkeypatch.setenv("PATH", str(tmp_path))
     assert "flex" in built()
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
-    assert "this machine is aarch64: play real programs in real time, with shoal play" in built()
+    assert "this machine is aarch64: play real programs in real time" in built()
 
 
 def test_a_source_that_does_not_serve_gets_the_remedy(built, monkeypatch, tmp_path):

@@ -34,7 +34,6 @@ def disk(keys: str) -> str:
         (DB + disk("container: web, failing: true"), "and web has none"),
         (DB + disk("node: node-1, delay: 1s"), "and node-1 has none"),
         (DB + disk("container: db, failing: true, full: true"), "either full or failing"),
-        (DB + "timeline: [{at: 1s, do: clock-skew, containers: [db], rate: 2, for: 1s}]", "keep the clock"),
     ],
 )
 def test_it_is_refused(text: str, reason: str) -> None:

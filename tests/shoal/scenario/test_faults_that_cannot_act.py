@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from shoal.cluster.testbed.play import play as play_live
+from shoal.cluster.testbed.refusals import impossible
 from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.worlds.testbed import Unsupported
 
 PROJECT = "compose: compose.yaml\n"
 PYTHON = "containers: {db: {on: node-2, image: python}}\n"
@@ -28,11 +31,6 @@ def chaos(kinds: str) -> str:
         (REDIS + step("do: disk, node: node-2, delay: 1s"), "and node-2 has none"),
         (ALPINE + step("do: disk, container: db, full: true"), "and db has none"),
         (PYTHON + step("do: disk, node: node-1, full: true"), "and node-1 has none"),
-        (PROJECT + step("do: clock-skew, containers: [db], offset: 1h"), "real programs keep the clock"),
-        (PROJECT + step("do: clock-skew, containers: [db], planes: [clock], rate: 2"), "real programs keep"),
-        (PROJECT + step("do: clock-skew, on: [node-2], rate: 2"), "real programs keep the clock"),
-        (PROJECT + chaos("kill, clock-skew"), "real programs keep the clock"),
-        (REDIS + step("do: clock-skew, offset: 1h"), "real programs keep the clock"),
         (PYTHON + step("do: clock-skew"), "it does nothing: add rate or offset"),
         (step("do: partition, groups: [[node-1], [node-2]], planes: [names]"), "goes to no other node"),
         (step("do: name-server-silent, on: [node-1], peers: [node-2]"), "goes to no other node"),
@@ -48,6 +46,23 @@ def test_it_is_refused(text: str, reason: str) -> None:
         parse(f"title: t\n{text}")
     assert reason in str(refusal.value)
     assert "shoal sim" not in str(refusal.value), "no world can play it"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        PROJECT + step("do: clock-skew, containers: [db], offset: 1h"),
+        PROJECT + step("do: clock-skew, containers: [db], planes: [clock], rate: 2"),
+        PROJECT + step("do: clock-skew, on: [node-2], rate: 2"),
+        PROJECT + chaos("kill, clock-skew"),
+        REDIS + step("do: clock-skew, offset: 1h"),
+    ],
+)
+def test_only_the_guest_kernel_gives_real_programs_a_wrong_clock(text: str) -> None:
+    scenario = parse(f"title: t\n{text}")
+    with pytest.raises(Unsupported, match="real programs keep the clock"):
+        play_live(scenario)
+    assert not impossible(scenario, is_guest=True)
 
 
 @pytest.mark.parametrize(

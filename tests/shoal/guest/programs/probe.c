@@ -2,6 +2,7 @@
 #include <cpuid.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -38,6 +39,8 @@ static void waited(const char *how)
 	printf("waited %s %ld\n", how, time(NULL));
 }
 
+static void ignore(int number) {}
+
 int main(int count, char **words)
 {
 	pthread_t threads[4];
@@ -48,6 +51,7 @@ int main(int count, char **words)
 	long number;
 
 	setlinebuf(stdout);
+	signal(SIGALRM, ignore);
 	for (long i = 0; i < 4; i++)
 		pthread_create(&threads[i], NULL, race, (void *)('a' + i));
 	while (count > 1 && !flag)
@@ -58,7 +62,9 @@ int main(int count, char **words)
 	__cpuid(1, a, b, c, d);
 	printf("luck %s %lx %p %llu\nrdrand %d\n", order, number, (void *)&end, __rdtsc(), !!(c & bit_RDRND));
 	for (int timer = timerfd_create(CLOCK_MONOTONIC, 0), epoll = epoll_create(1);;) {
-		sleep(1);
+		ualarm(100000, 0);
+		for (end = (struct timespec){ 1, 0 }; nanosleep(&end, &end);) /* a signal interrupts it */
+			;
 		waited("sleep");
 		poll(NULL, 0, 1000);
 		waited("poll");
