@@ -62,7 +62,7 @@ def main(settings: dict[str, Any]) -> None:
 
 
 def _take_processor(place: str) -> None:
-    """Stay on one processor, if possible on one without a guest. Only one thread runs, and moving it is slow."""
+    """Stay on one processor, if possible a free one. Only one thread runs, and moving it is slow."""
     chosen = syscalls.current_processor()
     for number in (chosen, *sorted(os.sched_getaffinity(0))):
         lock = os.open(f"{place}/processor-{number}", os.O_WRONLY | os.O_CREAT, 0o600)

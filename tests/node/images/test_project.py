@@ -95,7 +95,7 @@ def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Pa
     assert 'no container "web-3"' in play(step.replace("web-2", "web-3"))
     assert "share the volume data" in play("place: {job: node-2}")
     assert 'there is no service "wbe"' in play("place: {wbe: node-2}")
-    assert "a Compose project has real programs" in sh("fails shoal sim s.yaml", tmp_path)
+    assert 'there is no service "wbe"' in sh("fails shoal sim s.yaml", tmp_path)
 
 
 @pytest.mark.parametrize(

@@ -30,6 +30,7 @@ from tests.support.session import need_command
         ("containers: {one: {on: node-1, image: redis}}", True),
         ("containers: {one: {on: node-1, image: 'postgres:15'}}", True),
         ("containers: {one: {on: node-1, files: .}}", True),
+        ("timeline: [{at: 3s, do: store-member-lost, for: 1s}]", True),
     ],
 )
 def test_the_guest_plays_what_the_simulator_cannot(tmp_path, text, is_guest):

@@ -87,11 +87,11 @@ def test_a_scenario_shows_only_folders_beside_it(file: Path, folder: str, reason
         ("cap_add: [NET_ADMIN]", 3, "capabilities have no effect"),
     ],
 )
-def test_a_simulation_refuses_real_programs_with_their_line(
+def test_the_page_of_a_simulation_refuses_real_programs_with_their_line(
     file: Path, lines: str, line: int, reason: str
 ) -> None:
     file.write_text(f"title: x\ncontainers:\n  one: {{on: node-1, {lines}}}\n")
-    told = CliRunner().invoke(shoal, ["sim", str(file)], standalone_mode=False)
+    told = CliRunner().invoke(shoal, ["web", str(file)], standalone_mode=False)
     assert told.return_value == 2
     assert f"{file}, line {line}, column " in told.stderr.replace("\n", " ")
     assert reason in " ".join(told.stderr.split())
