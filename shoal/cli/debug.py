@@ -45,7 +45,7 @@ def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict
             click.echo(f"\nseed {seed} fails here: {failures[0].text}")
         click.echo(f"\nThe simulation is paused at {testbed.now():.3f} s. Commands:\n{HELP}quit")
         prompt = Prompt(testbed, {name: container.on for name, container in scenario.containers.items()})
-        while words := _typed(testbed.now()):  # it blocks the event loop on purpose
+        while words := _typed(testbed.now(), f"{HELP}quit"):  # it blocks the event loop on purpose
             click.echo(await prompt.answer(words))
 
     until = failures[0].at if failures else math.inf if stop_s is None else stop_s
@@ -53,11 +53,11 @@ def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict
     return verdict
 
 
-def in_guest(machine: Machine, events: Sequence[tuple[float, str]]) -> Verdict:
+def in_guest(machine: Machine, events: Sequence[tuple[float, str]], verdict: Verdict) -> Verdict:
     """Show the run of a guest until it stops or ends, and open the prompt. Raises Unsupported.
 
-    ``events`` are those of an earlier run of the seed, if there was one. The verdict is undecided if this run
-    is another, or reaches a limit.
+    ``events`` and ``verdict`` are those of an earlier run of the seed, if there was one. The verdict that is
+    returned is undecided if this run is another, or reaches a limit.
     """
     from shoal.guest.machine import GuestEnded
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
@@ -69,8 +69,9 @@ def in_guest(machine: Machine, events: Sequence[tuple[float, str]]) -> Verdict:
                 case Said(at, what):
                     click.echo(what if at is None else moment(at, what))
                     seen += [] if at is None else [(at, what)]
-                case Played():
-                    click.echo("The run is over.")
+                case Played(result):
+                    verdict = result.verdict
+                    click.echo(f"The run is over: {verdict.word.upper()}")
                 case Data(packets) if file is not None and packets:
                     _write(file, packets)
                 case Stopped(at, answer, status):
@@ -81,18 +82,21 @@ def in_guest(machine: Machine, events: Sequence[tuple[float, str]]) -> Verdict:
                     click.echo(answer)
                     has_stopped, (words, file) = True, _for_guest(at)
                     if not words:
-                        return Verdict(undecided=(doubt,) if doubt else ())
+                        return verdict + Verdict(undecided=(doubt,) if doubt else ())
                     machine.send(Command(tuple(words)))
     except GuestEnded as error:
-        click.echo(f"not decided: {error}", err=True)
-        return Verdict(undecided=(str(error),))
+        return Verdict(verdict.findings, (str(error),))
 
 
 def _for_guest(now: float) -> tuple[list[str], Path | None]:
     """Read a command. Return it, and the file that it may write: the guest itself names none."""
-    while (words := _typed(now))[:1] == ["capture"]:
+    while (words := _typed(now, f"{HELP}{CAPTURE}quit"))[:1] == ["capture"]:
         try:
-            return ["capture", "--for", f"{TIME.convert(words[2], None, None)}s", *words[3:]], Path(words[1])
+            lasts, file = TIME.convert(words[2], None, None), Path(words[1])
+            file.touch()  # a capture costs virtual time
+            return ["capture", "--for", f"{lasts}s", *words[3:]], file
+        except OSError as error:
+            click.echo(f"cannot write {words[1]}: {error.strerror}")
         except (IndexError, click.BadParameter):
             click.echo("name a file and a time: capture lost.pcapng 2s port 5432")
     return words, None
@@ -105,7 +109,7 @@ def _write(file: Path, packets: bytes) -> None:
         click.echo(f"cannot write {file}: {error.strerror}")
 
 
-def _typed(now: float) -> list[str]:
+def _typed(now: float, commands: str) -> list[str]:
     """Read the words of a command; none for "quit" and at the end of the input."""
     while True:
         try:
@@ -115,5 +119,7 @@ def _typed(now: float) -> list[str]:
         except ValueError as error:  # an unclosed quote
             click.echo(str(error))
             continue
-        if words := words[1:] if words[:1] == ["docker"] else words:
+        if words == ["help"]:
+            click.echo(commands)
+        elif words := words[1:] if words[:1] == ["docker"] else words:
             return [] if words[0] in ("quit", "exit") else words

@@ -190,7 +190,7 @@ def _limits() -> Finding:
 
 
 def _disks() -> Finding:
-    gap = "real programs get no power failures and no disk faults"
+    gap = "on a live cluster, real programs get no power failures and no disk faults"
     if reason := why_unavailable():
         return Finding("warning", f"{gap}: {reason}")
     try:

@@ -204,7 +204,7 @@ class GuestKernel(Engine):
         return shrunk, smaller
 
     def debug(self, scenario: Scenario, seed: int) -> Verdict:
-        stop_s, verdict = self.options["stop_at"], Verdict(undecided=("the run was stopped",))
+        stop_s, verdict = self.options["stop_at"], Verdict(undecided=("the run was left before its end",))
         events: list[tuple[float, str]] = []
         if stop_s is None or self.options["replay"]:
             _log(f"Playing seed {seed} to its end first")
@@ -219,7 +219,10 @@ class GuestKernel(Engine):
             stop_s = verdict.findings[0].at
             _log(f"seed {seed} fails at {stop_s:.3f} s: {verdict.findings[0].text}")
         with self._experiment.started(scenario, seed, self._without, stop_s) as machine:
-            return verdict + debug.in_guest(machine, events)
+            verdict = debug.in_guest(machine, events, verdict)
+        for reason in verdict.undecided:
+            _log(f"not decided: {reason}")
+        return verdict
 
 
 def _log(text: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import select
 import struct
 import subprocess
@@ -188,7 +189,7 @@ class Machine:
 
     def _why_ended(self) -> str:
         text = self._console.decode(errors="replace")
-        if "out of memory" in text.lower() or "deadlocked on memory" in text:
+        if re.search("[Oo]ut of memory|deadlocked on memory|unpacking failed: write error", text):
             return f"the guest has used its {self._boot.memory_mb} MB of memory: raise {MEMORY}"
         lines = text.partition("Kernel panic - not syncing: Attempted")[0].splitlines()
         lines = [line.strip() for line in lines if line.strip() and "umid" not in line]

@@ -64,7 +64,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     if more := result.troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
     if result.guest is not None:
-        yield from filter(None, (NO_LATENCIES, result.guest.warning))
+        yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
     yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
 
 
@@ -196,8 +196,6 @@ def failure(result: Result, replay: str) -> Iterator[str]:
             yield _line(line)
     if result.replay_differs:
         yield result.replay_differs
-    elif result.guest is not None and result.guest.has_repeated:
-        yield f"The seed has repeated: the same {result.guest.calls:,} system calls, and the same output."
     yield f"Play it again: {replay}"
     if result.versions:
         yield f"This needs the same versions: {result.versions}"

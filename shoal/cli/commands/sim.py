@@ -202,6 +202,7 @@ def _shrink(
 
     from shoal.report.messages import text
     from shoal.scenario.files.load import with_relative_folders, written
+    from shoal.scenario.schema.planned import length_of
 
     file, drawn = engine.file, engine.as_played(scenario, result.seed)
     found = engine.shrink(drawn, result)
@@ -216,6 +217,7 @@ def _shrink(
     }
     into.write_text(written(with_relative_folders(replace(shrunk, settings=settings), file.parent)))
     steps = f"{len(shrunk.timeline)} of {len(drawn.timeline)} steps"
+    steps += f", and lasts {length_of(shrunk):g} of {length_of(drawn):g} s" if smaller.guest else ""
     click.echo(f"\nThe smallest scenario that fails has {steps}. It is in {into}.", err=is_quiet)
     for line in text(smaller) if result.messages else ():
         click.echo(line, err=is_quiet)

@@ -25,6 +25,7 @@ TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "
 """The package of each program that the build needs."""
 OBJECTS = 850
 """About how many files are compiled."""
+QUARTERS = range(OBJECTS // 4, OBJECTS * 7 // 8, OBJECTS // 4)
 FREE_BYTES = 2_500_000_000
 FAST_FROM = 6, 16
 """From this version on, user-mode Linux can intercept system calls with seccomp instead of ptrace."""
@@ -97,6 +98,7 @@ def kernel(progress: Progress, *, downloads: bool, source: Source | None = None)
         shutil.copy(tree / "linux", folder)
         (folder / "version").write_text(".".join(map(str, version_of(tree))))
         shutil.rmtree(work)
+        progress.log("The guest kernel is built.")
 
     made_once(found.folder, build)
     return found
@@ -153,7 +155,8 @@ def _make(tree: Path, progress: Progress, *arguments: str) -> None:
     ) as make:
         for line in make.stdout or ():
             lines.append(line)
-            compiled += line.startswith("  CC ")
+            if line.startswith("  CC ") and (compiled := compiled + 1) in QUARTERS:
+                progress.log(f"{compiled / OBJECTS:.0%} of the kernel are compiled")  # a file shows no bar
             progress.bar("Building the guest kernel", min(0.99, compiled / OBJECTS))
     if make.returncode:
         (log := CACHE / "failed-build.log").write_text("".join(lines))

@@ -6,6 +6,7 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from shoal.node.chaos.durations import parse_duration
 from shoal.scenario.worlds.testbed import Testbed
 
 LOG_LINES = 50
@@ -14,7 +15,7 @@ ps                          the containers
 logs NAME                   what a container has printed
 exec NAME COMMAND ...       run a command in a container
 inspect NAME                the details of a container
-sleep SECONDS               advance virtual time
+sleep TIME                  advance virtual time
 """
 
 
@@ -36,10 +37,10 @@ class Prompt:
             "inspect": self._inspect,
         }
         if verb not in commands:
-            return HELP
+            return f'there is no command "{verb}": type help'
         if verb not in ("ps", "sleep") and (not arguments or arguments[0] not in self._homes):
             return f"name one of the containers: {', '.join(self._homes)}"
-        return (await commands[verb](arguments)).rstrip("\n")
+        return (await commands[verb](arguments)).replace("\r\n", "\n").rstrip("\n")
 
     async def _ps(self, _arguments: list[str]) -> str:
         lines = []
@@ -51,11 +52,11 @@ class Prompt:
 
     async def _sleep(self, arguments: list[str]) -> str:
         try:
-            seconds = float(arguments[0])
+            seconds = parse_duration(arguments[0], ("", "ms", "s", "m", "h"))
         except (IndexError, ValueError):
             seconds = math.nan
         if not 0 <= seconds < math.inf:
-            return "say how many seconds: sleep 0.5"
+            return "say how long: sleep 0.5s"
         await self._testbed.sleep_until(self._testbed.now() + seconds)
         return ""
 
@@ -65,9 +66,12 @@ class Prompt:
 
     async def _execute(self, arguments: list[str]) -> str:
         name, *command = arguments
-        outcome = await self._testbed.execute(self._homes[name], name, tuple(command) or ("sh", "-c", ""))
+        if not command:
+            return f"name a command: exec {name} ls /"
+        outcome = await self._testbed.execute(self._homes[name], name, tuple(command))
         return outcome.text if outcome.code == 0 else f"{outcome.text}(exit code {outcome.code})"
 
     async def _inspect(self, arguments: list[str]) -> str:
         name = arguments[0]
-        return (await self._testbed.request(self._homes[name], "GET", f"/containers/{name}/json")).text
+        outcome = await self._testbed.request(self._homes[name], "GET", f"/containers/{name}/json")
+        return json.dumps(json.loads(outcome.text), indent=2) if outcome.code == 200 else outcome.text

@@ -45,6 +45,12 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
         forced = f"the thread {self.first_forced}, had to be preempted by force, so this run may not repeat"
         return forced if self.forced else ""
 
+    @property
+    def confirmation(self) -> str:
+        """That the run has repeated, or ""."""
+        same = f"the seed has repeated: the same {self.calls:,} system calls, and the same output"
+        return same if self.has_repeated else ""
+
     def difference(self, wanted: str) -> str:
         """Return why this run is not the one with the id ``wanted``, or ""."""
         if wanted == self.id:

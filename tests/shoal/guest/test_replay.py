@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 import shoal
+from shoal.scenario.files.load import load
 from tests.shoal.guest.scenarios import LANGUAGES, LOCK, RACE, SKEW, SMALL
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
@@ -74,7 +75,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     said = sh("fails shoal sim skewed.yaml --keep app/kept --report app/it.html --junit app/it.xml")
     assert re.search(r"touched [\d,]+ clock readings", said)
     assert "FAILED: A lock with leases (guest kernel, seed 0" in said
-    assert "The seed has repeated" in said
+    assert "the seed has repeated" in said
     assert "latencies and rates mean nothing" in (sh.folder / "app/it.html").read_text()
     assert "<failure" in (sh.folder / "app/it.xml").read_text()
     assert "FAILED" in sh("fails shoal judge app/kept")
@@ -101,9 +102,9 @@ def test_a_race_is_shrunk_and_replays(sh):
     assert "The smallest scenario that fails has 0 of 2 steps" in said
     again = re.search("Play it: .*shoal sim (.*)", said)[1]
     assert shlex.split(again)[0] == "it.smaller.yaml"
+    assert load(sh.folder / "it.smaller.yaml").lasts < 4
     for _ in range(2 * RUNS):
-        replay = sh.sim(again, 1)
-        assert (replay["undecided"], replay["lasted_s"] < 4) == ([], True)
+        assert sh.sim(again, 1)["undecided"] == []
 
 
 def test_the_prompt_looks_into_the_same_run(sh):
