@@ -6,7 +6,7 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from shoal.node.chaos.durations import parse_duration
+from shoal.node.model.times import parse_duration
 from shoal.scenario.worlds.testbed import Testbed
 
 LOG_LINES = 50
