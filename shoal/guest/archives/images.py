@@ -144,8 +144,8 @@ def _add(images: Images, name: str, identity: str, unpacker: _Unpacker) -> None:
     if description.base:
         images.built_in.add(description.base)
     if (reference := parse_reference(name)).digest:
-        name = images.renamed[name] = f"{reference.repository}:{reference.digest.replace(':', '-')}"
-    images.stored.append(Image((name,), document))
+        images.renamed[name] = f"{reference.repository}:{reference.digest.replace(':', '-')}"
+    images.stored.append(Image((images.renamed.get(name, name),), document))
 
 
 @dataclass(slots=True)
