@@ -60,7 +60,8 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
     with claimed.held:
         cluster = layout(options, claimed.block)
         cluster.make_directory()
-        return supervise(cluster, "shoal.cluster.live.supervisor", progress, claimed.held.fileno())
+        module, owner = "shoal.cluster.live.supervisor", os.getpid() if options.temporary else None
+        return supervise(cluster, module, progress, claimed.held.fileno(), owner=owner)
 
 
 def remove_dead_cluster(name: str) -> None:
@@ -75,10 +76,15 @@ def remove_dead_cluster(name: str) -> None:
         stop(name)
 
 
-def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> Cluster:
-    """Run ``module`` as the supervisor, passing it the descriptors ``held``; wait until nodes are ready."""
+def supervise(
+    cluster: Cluster, module: str, progress: Progress, *held: int, owner: int | None = None
+) -> Cluster:
+    """Run ``module`` as the supervisor, passing it the descriptors ``held``; wait until nodes are ready.
+
+    The cluster ends with the process ``owner``, if there is one.
+    """
     cluster.save()
-    supervisor, changes = _spawn(cluster, module, held)
+    supervisor, changes = _spawn(cluster, module, held, owner)
     _supervisors.append(supervisor)
     try:
         return _wait_ready(cluster.name, identify(supervisor.pid), changes, progress)
@@ -89,7 +95,9 @@ def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> 
         os.close(changes)
 
 
-def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subprocess.Popen[bytes], int]:
+def _spawn(
+    cluster: Cluster, module: str, held: tuple[int, ...], owner: int | None
+) -> tuple[subprocess.Popen[bytes], int]:
     """Spawn the supervisor; return it, and a pipe that it writes to when the cluster's record changes.
 
     SSL_CERT_FILE stops aiohttp from loading the system's CA certificates on import, which takes a tenth of
@@ -101,7 +109,7 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
     log = cluster.directory / "supervisor.log"
     with log.open("ab") as output:
         supervisor = subprocess.Popen(  # noqa: S603 - our own module, and a checked name
-            [sys.executable, "-P", "-m", module, cluster.name, str(writer)],
+            [sys.executable, "-P", "-m", module, cluster.name, str(writer), *([str(owner)] if owner else [])],
             env={
                 **os.environ,
                 MARKER: str(cluster.directory),

@@ -112,6 +112,8 @@ class Experiment:
         cancelled: threading.Event | None = None,
     ) -> Iterator[Machine]:
         """Start a guest that plays a seed. ``without`` forks the run, and ``stop_s`` opens its prompt."""
+        if seed >> 64:
+            raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
         with Machine(replace(self._boot, seed=seed, stop_s=stop_s), cancelled) as machine:
             machine.send(structs.replace(self._request(scenario, without), seed=seed))
             yield machine

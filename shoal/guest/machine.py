@@ -92,7 +92,7 @@ class Machine:
         stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
         stall_us = STALLS_US[boot.seed % len(STALLS_US)] if boot.seed else 0
         os.set_blocking(self._to_guest, False)
-        self._unsent += _PLAN.pack(boot.seed % (1 << 64), len(boot.archives), STEP_NS, stall_us, stop_ns)
+        self._unsent += _PLAN.pack(boot.seed, len(boot.archives), STEP_NS, stall_us, stop_ns)
         return self
 
     def __exit__(self, *_: object) -> None:

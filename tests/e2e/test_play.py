@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.engine_client import Engine
-from shoal.cluster.processes import is_stopped, send_signal
+from shoal.cluster.processes import is_stopped, marked_processes, send_signal
 from shoal.cluster.record import Cluster, NodeEntry, cluster_names, existing
 from shoal.cluster.testbed import play as live
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -223,3 +223,17 @@ def test_the_image_python_is_the_environment_that_the_user_names(tmp_path: Path)
     played = subprocess.run([*command, "--json"], capture_output=True, text=True, check=False)
     assert played.returncode == 0, played.stdout + played.stderr
     assert json.loads(played.stdout)["steps"][0]["said"] == f"{tmp_path}/own ['own', 'own.yaml']\n"
+
+
+def test_a_cluster_of_its_own_ends_with_a_player_that_is_killed(lab_home: Path, tmp_path: Path) -> None:
+    (tmp_path / "long.yaml").write_text("title: Long\nnodes: 1\nlasts: 10m")
+    command = [sys.executable, "-m", "shoal", "play", str(tmp_path / "long.yaml")]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as player:
+        try:
+            assert player.stdout is not None
+            assert "the scenario begins" in player.stdout.readline()
+            cluster = existing(f"play-{player.pid}")
+        finally:
+            player.kill()
+    wait_until(lambda: not cluster.directory.exists(), why="the cluster does not delete itself")
+    wait_until(lambda: not marked_processes(cluster.directory), why="its processes do not end")

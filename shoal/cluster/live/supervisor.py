@@ -16,6 +16,7 @@ import asyncio
 import contextlib
 import gc
 import os
+import select
 import selectors
 import signal
 import sys
@@ -24,6 +25,7 @@ from typing import TYPE_CHECKING
 
 from shoal import timeouts
 from shoal.cluster.command import Command
+from shoal.cluster.lifecycle import delete
 from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed
@@ -34,6 +36,7 @@ from shoal.cluster.live.swarm_stores import SwarmStores
 from shoal.cluster.log_files import bound_logs
 from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
+from shoal.linux.syscalls import pidfd_open
 
 if TYPE_CHECKING:
     from shoal.node.edge.process import Supervision
@@ -277,13 +280,30 @@ class Supervisor:
 
 
 def main() -> int:
-    """Run the supervisor: python -m shoal.cluster.live.supervisor NAME PIPE"""
+    """Run the supervisor: python -m shoal.cluster.live.supervisor NAME PIPE [OWNER]
+
+    A temporary cluster has a process as its OWNER. If that is killed, the cluster ends and deletes itself.
+    """
     cluster = load(sys.argv[1])
     if cluster is None:
         print(f'there is no record of cluster "{sys.argv[1]}"', file=sys.stderr)
         return 1
     os.chdir("/")
-    return Supervisor(cluster, int(sys.argv[2])).run()
+    supervisor = Supervisor(cluster, int(sys.argv[2]))
+    if not sys.argv[3:]:
+        return supervisor.run()
+    code = 0
+    try:
+        owner = pidfd_open(int(sys.argv[3]))
+    except ProcessLookupError:
+        pass
+    else:
+        supervisor.selector.register(owner, selectors.EVENT_READ, lambda: signal.raise_signal(signal.SIGTERM))
+        code = supervisor.run()
+        if not select.select([owner], [], [], 0)[0]:
+            return code  # the owner may want to read the logs
+    delete(cluster.directory)
+    return code
 
 
 if __name__ == "__main__":
