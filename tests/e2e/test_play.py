@@ -236,4 +236,4 @@ def test_a_cluster_of_its_own_ends_with_a_player_that_is_killed(lab_home: Path, 
         finally:
             player.kill()
     wait_until(lambda: not cluster.directory.exists(), why="the cluster does not delete itself")
-    wait_until(lambda: not marked_processes(cluster.directory), why="its processes do not end")
+    wait_until(lambda: not [*marked_processes(cluster.directory)], why="its processes do not end")
