@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import select
-import shutil
 import signal
 import socket
 import ssl
 import subprocess
 import sys
-import threading
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -20,6 +17,7 @@ from typing import Any, Literal
 
 from shoal import timeouts
 from shoal.cluster.address_blocks import claim
+from shoal.cluster.deletion import delete
 from shoal.cluster.layout import ClusterOptions, layout
 from shoal.cluster.processes import (
     MARKER,
@@ -259,43 +257,3 @@ def _left(cluster: Cluster | None, directory: Path) -> list[ProcessIdentity]:
     everything = {process.pid: process for process in recorded if process is not None and alive(process)}
     everything |= {process.pid: process for process in marked_processes(directory)}
     return list(everything.values())
-
-
-def delete(directory: Path) -> None:
-    """Delete the directory of a cluster. Raises ClusterError if files are left.
-
-    Files that a container user such as www-data wrote are owned by a subordinate UID (/etc/subuid). Without
-    root, only a keeper can delete them, because its user namespace maps those UIDs.
-    """
-    with contextlib.suppress(RecursionError):  # rmtree recurses only 1,000 levels deep
-        shutil.rmtree(directory, ignore_errors=True)
-    if not directory.exists():
-        return
-    import asyncio  # slow to import, and needed only here
-
-    reasons: list[str] = []
-    work = threading.Thread(target=lambda: reasons.append(asyncio.run(_delete_by_keeper(directory))))
-    work.start()  # in a thread, because the caller may be running an event loop
-    work.join()
-    if directory.exists():
-        why = f" ({reasons[0]})" if reasons and reasons[0] else ""
-        raise ClusterError(f"files of containers are left{why}: sudo rm -r {directory}")
-
-
-async def _delete_by_keeper(directory: Path) -> str:
-    """Delete a directory from a keeper's user namespace; return the error message, or ""."""
-    from shoal.node.edge.keeper.requests import FileRequests
-    from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-    from shoal.node.errors import NodeError
-
-    try:
-        keeper = await KeeperClient.start(directory)
-    except (NodeError, OSError) as error:
-        return str(error)
-    try:
-        await keeper.ask(FileRequests.delete, str(directory))
-    except KeeperError as error:
-        return str(error)
-    finally:
-        keeper.close()
-    return ""

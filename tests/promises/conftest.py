@@ -108,7 +108,7 @@ class Place:
 @pytest.fixture
 def place():
     """A short path, for sockets lie in it."""
-    from shoal.cluster.lifecycle import delete
+    from shoal.cluster.deletion import delete
 
     path = Path(tempfile.mkdtemp(prefix="shoal-"))
     yield Place(path)

@@ -20,5 +20,5 @@ traffic:
     add: "add {value}"
     read: read
     recovery: 60s
-    settle: 10s
+    settle: 30s
 timeline: [{at: 0s, do: wait, until: enough=yes}, {at: 1s, do: kill, nodes: all, for: 1s}]

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING
 
 from shoal import timeouts
 from shoal.cluster.command import Command
-from shoal.cluster.lifecycle import delete
+from shoal.cluster.deletion import delete
 from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed

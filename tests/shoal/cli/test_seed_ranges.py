@@ -9,6 +9,7 @@ from unittest import mock
 import pytest
 from click.testing import CliRunner, Result
 
+from shoal.cli import engines  # noqa: F401 - if first imported under a mock, it would keep that mock
 from shoal.cli.main import shoal
 from shoal.cli.seed_ranges import parse_seeds
 from shoal.course.load import find
@@ -18,7 +19,7 @@ from tests.shoal.maelstrom.runs import PROGRAMS
 SCENARIO = Path(__file__).parents[3] / "examples" / "partition.yaml"
 MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
 WITH_SEED = {
-    f"sim {SCENARIO}": "shoal.simulator.explore.explore",
+    f"sim {SCENARIO}": "shoal.cli.engines.explore",
     "incident run stale-dns": "shoal.simulator.explore.explore",
     MAELSTROM: "shoal.maelstrom.play.play_many",
 }

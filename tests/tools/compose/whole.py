@@ -103,12 +103,11 @@ def has_few_rights(project: Project) -> str:
 
 
 def lacks_nothing(project: Project) -> str:
-    """The doctor misses only what needs systemd or FUSE, and containers have users besides root."""
+    """The doctor misses only what needs systemd, FUSE or a compiler. Containers have several users."""
     said = inside(project, "shoal doctor")
     troubles = [line for line in said.splitlines() if re.search(r"\b(warning|missing)\b", line)]
-    project.expect(
-        all("limits" in line or "fuse" in line for line in troubles), "the doctor is content", said
-    )
+    known = re.compile(r"limits|fuse|guest kernel .* needs more tools")
+    project.expect(all(map(known.search, troubles)), "the doctor is content", said)
     shows(project, inside(project, "docker run --rm --user 999 alpine id -u"), r"\A999\n\Z")
     version = re.findall(r"etcd Version: (\d+)\.(\d+)\.(\d+)", inside(project, "etcd --version"))[0]
     project.expect(tuple(map(int, version)) >= (3, 5, 6), "etcd has no known data loss", version)

@@ -1,0 +1,50 @@
+"""Deletes the directory of a cluster, with the files of its containers' users."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import threading
+from pathlib import Path
+
+from shoal.cluster.record import ClusterError
+
+
+def delete(directory: Path) -> None:
+    """Delete the directory of a cluster. Raises ClusterError if files are left.
+
+    Files that a container user such as www-data wrote are owned by a subordinate UID (/etc/subuid). Without
+    root, only a keeper can delete them, because its user namespace maps those UIDs.
+    """
+    with contextlib.suppress(RecursionError):  # rmtree recurses only 1,000 levels deep
+        shutil.rmtree(directory, ignore_errors=True)
+    if not directory.exists():
+        return
+    import asyncio  # slow to import, and needed only here
+
+    reasons: list[str] = []
+    work = threading.Thread(target=lambda: reasons.append(asyncio.run(_delete_by_keeper(directory))))
+    work.start()  # in a thread, because the caller may be running an event loop
+    work.join()
+    if directory.exists():
+        why = f" ({reasons[0]})" if reasons and reasons[0] else ""
+        raise ClusterError(f"files of containers are left{why}: sudo rm -r {directory}")
+
+
+async def _delete_by_keeper(directory: Path) -> str:
+    """Delete a directory from a keeper's user namespace; return the error message, or ""."""
+    from shoal.node.edge.keeper.requests import FileRequests
+    from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
+    from shoal.node.errors import NodeError
+
+    try:
+        keeper = await KeeperClient.start(directory)
+    except (NodeError, OSError) as error:
+        return str(error)
+    try:
+        await keeper.ask(FileRequests.delete, str(directory))
+    except KeeperError as error:
+        return str(error)
+    finally:
+        keeper.close()
+    return ""
