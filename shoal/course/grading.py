@@ -20,7 +20,8 @@ from shoal.course.answer_script import AnswerScript
 from shoal.course.grade import Grade, Mark, marks, unchecked
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LabFile
-from shoal.course.program_checks import ProgramChecks, choice_of, limits_here
+from shoal.course.program_checks import ProgramChecks
+from shoal.course.student_program import choice_of, limits_here
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, pairs_of
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.launcher import NoStart

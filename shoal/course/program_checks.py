@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
-from pathlib import Path
 
 import msgspec
 
@@ -18,17 +16,16 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
 from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.network import Latency
-from shoal.maelstrom.play import BROKEN, FLOOD, QUIET, Watch, play
-from shoal.maelstrom.programs.choose import Choice, find_interpreter
+from shoal.maelstrom.play import play
+from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.questions import SILENT, WRONG
 from shoal.maelstrom.result import Result
+from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, Watch
 from shoal.maelstrom.script import step_name
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
 from shoal.report.difference import first_difference
-from shoal.simulator.kernel.fork_server import fork_server
 
-LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
     "requests": "clients could send {:.0f} requests",
@@ -38,24 +35,6 @@ MEASURES = {
     "messages_of_one_node": "one node sent {:.0f} messages to the others",
     "spread_s": "a value took {:.2f} s to reach all nodes",
 }
-
-
-def choice_of(program: Path) -> Choice:
-    """Choose how to run a student's program, by its file extension. Raises NoStart.
-
-    The shebang is ignored, because a student must not choose what starts outside the jail.
-    """
-    command = (str(program.absolute()),)
-    if program.suffix == ".py":
-        return Choice("python", sys.executable, command)
-    if program.suffix == ".js":
-        return Choice("javascript", find_interpreter("", "javascript"), command)
-    return Choice("", "", command)
-
-
-def limits_here() -> Limits | None:
-    """Return the limits for a student's program; None if this machine cannot create jails."""
-    return None if "files" in fork_server(sys.executable).missing else LIMITS
 
 
 def play_run(

@@ -12,6 +12,8 @@ SEEDS = 10**9
 ANSWERS = "answers.yaml"
 STUDENT = "student.yaml"
 SCRIPT = "answer.sh"
+LANGUAGES = ("python", "javascript")
+"""The languages that have a starter."""
 PROGRAMS = ("main.py", "main.js", "main")
 """The accepted file names of a student's program. "main" is any executable, and runs in real time."""
 QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"

@@ -120,6 +120,9 @@ class Node:
                 )
         return self._network.send(message, self.name)
 
+    def goes_on(self, moment: str) -> bool:
+        return True
+
     def take_errors(self, text: bytes) -> None:
         self._log(self.name, text)
         *lines, self._error_rest = (self._error_rest + text).split(b"\n")

@@ -1,94 +1,37 @@
-"""Plays one run: starts the nodes, runs the clients and the faults, and judges the history.
-
-start, init --> requests and faults --> heal all faults --> rest --> final reads --> judge
-                until the time limit                        10 s
-"""
+"""Plays a run on the right clock, in the right place: processes, jails or containers."""
 
 from __future__ import annotations
 
 import asyncio
-import random
 import tempfile
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AsyncExitStack, closing
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
-from shoal.judge.history import History
-from shoal.judge.verdict import Finding, MaelstromKind, Verdict
-from shoal.maelstrom.clients import Clients
-from shoal.maelstrom.cluster import Cluster
-from shoal.maelstrom.faults import RandomFaults
-from shoal.maelstrom.messages import Message
-from shoal.maelstrom.network import Network, Wires, flood_limit
-from shoal.maelstrom.node import Failure, Node
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.jails import Jails
-from shoal.maelstrom.programs.launcher import Launcher, execute_plainly
+from shoal.maelstrom.programs.launcher import execute_plainly
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
 from shoal.maelstrom.programs.turns import TurnLauncher
-from shoal.maelstrom.questions import Unexpected
 from shoal.maelstrom.result import (
     IN_CONTAINERS,
     NEARLY_VIRTUAL,
     REAL,
     VIRTUAL,
-    Change,
     Result,
-    figures_of,
-    measures_of,
-    run_log_of,
 )
-from shoal.maelstrom.script import Script
-from shoal.maelstrom.services import start_services
-from shoal.maelstrom.settings import REST_S, Limits, Settings
-from shoal.maelstrom.steps import Repeat
-from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.maelstrom.workloads.workload import Judgement
+from shoal.maelstrom.run import QUIET, Place, Run, Watch
+from shoal.maelstrom.settings import Limits, Settings
 from shoal.node.edge.clock import SystemClock
-from shoal.node.interfaces import Clock, Timer
-from shoal.node.tasks import TaskScope
+from shoal.node.interfaces import Timer
 from shoal.process_pool import play_seeds
 from shoal.report.difference import first_difference
 from shoal.simulator.loop import VirtualClock, VirtualLoop
 from shoal.simulator.loop import run as run_on_virtual_time
-
-
-@dataclass(frozen=True, slots=True)
-class Watch:
-    """Callbacks and options for observing a run."""
-
-    errors: Callable[[str, bytes], None] = lambda node, text: None
-    """Called with a node's name and each chunk of its stderr."""
-    messages: Callable[[str, Message], None] | None = None
-    """Called when a message is sent or delivered, like ``Network.watch``."""
-    run_log: bool = False
-    """Whether to fill in ``Result.run_log`` even if the run does not fail."""
-
-
-QUIET = Watch()
-BROKEN: MaelstromKind = "broken program"
-"""The kind of finding for a program that exits, exceeds a limit or violates the protocol."""
-FLOOD: MaelstromKind = "flood"
-
-
-@dataclass(frozen=True, slots=True)
-class Place:
-    """The execution environment of a run's programs: their launcher and their clock."""
-
-    clock: Clock
-    launcher: Launcher
-    command: tuple[str, ...]
-    """The command that starts the program with this launcher."""
-    clock_kind: str
-    """The description of the clock, for ``Result.clock``."""
-    wires: Wires | None = None
-    """The fault injector for messages between nodes, if they bypass the emulated network."""
 
 
 class ClockFromZero(SystemClock):
@@ -168,145 +111,3 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
     limits = Limits() if jails is None else jails.limits
     launcher = TurnLauncher(clock, choice.interpreter, execute, limits.timeout_s)
     return Place(clock, launcher, choice.command, NEARLY_VIRTUAL if choice.language == "go" else VIRTUAL)
-
-
-class Run:
-    """One run of a workload. All its random choices derive from the seed."""
-
-    def __init__(self, settings: Settings, seed: int, place: Place, watch: Watch) -> None:
-        self._settings = settings
-        self._seed = seed
-        self._is_replay = watch.run_log
-        self._place = place
-        self._clock = clock = place.clock
-        self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
-        """The first fatal finding, which aborts the run."""
-        self._changes: list[Change] = []
-        self._scope = TaskScope(self._report_bug)
-        limit = flood_limit(len(settings.options.nodes), settings.rate)
-        self._network = Network(
-            clock, self._rng("network"), settings.latency, partial(self._fail, kind=FLOOD), limit
-        )
-        self._network.carries_nodes = place.wires is None
-        if watch.messages is not None:
-            self._network.watch = watch.messages
-        self._history = History(clock.now)
-        self._clients = Clients(self._network, clock, self._history, self._rng("clients"), self._fail)
-        self._workload = WORKLOADS[settings.workload](settings.options, self._rng("workload"))
-        self._nodes = [
-            Node(name, self._network, place.launcher, self._fail, watch.errors)
-            for name in settings.options.nodes
-        ]
-
-    async def play(self, root: Path) -> Result:
-        """Play the run, and judge it. ``root`` is an empty folder for the nodes. Raises NoStart."""
-        settings = self._settings
-        cluster = Cluster(self._nodes, self._clients.new, self._place.command, root, self._seed)
-        work = self._scope.start(self._work(cluster), "run")
-        try:
-            ends: list[asyncio.Future[Any]] = [work, self._failure]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-            if self._failure.done():
-                judgement, silent = Judgement((self._failure.result(),)), []
-            else:
-                silent = work.result()
-                judgement = self._workload.judge(tuple(self._history))
-        finally:
-            await self._scope.close()
-            await cluster.close()
-        unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
-        count = len(settings.options.nodes)
-        verdict = judgement + Verdict((*unanswered, *self._judge_availability()))
-        if verdict and not self._history and not settings.script:
-            verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
-        is_compared = self._is_replay or (
-            verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
-        )
-        return Result(
-            title=f"{settings.workload}, {count} node{'s' if count > 1 else ''}, seed {self._seed}",
-            seed=self._seed,
-            clock=self._place.clock_kind,
-            verdict=verdict,
-            run_log=run_log_of(tuple(self._history), verdict) if is_compared else (),
-            figures={
-                **figures_of(tuple(self._history), self._network.sent_between_nodes),
-                **judgement.figures,
-            },
-            faults=tuple(self._changes),
-            measures={
-                **measures_of(tuple(self._history), self._network.sent_between_nodes),
-                **judgement.measures,
-            },
-        )
-
-    async def _work(self, cluster: Cluster) -> list[str]:
-        """Run everything through the final reads. Return the nodes that did not answer those."""
-        settings, workload = self._settings, self._workload
-        self._network.nodes = frozenset(settings.options.nodes)
-        if any(isinstance(step, Repeat) for step in settings.script):
-            self._network.keep_messages()
-        if settings.has_services:
-            start_services(self._network, self._rng("services"))
-        preparation = workload.preparation()
-        cluster.preparation = None if preparation is None else preparation.body
-        try:
-            await cluster.start()
-            self._clients.connect(settings.options.nodes, settings.options.concurrency)
-            until = self._clock.now() + settings.time_limit_s
-            wires = self._place.wires or self._network
-            faults = RandomFaults(
-                cluster.names, self._rng("faults"), self._clock.now, settings.fault_interval_s, until
-            )
-            # Separate instances, so that a script's `start` and its default nodes ignore random faults.
-            script, nemesis = (
-                Script(self._network, wires, cluster, self._clock, self._clients.new, self._changes)
-                for _ in range(2)
-            )
-            parts = (
-                self._clients.ask(workload, settings.rate, until, self._scope),
-                *(nemesis.apply(faults.draw(kind)) for kind in settings.faults),
-                script.play(settings.script),
-            )
-            await asyncio.gather(*(self._scope.start(self._run_part(part), "part") for part in parts))
-            if workload.has_last_requests and (settings.time_limit_s or not settings.script):
-                await self._clock.sleep(REST_S)
-                return await self._clients.ask_last(workload)
-        except Failure as failure:
-            self._fail(str(failure))
-        return []
-
-    async def _run_part(self, part: Awaitable[None]) -> None:
-        """Await one concurrent part of the run. A program's failure in it aborts the whole run."""
-        try:
-            await part
-        except Failure as failure:
-            self._fail(str(failure))
-        except Unexpected as unexpected:
-            self._end_with(unexpected.finding)
-
-    def _judge_availability(self) -> tuple[Finding, ...]:
-        wanted = self._settings.availability
-        operations = tuple(self._history)
-        if wanted is None or not operations:
-            return ()
-        found = sum(one.outcome.value == "ok" for one in operations) / len(operations)
-        if found >= wanted:
-            return ()
-        reason = f"{found:.2%} of the requests have succeeded, and --availability asks for {wanted:.2%}"
-        return (Finding("not available", reason, 0.0),)
-
-    def _rng(self, part: str) -> random.Random:
-        return random.Random(f"{self._seed}/{part}")
-
-    def _fail(self, reason: str, kind: MaelstromKind = BROKEN) -> None:
-        now = self._clock.now()
-        self._end_with(Finding(kind, f"at {now:.2f} s, {reason}", now))
-
-    def _end_with(self, finding: Finding) -> None:
-        if not self._failure.done():
-            self._failure.set_result(finding)
-
-    def _report_bug(self, name: str, error: BaseException) -> None:
-        """Abort the run with the exception of a background task, which is a bug in Shoal."""
-        if not self._failure.done():
-            self._failure.set_exception(error)

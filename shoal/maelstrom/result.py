@@ -47,6 +47,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The operations and findings of a failed run on virtual time, kept to compare with a replay."""
     replay_differs: str = ""
     """The first difference between a failed run and its replay; "" if there is none."""
+    operations: tuple[Operation, ...] = ()
+    """The history of the workload's clients, if ``Watch.history`` asks for it."""
 
     @property
     def passed(self) -> bool:
@@ -65,8 +67,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
-        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict(), run_log=()))
-        del plain["run_log"]
+        plain = msgspec.to_builtins(
+            msgspec.structs.replace(self, verdict=Verdict(), run_log=(), operations=())
+        )
+        del plain["run_log"], plain["operations"]
         mistakes = [{"kind": one.kind, "sentence": one.sentence, "at_s": one.at} for one in self.mistakes]
         return {**plain, **self.verdict.as_json(), "mistakes": mistakes}
 

@@ -26,9 +26,9 @@ from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, L
 from shoal.suggestions import program, suggested
 
 if TYPE_CHECKING:
-    from shoal.maelstrom.play import Watch
     from shoal.maelstrom.programs.choose import Choice
     from shoal.maelstrom.result import Result
+    from shoal.maelstrom.run import Watch
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",
@@ -307,7 +307,7 @@ def _play(settings: Settings, choice: Choice, seeds: Sequence[int], options: dic
 def _watch(options: dict[str, Any]) -> Watch:
     """Return the callbacks that log stderr and network messages, as the --log options request."""
     from shoal.maelstrom.messages import Message, written
-    from shoal.maelstrom.play import Watch
+    from shoal.maelstrom.run import Watch
 
     shown = {kind for kind in ("send", "recv") if options[f"log_net_{kind}"]}
     sizes: Counter[str] = Counter()

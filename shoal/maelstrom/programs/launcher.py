@@ -8,7 +8,7 @@ import signal
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
+from typing import Literal, Protocol
 
 from shoal.linux import syscalls
 from shoal.maelstrom.messages import LINE_BYTES_MAX
@@ -29,6 +29,10 @@ class Start:
     """The working directory. Its files survive a restart."""
     seed: str
     """The seed for the program's rng, if it runs on virtual time."""
+    clock_offset_s: float = 0.0
+    """On virtual time: how far the program's clocks, wall and monotonic, are ahead. It is never negative."""
+    is_stepped: bool = False
+    """On virtual time: after each line of stdout and each rename, it waits for ``Output.goes_on``."""
 
 
 class Output(Protocol):
@@ -36,6 +40,12 @@ class Output(Protocol):
 
     def take_line(self, line: bytes) -> None:
         """Handle a line of the program's stdout, given without its newline."""
+
+    def goes_on(self, moment: Literal["line", "write"]) -> bool:
+        """Decide whether a stepped program lives on. It stands still, after ``take_line`` or a rename.
+
+        After False, it must write nothing more, to stdout or to a file. ``Program.kill`` follows soon.
+        """
 
     def take_errors(self, text: bytes) -> None:
         """Handle a chunk of the program's stderr."""

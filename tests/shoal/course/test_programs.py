@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from shoal.course.grade import marks
 from shoal.course.grading import Job, grade
 from shoal.course.load import LABS, built_in, find, load
-from shoal.course.program_checks import ProgramChecks, choice_of, limits_here
+from shoal.course.program_checks import ProgramChecks
+from shoal.course.student_program import choice_of, limits_here
 from shoal.course.submissions import write_files
 from shoal.course.verify import answer_of, verify, wrong_answers
 from tests.support.choice import sampled

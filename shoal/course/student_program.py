@@ -1,0 +1,30 @@
+"""Chooses how a student's program runs, and with which limits."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+from shoal.maelstrom.programs.choose import Choice, find_interpreter
+from shoal.maelstrom.settings import Limits
+from shoal.simulator.kernel.fork_server import fork_server
+
+LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
+
+
+def choice_of(program: Path) -> Choice:
+    """Choose how to run a student's program, by its file extension. Raises NoStart.
+
+    The shebang is ignored, because a student must not choose what starts outside the jail.
+    """
+    command = (str(program.absolute()),)
+    if program.suffix == ".py":
+        return Choice("python", sys.executable, command)
+    if program.suffix == ".js":
+        return Choice("javascript", find_interpreter("", "javascript"), command)
+    return Choice("", "", command)
+
+
+def limits_here() -> Limits | None:
+    """Return the limits for a student's program; None if this machine cannot create jails."""
+    return None if "files" in fork_server(sys.executable).missing else LIMITS
