@@ -124,7 +124,7 @@ def _play(
     from msgspec.structs import replace
 
     from shoal.course.program_checks import play_run
-    from shoal.course.student_program import choice_of, limitshere
+    from shoal.course.student_program import choice_of, limits_here
     from shoal.course.students import PROGRAMS
 
     seed = place.seed if seed is None else seed
@@ -135,6 +135,6 @@ def _play(
     with place.program() as program:
         if program is None:
             raise click.UsageError(f"this folder has no program: write one of {', '.join(PROGRAMS)}")
-        jail = None if cluster else limitshere()
+        jail = None if cluster else limits_here()
         result = play_run(runs[run], choice_of(program), seed, jail, watch, cluster)
     return run, replace(result, title=f"{run}, seed {seed}")
