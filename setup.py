@@ -65,7 +65,7 @@ PARTS = (
     Part("node", "shoal/node", CODE),
     Part("kvstore", "shoal/kvstore", CODE),
     # Students install the labs without their solutions.
-    Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "starters/*/*.*", "template/**/*")),
+    Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
     Part("deploy/plugins/example.py", "shoal/cli/tour/example_plugin.py"),
     Part("requirements/runtime.lock", "shoal/course/runtime.lock", is_linked=False),
 )

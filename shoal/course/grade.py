@@ -118,6 +118,10 @@ def marks(lab: Lab, answers: Mapping[str, str], examine: Examine) -> Iterator[Ma
             mark = Mark(check.name, check.points, "not checked", why)
         else:
             mark = _mark(check, answers, examine)
+            cause = next((causes[name] for name in check.after if name in causes), None)
+            if cause and mark.state == "failed":
+                why = f'{mark.why} This can follow from "{cause.name}": begin there.'
+                mark = msgspec.structs.replace(mark, why=why)
         if mark.state != "passed":
             causes[check.name] = cause or mark
         yield mark

@@ -48,8 +48,20 @@ class Run(Struct, frozen=True, kw_only=True):
     rate: Annotated[float, Meta(gt=0, le=1000)] = 5.0
     latency: Seconds = seconds(0.01)
     topology: Literal["grid", "line", "total", "tree2", "tree3", "tree4"] = "grid"
-    nemesis: tuple[Literal["partition", "one-way", "loss", "duplicate", "crash", "pause"], ...] = ()
+    nemesis: tuple[str, ...] = ()
     nemesis_interval: Seconds = seconds(3.0)
+    tries: Annotated[int, Meta(ge=1, le=1000)] = 1
+    """How often a check plays the run. Each further try has another seed, and other faults of `nemesis`."""
+    clients: Annotated[int, Meta(ge=0, le=1000)] = 0
+    """The number of the workload's clients; 0 for one on each node."""
+    requests: str = ""
+    """The function of rules.py that makes the clients' requests, in place of a workload."""
+    last_requests: str = ""
+    """The function of rules.py that lists the requests for each node after the faults."""
+    rule: str = ""
+    """The function of rules.py that judges the history."""
+    rules: str = ""
+    """The text of rules.py. The loader fills it in."""
     script: tuple[steps.AnyStep, ...] = ()
     services: bool = False
     """Whether nodes may use lin-kv and the other services."""
@@ -86,6 +98,8 @@ class Check(Struct, frozen=True, kw_only=True):
     points: Annotated[int, Meta(ge=0)]
     needs: tuple[str, ...] = ()
     """Earlier checks that must pass; otherwise this one is skipped."""
+    after: tuple[str, ...] = ()
+    """Earlier checks to mend first. This one runs and gives its points also if they fail."""
     conditions: Annotated[tuple[Condition, ...], Meta(min_length=1)]
 
 

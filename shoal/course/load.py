@@ -9,14 +9,18 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
+from msgspec.structs import replace
+
 from shoal.course.lab import Condition, Lab, LabError, Run
-from shoal.maelstrom import steps
+from shoal.course.rules import RULES, functions_of
+from shoal.maelstrom import faults, steps
+from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import NotText, decode_text
 from shoal.scenario.files.load import ScenarioError, converted, read
@@ -40,6 +44,8 @@ class LabFile:
 
     name: str
     text: str
+    rules: str = ""
+    """The text of its rules.py, if it has one."""
 
     def values(self, seed: int) -> dict[str, str]:
         """Draw the `vary` values for a seed. Names that share a key get distinct values."""
@@ -94,7 +100,8 @@ def find(name: str) -> Path:
 
 def load(folder: Path) -> LabFile:
     """Read the lab in a folder. Raises LabError, OSError."""
-    return LabFile(folder.name, read_text(folder / FILE))
+    rules = read_text(folder / RULES) if (folder / RULES).exists() else ""
+    return LabFile(folder.name, read_text(folder / FILE), rules)
 
 
 def read_text(path: Path) -> str:
@@ -112,12 +119,14 @@ def read_text(path: Path) -> str:
 @lru_cache(32)
 def _lab(file: LabFile, seed: int) -> Lab:
     name, drawn = f"{file.name}/{FILE}", file.values(seed).values()
+    problems = partial(_problems, functions=functions_of(file.rules, file.name))
     try:
         value, positions = read(file.filled(file.text, seed), name)
-        converted(_completed(value, lambda word: True), positions, name, Lab, _problems)
-        return converted(
+        converted(_completed(value, lambda word: True), positions, name, Lab, problems)
+        lab = converted(
             _completed(value, lambda word: word in drawn), positions, name, Lab, _cluster_problems
         )
+        return replace(lab, runs={name: replace(run, rules=file.rules) for name, run in lab.runs.items()})
     except ScenarioError as error:
         raise LabError(str(error)) from None
 
@@ -156,22 +165,23 @@ def _cluster_problems(lab: Lab) -> Iterator[Problem]:
                 yield ("cluster", unused), f'"{unused}" does nothing while a student works: leave it out'
 
 
-def _problems(lab: Lab) -> Iterator[Problem]:
+def _problems(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
     if (lab.cluster is None) == (not lab.runs):
         yield ("title",), "a lab has either a cluster, for docker commands, or runs, for a program"
     earlier: list[str] = []
     for number, check in enumerate(lab.checks):
         if check.name in earlier:
             yield ("checks", number, "name"), "another check has this name"
-        for name in check.needs:
-            if name not in earlier:
-                yield ("checks", number, "needs"), f'no earlier check has the name "{name}"'
+        for part in ("needs", "after"):
+            for name in getattr(check, part):
+                if name not in earlier:
+                    yield ("checks", number, part), f'no earlier check has the name "{name}"'
         earlier.append(check.name)
         for place, condition in enumerate(check.conditions):
             for reason in _condition_problems(lab, condition):
                 yield ("checks", number, "conditions", place), reason
     for name, run in lab.runs.items():
-        for key, reason in _run_problems(run):
+        for key, reason in (*_run_problems(run), *_rule_problems(run, functions)):
             yield ("runs", name, *key), reason
     yield from limits.problems(lab)
 
@@ -216,6 +226,11 @@ def _run_problems(run: Run) -> Iterator[Problem]:
         yield (), "nothing happens in this run: add a time_limit or a script"
     if run.nemesis and run.nemesis_interval <= 0:
         yield ("nemesis_interval",), "nemesis_interval must be more than 0s"
+    for kind in run.nemesis:
+        if kind not in faults.KINDS:
+            yield ("nemesis",), f'there is no fault "{kind}": write one of {", ".join(faults.KINDS)}'
+        elif kind in POINT_KINDS and not run.time_limit:
+            yield ("nemesis",), f"{kind} needs a time_limit"
     known = {f"n{number}" for number in range(1, run.nodes + 1)}
     for number, step in enumerate(run.script):
         for name in (*getattr(step, "nodes", ()), *getattr(step, "to", ()), getattr(step, "source", "")):
@@ -232,7 +247,21 @@ def _run_problems(run: Run) -> Iterator[Problem]:
             yield from ((("script", number), reason) for reason in _ask_problems(step))
 
 
+def _rule_problems(run: Run, functions: Sequence[str]) -> Iterator[Problem]:
+    for key in ("rule", "requests", "last_requests"):
+        if (name := getattr(run, key)) and name not in functions:
+            yield (key,), f'{RULES} has no function "{name}": it has {", ".join(functions) or "none"}'
+    if run.requests and (not run.rule or not run.time_limit or run.workload != Run().workload):
+        yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
+    if run.last_requests and not run.requests:
+        yield ("last_requests",), "last_requests needs requests"
+    if run.rules:
+        yield ("rules",), f"write the functions into {RULES}, and name one with `rule`"
+
+
 def _ask_problems(step: steps.Ask) -> Iterator[str]:
+    if step.client and (step.source or step.background or not isinstance(step.body.get("msg_id"), int)):
+        yield "client needs a whole number as the msg_id of its body, and neither from nor background"
     if step.rising and not isinstance(step.body.get(step.rising), int):
         yield f'rising needs a whole number in the field "{step.rising}" of the body'
     if step.final and not step.within:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
@@ -11,6 +12,7 @@ import msgspec
 
 from shoal.course.grade import Outcome, unmet
 from shoal.course.lab import Condition, Lab, LabError, Run
+from shoal.course.rules import requests_of, rule_of
 from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
@@ -25,6 +27,7 @@ from shoal.maelstrom.script import step_name
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
 from shoal.report.difference import first_difference
+from shoal.scenario.schema.values import Seconds
 
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
@@ -44,14 +47,33 @@ def play_run(
 
     Raises NoStart, Failed, ClusterError, LabError.
     """
+    return play_settings(run, settings_of(run, jail, cluster), choice, seed, watch)
+
+
+def tried(run: Run, seed: int, number: int) -> tuple[Run, int]:
+    """Return the run and the seed of a try, counted from 1.
+
+    A try after the first has only some of the faults, at another pace (Groce et al., "Swarm Testing", 2012):
+    all faults at once can keep a system from ever reaching the state in which it goes wrong.
+    """
+    if number == 1:
+        return run, seed
+    rng = random.Random(f"{seed}/{number}")
+    kinds = tuple(kind for kind in run.nemesis if rng.random() < 0.6) or run.nemesis
+    interval = Seconds(run.nemesis_interval * rng.choice((0.4, 1, 2)))
+    return msgspec.structs.replace(run, nemesis=kinds, nemesis_interval=interval), rng.getrandbits(30)
+
+
+def settings_of(run: Run, jail: Limits | None, cluster: str = "") -> Settings:
+    """Return the settings of a lab's run. Raises LabError."""
     if cluster and any(isinstance(step, steps.Partition) and step.type for step in run.script):
         raise LabError(
             "this run drops messages by type, which real packets cannot do: leave out --in-containers"
         )
     nodes = tuple(f"n{number}" for number in range(1, run.nodes + 1))
-    settings = Settings(
+    return Settings(
         workload=run.workload,
-        options=Options(nodes, len(nodes), run.topology, run.latency),
+        options=Options(nodes, run.clients or len(nodes), run.topology, run.latency),
         time_limit_s=run.time_limit,
         rate=run.rate,
         latency=Latency(run.latency),
@@ -61,7 +83,14 @@ def play_run(
         has_services=run.services,
         jail=jail,
         cluster=cluster,
+        requests=requests_of(run),
+        rule=rule_of(run),
     )
+
+
+def play_settings(run: Run, settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) -> Result:
+    """Play a lab's run with these settings, which may be shrunk ones. Raises as play_run does."""
+    nodes = settings.options.nodes
     senders = Senders(run.one_sender)
 
     def note(event: str, message: Message) -> None:
@@ -105,7 +134,7 @@ class ProgramChecks:
         self._own = next(iter(labs.values()))
         self._choice = choice
         self._jail = jail
-        self._results: dict[tuple[str, int], Result] = {}
+        self._results: dict[tuple[str, int, int], Result] = {}
         self.differs: str | None = None
         """The first difference between a failed run and its replay; None until one was replayed."""
 
@@ -117,17 +146,26 @@ class ProgramChecks:
             varied = _by_place(lab).get(place)
             if varied is None or not varied.run:
                 continue  # `only` leaves it out for this seed
-            run, key = lab.runs[varied.run], (varied.run, seed)
+            outcome = self._search(lab, varied, seed)
+            if outcome.verdict.findings:
+                return outcome
+            worst = outcome if worst.verdict else worst
+        return worst
+
+    def _search(self, lab: Lab, condition: Condition, seed: int) -> Outcome:
+        """Play the tries of a run until one fails. It is undecided if all are: faults can starve a try."""
+        outcomes = []
+        for number in range(1, lab.runs[condition.run].tries + 1):
+            (run, its_seed), key = tried(lab.runs[condition.run], seed, number), (condition.run, seed, number)
             if key not in self._results:
-                self._results[key] = play_run(run, self._choice, seed, self._jail)
-            verdict = _verdict(varied, run, self._results[key])
-            replay = f"lab replay {varied.run} --seed {seed}"
+                self._results[key] = play_run(run, self._choice, its_seed, self._jail)
+            verdict = _verdict(condition, run, self._results[key])
+            replay = f"lab replay {condition.run} --seed {seed}" + f" --try {number}" * (number > 1)
             if verdict.findings:
                 self._play_again(run, self._results[key])
-                return Outcome(verdict, _why(lab, varied, verdict.findings[0]), replay)
-            if verdict.undecided and worst.verdict:
-                worst = Outcome(verdict, replay=replay)
-        return worst
+                return Outcome(verdict, _why(lab, condition, verdict.findings[0]), replay)
+            outcomes.append(Outcome(verdict, replay=replay if verdict.undecided else ""))
+        return next((one for one in outcomes if one.verdict), outcomes[0])
 
     def _play_again(self, run: Run, result: Result) -> None:
         """Replay the first failed run, to detect a grade that is nondeterministic."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from shoal.course.archives import is_ignored
@@ -25,7 +25,7 @@ class WrongAnswer(Struct, frozen=True, kw_only=True):
     replace: tuple[tuple[str, str], ...]
     """Pairs of (old text, new text) to substitute in the solution's files."""
     loses: tuple[str, ...]
-    """The checks that must fail. Checks that need them are skipped."""
+    """The checks that must fail. Checks that need them are skipped; those that come `after` them may fail."""
     says: str
     """A substring that the student's feedback must contain."""
 
@@ -72,7 +72,9 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
         for name, wrong in answers.items()
     }
     problems = [
-        f"{name}: {problem}" for name in answers if (problem := _problem(grades[name], answers[name]))
+        f"{name}: {problem}"
+        for name in answers
+        if (problem := _problem(load(folder).lab(seed), grades[name], answers[name]))
     ]
     if not only_solution:
         problems += _unproven_fields(load(folder).lab(seed), grades.values())
@@ -98,11 +100,24 @@ def _unproven_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
                 )
 
 
-def _problem(found: Grade, wrong: WrongAnswer | None) -> str:
+def _later_checks(lab: Lab, lost: Collection[str]) -> set[str]:
+    """Return the other checks that come `after` the lost ones, directly or not."""
+    reached = set(lost)
+    for check in lab.checks:
+        if reached.intersection(check.after):
+            reached.add(check.name)
+    return reached.difference(lost)
+
+
+def _problem(lab: Lab, found: Grade, wrong: WrongAnswer | None) -> str:
     failed = {mark.name: mark for mark in found.marks if mark.state == "failed"}
     if wrong is None and found.passed:
         return ""
-    if undecided := found.verdict.undecided:
+    later = _later_checks(lab, wrong.loses if wrong else ())
+    failed = {name: mark for name, mark in failed.items() if name not in later}
+    if undecided := [
+        f"{one.why} {one.seen}".strip() for one in found.marks if one.undecided and one.name not in later
+    ]:
         return "\n  ".join(["it is undecided", *undecided])
     if wrong is not None and set(failed) == set(wrong.loses):
         if any(wrong.says in mark.why for mark in failed.values()):

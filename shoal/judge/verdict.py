@@ -34,8 +34,9 @@ FindingKind = Literal[
 ]  # fmt: skip
 """Every kind of finding that the judges report. Labs refer to these names; an unknown name is rejected."""
 MaelstromKind = Literal[
-    FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders"
-]
+    FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders",
+    "broken rule",
+]  # fmt: skip
 """Every kind of finding in a Maelstrom run."""
 ScenarioKind = Literal["invariant", "step", "traffic", "recovery", "crash", "judge"]
 """The parts of a scenario or script that can fail."""

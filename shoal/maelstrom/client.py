@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import math
 
 from shoal.maelstrom.messages import ERRORS, Body, Message, is_definite
 from shoal.maelstrom.network import Network
-from shoal.node.interfaces import Clock
+from shoal.node.interfaces import Clock, Timer
 
 
 class Unanswered(Exception):
@@ -37,17 +38,31 @@ class Client:
         self._answer: asyncio.Future[Body] | None = None
         network.join(name, self._receive)
 
-    async def ask(self, node: str, body: Body, timeout_s: float) -> Body:
-        """Send a request, and return the response's body. Raises Refused, or Unanswered on timeout."""
-        self._number += 1
+    async def ask(self, node: str, body: Body, timeout_s: float, resend_s: float = math.inf) -> Body:
+        """Send a request, and return the response's body. Raises Refused, or Unanswered on timeout.
+
+        Without a response, the same request is sent again every ``resend_s``. A body may bring its msg_id.
+        """
+        self._number = body.get("msg_id", self._number + 1)
         answer = self._answer = asyncio.get_running_loop().create_future()
 
-        def give_up() -> None:
-            if not answer.done():
+        timer: Timer
+
+        def send(left_s: float) -> Timer:
+            self._network.send(Message(self.name, node, {**body, "msg_id": self._number}))
+            wait_s = min(left_s, resend_s)
+            return self._clock.call_at(self._clock.now() + wait_s, lambda: expire(left_s - wait_s))
+
+        def expire(left_s: float) -> None:
+            nonlocal timer
+            if answer.done():
+                return
+            if left_s > 0:
+                timer = send(left_s)
+            else:
                 answer.set_exception(Unanswered())
 
-        timer = self._clock.call_at(self._clock.now() + timeout_s, give_up)
-        self._network.send(Message(self.name, node, {**body, "msg_id": self._number}))
+        timer = send(timeout_s)
         try:
             received: Body = await answer
         finally:

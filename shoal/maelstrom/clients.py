@@ -7,12 +7,14 @@ flight (as in Jepsen). Each client always talks to the same node.
 from __future__ import annotations
 
 import asyncio
+import math
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from shoal.judge.history import Call, History
+from shoal.maelstrom.adversary import RESEND_S
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Malformed
 from shoal.maelstrom.network import Network
@@ -43,6 +45,8 @@ class Clients:
     _history: History
     _rng: random.Random
     _failed: Callable[[str], None]
+    _retrying: set[str] | None = None
+    """If clients send their requests again: a set that gets their names."""
 
     def __post_init__(self) -> None:
         self._count = 0
@@ -114,11 +118,15 @@ class Clients:
 
     async def _ask_once(self, seat: Seat, request: Request) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
+        resend_s = math.inf
+        if self._retrying is not None:
+            self._retrying.add(seat.client.name)
+            resend_s = RESEND_S
         call = self._history.begin(
             seat.client.name, request.function, request.key, request.argument, server=seat.node
         )
         try:
-            body = await seat.client.ask(seat.node, request.body, request.timeout_s)
+            body = await seat.client.ask(seat.node, request.body, request.timeout_s, resend_s)
             if body.get("type") != request.answer_type:
                 raise Malformed(f"its type is {body.get('type')!r} instead of {request.answer_type!r}")
             value = request.read_answer(body)

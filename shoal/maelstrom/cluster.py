@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from pathlib import Path
 
 from shoal.maelstrom.client import Client
 from shoal.maelstrom.messages import Body
@@ -19,17 +18,13 @@ class Cluster:
         self,
         nodes: Sequence[Node],
         new_client: Callable[[], Client],
-        command: tuple[str, ...],
-        root: Path,
-        seed: int,
+        start_of: Callable[[str, int], Start],
     ) -> None:
-        """Each node gets a working directory under ``root``. ``seed`` is the run's seed."""
+        """``start_of`` gets the name of a node, and the number of its start, from 1."""
         self.nodes = {node.name: node for node in nodes}
         self.names = tuple(self.nodes)
         self._new_client = new_client
-        self._command = command
-        self._root = root
-        self._seed = seed
+        self._start_of = start_of
         self._starts = dict.fromkeys(self.nodes, 0)
         """How often each node has started."""
         self.preparation: Body | None = None
@@ -54,11 +49,8 @@ class Cluster:
             await node.crash()
 
     async def _start(self, node: Node) -> None:
-        directory = self._root / node.name
-        directory.mkdir(parents=True, exist_ok=True)
         self._starts[node.name] += 1
-        seed = f"{self._seed}/{node.name}/{self._starts[node.name]}"
-        await node.start(Start(self._command, node.name, directory, seed))
+        await node.start(self._start_of(node.name, self._starts[node.name]))
 
     async def _initialize(self, node: Node) -> None:
         client = self._new_client()

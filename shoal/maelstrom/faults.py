@@ -6,13 +6,19 @@ Each kind of fault has its own loop: wait, inject, wait, heal.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.maelstrom import steps
+from shoal.maelstrom.adversary import MESSAGE_KINDS, POINT_KINDS, SKEW_KIND, Adversary, Strike
 from shoal.maelstrom.network import Link
 from shoal.scenario.schema.values import Seconds
 
+TIMED_KINDS = ("partition", "one-way", "loss", "duplicate", "crash", "pause")
+KINDS = (*TIMED_KINDS, *POINT_KINDS, *MESSAGE_KINDS, SKEW_KIND)
+"""All kinds of random fault. The last four have no steps: they last for the whole run."""
+BRIEF_S = 0.02
+"""The shortest fault that begins at a point: messages in flight outlive it."""
 RATE = 0.2
 """The fraction of the messages that "loss" drops, and that "duplicate" delivers twice."""
 
@@ -26,16 +32,47 @@ class RandomFaults:
     _now: Callable[[], float]
     _interval_s: float
     _until_s: float
+    _adversary: Adversary
 
     def __post_init__(self) -> None:
-        self._down: set[str] = set()
+        self._down = self._adversary.down
 
-    def draw(self, kind: str) -> Iterator[steps.DrawnStep]:
+    async def draw(self, kind: str) -> AsyncIterator[steps.DrawnStep]:
         """Yield the steps for one kind of fault. They depend on the clock: apply each before the next."""
-        while self._now() < self._until_s:
+        while kind in TIMED_KINDS and self._now() < self._until_s:
             yield self._wait()
             if self._now() < self._until_s:
-                yield from self._fault_and_repair(kind)
+                for step in self._fault_and_repair(kind):
+                    yield step
+        while kind in POINT_KINDS and self._now() < self._until_s:
+            if (strike := await self._adversary.strike(kind, self._wait().lasts)) is None:
+                return
+            for step in self._at_point(kind, strike):
+                yield step
+            yield steps.Wait(lasts=Seconds(self._wait().lasts / 2))
+
+    def _at_point(self, kind: str, strike: Strike) -> Iterator[steps.DrawnStep]:
+        """Yield the steps of a fault that hits the node at its point, and at times others with it."""
+        others = [name for name in self._nodes if name != strike.node and name not in self._down]
+        count = self._rng.choice(
+            (0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
+        )
+        victims = (strike.node, *sorted(self._rng.sample(others, count)))
+        wait = self._wait() if self._rng.random() < 0.6 else steps.Wait(lasts=Seconds(BRIEF_S))
+        yield steps.Note(text=f"{strike.node} {strike.what}, and at that instant:")
+        if kind == "partition-point":
+            apart = {(one, other) for one in victims for other in self._nodes if other not in victims}
+            links = frozenset(apart | {(other, one) for one, other in apart})
+            yield steps.Cut(name=kind, links=links, text=f"cut {', '.join(victims)} | the others")
+            yield self._wait()
+            yield steps.Cut(name=kind, links=frozenset(), text=f"the cut of {', '.join(victims)} ends")
+            return
+        self._down.update(victims)
+        yield (steps.Kill if kind == "crash-point" else steps.Pause)(nodes=victims)
+        yield wait
+        for victim in self._rng.sample(victims, len(victims)):
+            yield (steps.Start if kind == "crash-point" else steps.Resume)(nodes=(victim,))
+            self._down.remove(victim)
 
     def _wait(self) -> steps.Wait:
         drawn = self._rng.uniform(0.0, 2 * self._interval_s)

@@ -50,6 +50,11 @@ def shown(line: bytes) -> str:
     return f'"{text[:SHOWN_CHARACTERS]}{"..." if len(text) > SHOWN_CHARACTERS else ""}"'
 
 
+def fields_of(body: Body) -> Body:
+    """Return a body without the fields of the protocol: its type, and the ids that match responses."""
+    return {key: value for key, value in body.items() if key not in ("type", "msg_id", "in_reply_to")}
+
+
 def is_client(name: str) -> bool:
     """Return whether a name is that of a client."""
     return name.startswith("c")

@@ -1,14 +1,14 @@
 """The emulated network between nodes, clients and services, with latency, loss and partitions.
 
 As in Maelstrom, messages to and from clients have no latency and are never lost. Services are always
-reachable.
+reachable. Only the adversary (adversary.py) makes exceptions.
 """
 
 from __future__ import annotations
 
 import random
 from collections import Counter, deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Literal, Protocol
 
@@ -100,6 +100,8 @@ class Network:
         """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = lambda event, message: None
         """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
+        self.arrivals: Callable[[Message, str, float, bool], Sequence[float]] = lambda *given: (given[2],)
+        """Changes the delay of a message, as ``Adversary.arrivals`` does."""
 
     def join(self, name: str, receive: Callable[[Message], None]) -> None:
         """Deliver messages for this name to ``receive`` from now on."""
@@ -162,7 +164,10 @@ class Network:
         return None
 
     def _deliver_in(self, seconds: float, message: Message, source: str) -> None:
-        self._clock.call_at(self._clock.now() + seconds, lambda: self._deliver(message, source))
+        for delay_s in self.arrivals(
+            message, source, seconds, source in self.nodes and message.dest in self.nodes
+        ):
+            self._clock.call_at(self._clock.now() + delay_s, lambda: self._deliver(message, source))
 
     def _deliver(self, message: Message, source: str) -> None:
         receive, link = self._receivers.get(message.dest), (source, message.dest)

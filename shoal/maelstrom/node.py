@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.messages import Body, Malformed, Message, parse, shown, written
+from shoal.maelstrom.messages import SHOWN_CHARACTERS, Body, Malformed, Message, parse, shown, written
 from shoal.maelstrom.network import Network
 from shoal.maelstrom.programs.launcher import Launcher, Program, Start
 
@@ -29,7 +29,8 @@ class Failure(Exception):
 class Node:
     """Connects a program to the network. ``failed`` is called if it exits or violates the protocol.
 
-    ``_log`` is called with the node's name and each chunk of the program's stderr.
+    ``_log`` is called with the node's name and each chunk of the program's stderr. ``_passes`` is
+    ``Adversary.passes``.
     """
 
     name: str
@@ -37,18 +38,23 @@ class Node:
     _launcher: Launcher
     _failed: Callable[[str], None]
     _log: Callable[[str, bytes], None]
+    _passes: Callable[[str, str, str], bool]
 
     def __post_init__(self) -> None:
         self._program: Program | None = None
         self._errors: deque[str] = deque(maxlen=ERROR_LINES)
         self._error_rest = b""
         self._is_over = False
+        self._is_doomed = False
+        """Whether the adversary has struck: the program is dead, though it is not killed yet."""
+        self._received = ""
+        """The type of the last message that the program got."""
         self._held: list[Message] | None = []
         """Messages from other nodes, buffered until this one answers ``init``; then None."""
 
     async def start(self, start: Start) -> None:
         """Start the program. Raises NoStart."""
-        self._held = []
+        self._held, self._is_doomed = [], False
         self._program = await self._launcher.start(start, self)
         self._network.join(self.name, self._receive)
 
@@ -90,7 +96,7 @@ class Node:
 
     def _with_errors(self, reason: str) -> str:
         """Return ``reason`` with the tail of the program's stderr appended."""
-        lines = [*self._errors, *([self._text(self._error_rest)] if self._error_rest else [])]
+        lines = [*self._errors, *([_text(self._error_rest)] if self._error_rest else [])]
         if not lines:
             return f"{reason}; it has written nothing to standard error"
         return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
@@ -99,12 +105,13 @@ class Node:
         if self._held is not None and message.src in self._network.nodes:
             self._held.append(message)
         elif self._program is not None:
+            self._received = _type_of(message)
             self._program.give(written(message))
 
     # -- Output (programs/launcher.py) -------------------------------------------------------------
 
     def take_line(self, line: bytes) -> None:
-        if self._program is None or self._is_over or not line.strip():
+        if self._program is None or self._is_over or self._is_doomed or not line.strip():
             return None
         try:
             message = parse(line)
@@ -118,19 +125,26 @@ class Node:
                 return self._fail(
                     f'{self.name} sends a message with the unknown name "{name}": {shown(line)}'
                 )
-        return self._network.send(message, self.name)
+        self._network.send(message, self.name)
+        return self._pass(f"has sent {_type_of(message)}")
 
     def goes_on(self, moment: str) -> bool:
-        return True
+        if moment == "write":
+            self._pass("has saved a file")
+        return not self._is_doomed
+
+    def _pass(self, what: str) -> None:
+        if self._held is None and not self._is_doomed:
+            self._is_doomed = not self._passes(self.name, self._received, what)
 
     def take_errors(self, text: bytes) -> None:
         self._log(self.name, text)
         *lines, self._error_rest = (self._error_rest + text).split(b"\n")
         self._error_rest = self._error_rest[-ERROR_LINE_CHARACTERS:]
-        self._errors.extend(self._text(line) for line in lines[-ERROR_LINES:])
+        self._errors.extend(_text(line) for line in lines[-ERROR_LINES:])
 
     def end(self, how: str) -> None:
-        if self._program is not None:
+        if self._program is not None and not self._is_doomed:
             self._fail(f"{self.name} {how}")
 
     def _fail(self, reason: str) -> None:
@@ -138,6 +152,10 @@ class Node:
             self._is_over = True
             self._failed(self._with_errors(reason))
 
-    @staticmethod
-    def _text(line: bytes) -> str:
-        return line.decode(errors="backslashreplace")[:ERROR_LINE_CHARACTERS]
+
+def _text(line: bytes) -> str:
+    return line.decode(errors="backslashreplace")[:ERROR_LINE_CHARACTERS]
+
+
+def _type_of(message: Message) -> str:
+    return str(message.body.get("type"))[:SHOWN_CHARACTERS]

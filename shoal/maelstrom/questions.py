@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
+from shoal.judge.history import History
 from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, MaelstromKind
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.messages import Body
+from shoal.maelstrom.messages import Body, fields_of
 from shoal.node.interfaces import Clock
 
 ANSWER_S = 2.0
@@ -38,7 +39,8 @@ class Unexpected(Exception):
 class Questions:
     """Runs `ask` and `find` steps, or raises Unexpected. ``new_client`` takes a client name, or ""."""
 
-    def __init__(self, clock: Clock, new_client: Callable[[str], Client]) -> None:
+    def __init__(self, clock: Clock, new_client: Callable[[str], Client], history: History) -> None:
+        self._history = history
         self._clock = clock
         self._new_client = new_client
         self._given: dict[str, str] = {}
@@ -94,20 +96,25 @@ class Questions:
             reason = "the script asks while no node runs: it needs a `start` or `heal` before"
             raise Unexpected(self._finding(WRONG, "", reason))
         body = step.body | ({step.rising: step.body[step.rising] + earlier} if step.rising else {})
-        if step.source:  # only one client can have that name at a time
+        if step.source or step.client:  # only one client can have that name at a time
             return [await self._ask_one(step, node, body, ANSWER_S) for node in nodes]
         return await asyncio.gather(*(self._ask_one(step, node, body, ANSWER_S) for node in nodes))
 
     async def _ask_one(self, step: steps.Ask, node: str, body: Body, timeout_s: float) -> Finding | None:
         """Send the request to one node. Return a finding if the response is not as expected, else None."""
-        client, refusal = self._new_client(step.source), None
+        client, refusal = self._new_client(step.source or step.client), None
+        key = str(body.get("key", ""))
+        call = self._history.begin(client.name, str(body.get("type")), key, fields_of(body), server=node)
         try:
             answer = await client.ask(node, body, timeout_s)
+            call.succeed(fields_of(answer))
         except Unanswered:
             reason = f"{node} does not answer {_shown(body)} within {timeout_s:g} s"
             return None if step.fails else self._finding(SILENT, node, reason)
         except Refused as refused:
             answer, refusal = {"type": "error", "code": refused.code}, refused
+            if refused.is_definite:
+                call.fail()
         finally:
             client.close()
         wanted = {"type": f"{body.get('type')}_ok", **step.answer}

@@ -7,6 +7,7 @@ start, init --> requests and faults --> heal all faults --> rest --> final reads
 from __future__ import annotations
 
 import asyncio
+import math
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -14,15 +15,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from shoal.judge.history import History
+from shoal.judge.history import History, Operation, Outcome
 from shoal.judge.verdict import Finding, MaelstromKind, Verdict
+from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.clients import Clients
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.faults import RandomFaults
 from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import Network, Wires, flood_limit
 from shoal.maelstrom.node import Failure, Node
-from shoal.maelstrom.programs.launcher import Launcher
+from shoal.maelstrom.programs.launcher import Launcher, Start
 from shoal.maelstrom.questions import Unexpected
 from shoal.maelstrom.result import (
     NEARLY_VIRTUAL,
@@ -38,6 +40,7 @@ from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
 from shoal.maelstrom.steps import Repeat
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.maelstrom.workloads.own import OwnWorkload
 from shoal.maelstrom.workloads.workload import Judgement
 from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
@@ -61,6 +64,8 @@ QUIET = Watch()
 BROKEN: MaelstromKind = "broken program"
 """The kind of finding for a program that exits, exceeds a limit or violates the protocol."""
 FLOOD: MaelstromKind = "flood"
+NEMESIS = "nemesis"
+"""The client of the faults, in the history that a rule gets."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,17 +103,28 @@ class Run:
         if watch.messages is not None:
             self._network.watch = watch.messages
         self._history = History(clock.now)
-        self._clients = Clients(self._network, clock, self._history, self._rng("clients"), self._fail)
-        self._workload = WORKLOADS[settings.workload](settings.options, self._rng("workload"))
+        self._scripted = History(clock.now)
+        self._adversary = adversary = Adversary(settings.faults, self._rng, clock.now)
+        self._network.arrivals = adversary.arrivals
+        retrying = adversary.seats if "retry" in settings.faults else None
+        self._clients = Clients(
+            self._network, clock, self._history, self._rng("clients"), self._fail, retrying
+        )
+        given = settings.options, self._rng("workload")
+        self._workload = (
+            OwnWorkload(*given, settings.requests, self._history)
+            if settings.requests
+            else WORKLOADS[settings.workload](*given)
+        )
         self._nodes = [
-            Node(name, self._network, place.launcher, self._fail, watch.errors)
+            Node(name, self._network, place.launcher, self._fail, watch.errors, adversary.passes)
             for name in settings.options.nodes
         ]
 
     async def play(self, root: Path) -> Result:
         """Play the run, and judge it. ``root`` is an empty folder for the nodes. Raises NoStart."""
         settings = self._settings
-        cluster = Cluster(self._nodes, self._clients.new, self._place.command, root, self._seed)
+        cluster = Cluster(self._nodes, self._clients.new, partial(self._start_of, root))
         work = self._scope.start(self._work(cluster), "run")
         try:
             ends: list[asyncio.Future[Any]] = [work, self._failure]
@@ -124,6 +140,8 @@ class Run:
         unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
         verdict = judgement + Verdict((*unanswered, *self._judge_availability()))
+        if settings.rule and not self._failure.done():
+            verdict = settings.rule(self._whole_history()) + verdict
         if verdict and not self._history and not settings.script:
             verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
         is_compared = self._watch.run_log or (
@@ -161,13 +179,27 @@ class Run:
             await cluster.start()
             self._clients.connect(settings.options.nodes, settings.options.concurrency)
             until = self._clock.now() + settings.time_limit_s
+            self._adversary.until_s = until if settings.time_limit_s else math.inf
             wires = self._place.wires or self._network
             faults = RandomFaults(
-                cluster.names, self._rng("faults"), self._clock.now, settings.fault_interval_s, until
+                cluster.names,
+                self._rng("faults"),
+                self._clock.now,
+                settings.fault_interval_s,
+                until,
+                self._adversary,
             )
             # Separate instances, so that a script's `start` and its default nodes ignore random faults.
             script, nemesis = (
-                Script(self._network, wires, cluster, self._clock, self._clients.new, self._changes)
+                Script(
+                    self._network,
+                    wires,
+                    cluster,
+                    self._clock,
+                    self._clients.new,
+                    self._changes,
+                    self._scripted,
+                )
                 for _ in range(2)
             )
             parts = (
@@ -182,6 +214,26 @@ class Run:
         except Failure as failure:
             self._fail(str(failure))
         return []
+
+    def _start_of(self, root: Path, node: str, number: int) -> Start:
+        (root / node).mkdir(parents=True, exist_ok=True)
+        return Start(
+            self._place.command,
+            node,
+            root / node,
+            f"{self._seed}/{node}/{number}",
+            self._adversary.clock_offset_s(node),
+            is_stepped="crash-point" in self._settings.faults,
+        )
+
+    def _whole_history(self) -> list[Operation]:
+        """Return the requests of the workload and the script, and the faults, in the order of their begins."""
+        faults = [
+            Operation(NEMESIS, one.kind, "", one.text, None, one.at_s, one.at_s, Outcome.OK, one.node)
+            for one in self._changes
+            if one.kind != "note"
+        ]
+        return sorted((*self._history, *self._scripted, *faults), key=lambda one: one.begin)
 
     async def _run_part(self, part: Awaitable[None]) -> None:
         """Await one concurrent part of the run. A program's failure in it aborts the whole run."""

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterable, Callable, Sequence
 from dataclasses import dataclass, replace
 
 import msgspec
 
+from shoal.judge.history import History
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client
 from shoal.maelstrom.cluster import Cluster
@@ -32,9 +33,11 @@ class Script:
     _clock: Clock
     _new_client: Callable[[str], Client]
     _changes: list[Change]
+    _history: History
+    """It gets the requests of `ask` and `find`."""
 
     def __post_init__(self) -> None:
-        self._questions = Questions(self._clock, self._new_client)
+        self._questions = Questions(self._clock, self._new_client, self._history)
         self._names = {name: [name] for name in self._cluster.names}
         self._killed: dict[str, None] = {}
         self._frozen: dict[str, None] = {}
@@ -63,15 +66,17 @@ class Script:
         if self._errors:
             raise self._errors[0]
 
-    async def apply(self, faults: Iterable[steps.DrawnStep]) -> None:
+    async def apply(self, faults: AsyncIterable[steps.DrawnStep]) -> None:
         """Apply random faults, one after the other. Raises Failure."""
-        for number, step in enumerate(faults, 1):
-            await self._do(number, step)
+        async for step in faults:
+            await self._do(0, step)
 
     async def _do(self, number: int, step: steps.AnyStep | steps.DrawnStep) -> None:
         match step:
             case steps.Wait():
                 await self._clock.sleep(step.lasts)
+            case steps.Note():
+                self._log(step.text, "note")
             case steps.Ask(background=True):
                 for node in self._chosen(step.nodes):
                     self._background.start(self._ask_in_background(number, step, node), step_name(number))

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.steps import AnyStep
+from shoal.maelstrom.workloads.own import OwnRequests, Rule
 from shoal.maelstrom.workloads.workload import Options
 
 NODES_MAX = 100
@@ -51,6 +52,10 @@ class Settings:
     """The live cluster in whose containers the programs run; "" for local processes."""
     script: tuple[AnyStep, ...] = ()
     """Steps that run concurrently with the workload."""
+    requests: OwnRequests | None = None
+    """If set, clients send these in place of the workload's requests."""
+    rule: Rule | None = None
+    """One more judge. It gets the requests of the workload and the script, and the faults."""
     has_services: bool = True
     jail: Limits | None = None
     """If set, each node must run in a jail with these limits. Python on virtual time always has a jail."""

@@ -61,6 +61,8 @@ class Ask(Question, tag="ask", frozen=True, kw_only=True):
     """A response field whose value must be unique over the whole run."""
     source: str = msgspec.field(name="from", default="")
     """Send the request under the name of this node, which must have been killed."""
+    client: Annotated[str, msgspec.Meta(pattern=r"^(c[a-z]{1,20})?$")] = ""
+    """The name of a client that stays, such as "carol". Its body needs a msg_id."""
     rising: str = ""
     """An integer field of the body that is incremented each time the request is repeated."""
     background: bool = False
@@ -131,6 +133,12 @@ class Resume(NodeStep, frozen=True, kw_only=True):
     """Resume these paused nodes."""
 
 
+class Note(Step, frozen=True, kw_only=True):
+    """Say in the log of faults why the next step comes."""
+
+    text: str
+
+
 class Cut(Step, frozen=True, kw_only=True):
     """Drop all messages on these links. It replaces the previous cut with the same name."""
 
@@ -141,5 +149,5 @@ class Cut(Step, frozen=True, kw_only=True):
 
 AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Kill | Start | Pause
 """The steps that a lab.yaml can contain."""
-DrawnStep = Wait | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
+DrawnStep = Wait | Note | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
 """The steps that faults.py generates."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import resource
 import signal
@@ -12,6 +13,7 @@ from typing import Literal, Protocol
 
 from shoal.linux import syscalls
 from shoal.maelstrom.messages import LINE_BYTES_MAX
+from shoal.node.interfaces import Clock, Timer
 from shoal.simulator.kernel.processes import ChildProcess, PlainProcess
 
 FILE_BYTES_MAX = 256 << 20
@@ -33,6 +35,28 @@ class Start:
     """On virtual time: how far the program's clocks, wall and monotonic, are ahead. It is never negative."""
     is_stepped: bool = False
     """On virtual time: after each line of stdout and each rename, it waits for ``Output.goes_on``."""
+
+
+class ClockAhead:
+    """A Clock that is ahead of another by some seconds."""
+
+    def __init__(self, inner: Clock, offset_s: float) -> None:
+        self._inner = inner
+        self._offset_s = offset_s
+
+    async def sleep(self, seconds: float) -> None:
+        await self._inner.sleep(seconds)
+
+    def now(self) -> float:
+        return self._inner.now() + self._offset_s
+
+    def wall(self) -> float:
+        return self._inner.wall() + self._offset_s
+
+    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+        due = when - self._offset_s
+        # Rounding must not wake a program before its time: it would wait again, for no time at all.
+        return self._inner.call_at(due if due + self._offset_s >= when else due + math.ulp(when), callback)
 
 
 class Output(Protocol):

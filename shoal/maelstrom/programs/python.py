@@ -10,7 +10,7 @@ import random
 from collections import defaultdict
 
 from shoal.maelstrom.programs.jails import Jails
-from shoal.maelstrom.programs.launcher import Lines, Output, Program, Start, ending
+from shoal.maelstrom.programs.launcher import ClockAhead, Lines, Output, Program, Start, ending
 from shoal.node.datapath.counters import Counters
 from shoal.node.interfaces import Clock
 from shoal.node.programs.files import Files
@@ -33,7 +33,7 @@ class PythonLauncher:
 
     async def start(self, start: Start, output: Output) -> Program:
         """Start a program. ``start.command[0]`` is its Python file."""
-        jails = self._jails
+        jails, clock = self._jails, ClockAhead(self._clock, start.clock_offset_s)
         description = PythonRequest(
             arguments=jails.inside(start.command),
             environment={**jails.environment, "PYTHONHASHSEED": "0"},
@@ -41,11 +41,12 @@ class PythonLauncher:
             jail=jails.describe(start),
             hostname=start.name,
             seed=start.seed,
-            now=self._clock.now(),
-            wall=self._clock.wall(),
+            now=clock.now(),
+            wall=clock.wall(),
+            is_stepped=start.is_stepped,
         )
         running = jails.server.start(description, jails.limits.timeout_s)
-        return VirtualPython(self._clock, start, output, running, self._inodes[start.name])
+        return VirtualPython(clock, start, output, running, self._inodes[start.name])
 
 
 class VirtualPython:
@@ -73,7 +74,7 @@ class VirtualPython:
             pid=1,
             signals=Handlers(),
         )
-        guest = Guest(process, running, inodes)
+        guest = Guest(process, running, inodes, _goes_on=output.goes_on)
         self._is_over = False
         self._task = process.start(guest.run)
         self._task.add_done_callback(self._ended)

@@ -47,6 +47,12 @@ class Nothing(Call, frozen=True, tag="nothing"):
     """A no-op that flushes the queued calls."""
 
 
+class Step(Call, frozen=True, tag="step"):
+    """A stepped program has written a line to stdout, or renamed a file. It may never get a response."""
+
+    moment: Literal["line", "write"]
+
+
 class Wait(Call, frozen=True, tag="wait"):
     """Block until an event arrives or the time ``until``, because all threads of the program are waiting."""
 
@@ -208,7 +214,7 @@ EarlierCall = (
     | OpenSocket | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken
     | SocketError | Shutdown | LocalAddress | Close | WritesRefused
 )  # fmt: skip
-AnyCall = EarlierCall | Wait | Exit
+AnyCall = EarlierCall | Wait | Step | Exit
 
 
 class CallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):

@@ -59,6 +59,8 @@ class PythonRequest(msgspec.Struct, frozen=True, kw_only=True):
     is_terminal: bool = False
     """Whether its standard streams are a terminal (`docker run -t`)."""
     disk_error: int = 0
+    is_stepped: bool = False
+    """Whether it makes the call Step after each line of stdout and each rename."""
 
 
 class ExecRequest(msgspec.Struct, frozen=True, kw_only=True):

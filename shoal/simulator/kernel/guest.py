@@ -13,7 +13,7 @@ import marshal
 import os
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
 
@@ -43,13 +43,15 @@ EAI_NONAME, EAI_AGAIN = -2, -3
 class Guest:
     """Serves the calls of one run of a program. ``process`` is its interface to its container.
 
-    ``_disk_fault`` returns the disk fault that currently affects the container.
+    ``_disk_fault`` returns the disk fault that currently affects the container. ``_goes_on`` says whether a
+    stepped program gets the response to a Step.
     """
 
     _process: Process
     _running: ProgramProcess
     _inodes: Inodes
     _disk_fault: Callable[[], DiskFault] = lambda: HEALTHY
+    _goes_on: Callable[[Literal["line", "write"]], bool] = lambda _: True
 
     def __post_init__(self) -> None:
         self.aborted = ""
@@ -126,6 +128,9 @@ class Guest:
                 self._streams.forward_c_output()
                 await self._process.stdout.drain()
                 await self._wait(call.until)
+            elif type(call) is calls.Step:
+                if not self._goes_on(call.moment):
+                    await self._loop.create_future()  # until it is killed
             elif type(call) is calls.Synced and self._disk_fault().error == errno.EIO:
                 self._disk_fault().count()
                 number = self._disk_fault().error

@@ -38,7 +38,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     """Run the program to completion and report its exit code. Does not return.
 
     ``description`` has: arguments (after "python"), environment, directory, hostname, seed, now, wall, jail,
-    is_terminal, disk_error.
+    is_terminal, is_stepped, disk_error.
     """
     processes.begin()
     Clock.now, Clock.wall = description["now"], description["wall"]
@@ -51,7 +51,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     special_files.begin(description["seed"])
     file_locks.begin(has_locks=description["jail"].get("has_locks", True))
     os.chdir(description["directory"])
-    standard_streams.begin(is_terminal=description["is_terminal"])
+    standard_streams.begin(is_terminal=description["is_terminal"], is_stepped=description["is_stepped"])
     simulation.connection = connection
     faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # dumps a hung program's stacks
     faulthandler.enable(file=2)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from collections.abc import Callable
 from typing import Any
 
 from . import simulation, unsent_output
@@ -46,8 +47,9 @@ class OutputFile(FileDescription):
 
     ready = WRITABLE
 
-    def __init__(self, fd: int) -> None:
+    def __init__(self, fd: int, *, is_stepped: bool = False) -> None:
         super().__init__()
+        self._is_stepped = is_stepped
         self._fd = fd
 
     def write(self, data: bytes) -> int:
@@ -55,6 +57,8 @@ class OutputFile(FileDescription):
         call = f'["output",{self._fd},"{encoded(piece)}"]'
         unsent_output.add(call)
         queue_call(call, len(piece))
+        if self._is_stepped and b"\n" in piece:
+            simulation.ask("step", "line")
         return len(piece)
 
 
@@ -66,9 +70,17 @@ def _terminal_size(fd: int = 1) -> os.terminal_size:
     return os.terminal_size((int(os.environ.get("COLUMNS", "80")), int(os.environ.get("LINES", "24"))))
 
 
-def begin(*, is_terminal: bool) -> None:
+def _stepping(rename: Callable[..., None]) -> Callable[..., None]:
+    def stepped(*arguments: object, **keywords: object) -> None:
+        rename(*arguments, **keywords)
+        simulation.ask("step", "write")
+
+    return stepped
+
+
+def begin(*, is_terminal: bool, is_stepped: bool) -> None:
     """Create the virtual descriptors 0, 1 and 2, and point sys.stdin, sys.stdout and sys.stderr to them."""
-    files: tuple[FileDescription, ...] = (StdinFile(), OutputFile(1), OutputFile(2))
+    files: tuple[FileDescription, ...] = (StdinFile(), OutputFile(1, is_stepped=is_stepped), OutputFile(2))
     for fd, file in enumerate(files):
         file.is_terminal = is_terminal
         fd_table[fd] = file
@@ -82,3 +94,5 @@ def begin(*, is_terminal: bool) -> None:
         setattr(sys, name, opened)
         setattr(sys, f"__{name}__", opened)
     os.get_terminal_size = _terminal_size
+    if is_stepped:
+        os.rename, os.replace = _stepping(os.rename), _stepping(os.replace)

@@ -1,0 +1,124 @@
+"""Injects the faults that depend on what programs do: it delays and repeats messages, and strikes at points.
+
+A point is the instant right after a node has sent a message or saved a file. Its signature is the type of the
+message that the node got last, and what it has just done. The chance of a strike falls each time that a
+signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+
+from shoal.maelstrom.messages import Message, is_client
+
+POINT_KINDS = ("crash-point", "pause-point", "partition-point")
+"""The faults that begin at a point. faults.py makes their steps."""
+DELAY_S_MAX = 1.0
+"""The most that "latency" adds to the time of a message."""
+LATE_S_MAX = 5.0
+"""The latest that a copy arrives after its message."""
+OFFSET_S_MAX = 1000.0
+RESEND_S = 0.5
+"""With "retry": how long a client waits before it sends its request again."""
+CLIENT_LOSS, CLIENT_COPIES = 0.2, 0.2
+"""With "retry": the fraction of the messages from and to clients that is lost, and that comes again late."""
+SIGNATURES_MAX = 10_000
+LASTING_KINDS = {
+    "latency": f"a message can take up to {DELAY_S_MAX:g} s longer",
+    "late-copy": f"a message between nodes can arrive again, up to {LATE_S_MAX:g} s later",
+    "retry": "messages of clients are lost or come again, and clients repeat their requests",
+    "clock-skew": f"the clocks of the nodes differ by up to {OFFSET_S_MAX:,.0f} s",
+}
+"""The faults that last for the whole run, with their entries in the log of faults."""
+
+
+@dataclass(frozen=True, slots=True)
+class Strike:
+    """The point at which a fault begins."""
+
+    node: str
+    what: str
+    """It completes "right after NODE ..."."""
+
+
+@dataclass(eq=False, repr=False)
+class Adversary:
+    """The adversary of one run. ``_rng`` returns the random generator of a kind; ``_now`` is in seconds."""
+
+    _kinds: Collection[str]
+    _rng: Callable[[str], random.Random]
+    _now: Callable[[], float]
+
+    def __post_init__(self) -> None:
+        self.until_s = 0.0
+        """Messages are disturbed until this time. All copies have arrived by then."""
+        self.down: set[str] = set()
+        """The nodes that a fault has killed or paused."""
+        self.seats: set[str] = set()
+        """The clients that send their requests again."""
+        self._rngs = {kind: self._rng(kind) for kind in self._kinds}
+        self._slow_part, self._late_part = (
+            self._rng(f"part of {kind}").choice((0.03, 0.1, 0.3)) for kind in ("latency", "late-copy")
+        )
+        self._seen = Counter[tuple[str, str]]()
+        self._waiting: dict[str, tuple[asyncio.Future[Strike], float]] = {}
+        """By kind: who waits for a strike, and from when on a common point is good enough."""
+
+    def clock_offset_s(self, node: str) -> float:
+        """Return how far the clocks of a node are ahead, in all its lives."""
+        return self._rng(f"clock/{node}").uniform(0, OFFSET_S_MAX) if "clock-skew" in self._kinds else 0.0
+
+    def arrivals(
+        self, message: Message, source: str, delay_s: float, is_between_nodes: bool
+    ) -> Sequence[float]:
+        """Return the delay of each delivery of a message, in seconds; none if it is lost."""
+        if (left_s := self.until_s - self._now()) <= 0:
+            return (delay_s,)
+        copies, rng = 0.0, None
+        if is_client(source) or is_client(message.dest):
+            if (rng := self._rngs.get("retry")) and (source in self.seats or message.dest in self.seats):
+                if rng.random() < CLIENT_LOSS:
+                    return ()
+                copies = CLIENT_COPIES
+        else:
+            if slow := self._rngs.get("latency"):
+                most_s = DELAY_S_MAX * slow.random() if slow.random() < self._slow_part else 3 * delay_s
+                delay_s += slow.uniform(0, min(most_s, DELAY_S_MAX, left_s))
+            if is_between_nodes:
+                copies, rng = self._late_part, self._rngs.get("late-copy")
+        if rng and rng.random() < copies:
+            return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
+        return (delay_s,)
+
+    async def strike(self, kind: str, patience_s: float) -> Strike | None:
+        """Wait for a point, for a fault of this kind; None if none comes in time.
+
+        After ``patience_s``, any point has a good chance.
+        """
+        struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
+        self._waiting[kind] = struck, self._now() + patience_s
+        try:
+            await asyncio.wait([struck], timeout=self.until_s - self._now())
+            return struck.result() if struck.done() else None
+        finally:
+            self._waiting.pop(kind, None)
+
+    def passes(self, node: str, received: str, what: str) -> bool:
+        """Note a point of a node. Return False if the node is to die there."""
+        signature = received, what
+        if signature in self._seen or len(self._seen) < SIGNATURES_MAX:
+            self._seen[signature] += 1
+        if node in self.down or self._now() >= self.until_s:
+            return True
+        for kind, (struck, patience_s) in self._waiting.items():
+            chance = max(1 / (1 + self._seen[signature]), 0.3 * (self._now() > patience_s))
+            if not struck.done() and self._rngs[kind].random() < chance:
+                struck.set_result(Strike(node, what))
+                if kind != "partition-point":
+                    self.down.add(node)
+                return kind != "crash-point"
+        return True

@@ -1,0 +1,65 @@
+"""A workload whose requests a teacher's functions make, and a rule that a teacher's function judges."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from shoal.judge.history import Operation
+from shoal.judge.verdict import Verdict
+from shoal.maelstrom.messages import Body, fields_of
+from shoal.maelstrom.workloads.workload import Judgement, Options, Request, Workload
+
+Rule = Callable[[Sequence[Operation]], Verdict]
+
+
+@dataclass(frozen=True, slots=True)
+class OwnRequests:
+    """The functions that make the bodies of requests. Each gets the history so far."""
+
+    next: Callable[[random.Random, Sequence[Operation]], Body]
+    last: Callable[[Sequence[Operation]], Sequence[Body]] | None = None
+    """The requests that each node gets after the faults and the rest."""
+
+
+class OwnWorkload(Workload):
+    """Sends a teacher's requests. An operation has the request's fields, and those of the response."""
+
+    def __init__(
+        self, options: Options, rng: random.Random, requests: OwnRequests, history: Iterable[Operation]
+    ) -> None:
+        super().__init__(options, rng)
+        self._requests = requests
+        self._history = history
+        self.has_last_requests = requests.last is not None
+        self._last: Sequence[Body] | None = None
+        self._left: dict[str, Iterator[Body]] = {}
+        self._unanswered: dict[str, Body] = {}
+
+    def next_request(self, client: str) -> Request:
+        return _request(self._requests.next(self.rng, tuple(self._history)))
+
+    def follow_up(self, client: str, request: Request, answer: Any) -> None:
+        self._unanswered.pop(client, None)
+
+    def last_request(self, client: str) -> Request | None:
+        if self._last is None:
+            assert self._requests.last is not None
+            self._last = self._requests.last(tuple(self._history))
+        again = [self._unanswered[client]] if client in self._unanswered else []
+        body = next(itertools.chain(again, self._left.setdefault(client, iter(self._last))), None)
+        if body is None:
+            return None
+        self._unanswered[client] = body
+        return _request(body)
+
+    def judge(self, operations: Sequence[Operation]) -> Judgement:
+        """Find nothing: the run's rule judges."""
+        return Judgement()
+
+
+def _request(body: Body) -> Request:
+    return Request(body["type"], body, str(body.get("key", "")), fields_of(body), fields_of)
