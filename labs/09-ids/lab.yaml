@@ -31,7 +31,10 @@ runs:
       - {do: ask, body: *generate, unique: id}
   many:
     script:
-      - {do: ask, body: *generate, unique: id, times: <<many>>}
+      - &many {do: ask, body: *generate, unique: id, times: <<many>>}
+  long-life:
+    nodes: 1
+    script: [*many, {do: kill}, {do: start}, {do: ask, body: *generate, unique: id, times: 300}]
   partition:
     script:
       - {do: partition, nodes: [<<one>>]}
@@ -46,6 +49,14 @@ runs:
       - {do: kill}
       - {do: start}
       - *some
+  adversary:
+    workload: unique-ids
+    time_limit: 4s
+    rate: 60
+    clients: 60
+    nemesis: [crash-point, pause-point, partition, clock-skew]
+    nemesis_interval: 0.3s
+    tries: 2
 checks:
   - name: Echo
     points: 1
@@ -53,7 +64,7 @@ checks:
       - {why: The node does not send back what it gets., run: echo}
   - name: No id twice
     points: 2
-    needs: [Echo]
+    after: [Echo]
     conditions:
       - {why: One node alone does not give a new id for each request., run: one-node}
       - {why: "Two nodes give the same id, although they are asked at different times. Each counts for itself.", run: in-turn}
@@ -61,11 +72,13 @@ checks:
       - {why: "Among 3,000 quick requests, an id comes twice. Too few random bits do that, a coarse clock, or a small range for each node.", run: many}
   - name: In a partition
     points: 1
-    needs: [No id twice]
+    after: [No id twice]
     conditions:
       - {why: Nodes that do not hear each other give the same id., run: partition}
   - name: After a crash
     points: 1
-    needs: [No id twice]
+    after: [No id twice]
     conditions:
       - {why: A node gives old ids again after a crash. Its memory begins anew at each start., run: crash}
+      - {why: A node that has given many ids gives some of them again after a crash. A life can last any time., run: long-life}
+      - {why: An id comes twice when nodes crash at a bad moment. A node can die right after any answer., run: adversary}

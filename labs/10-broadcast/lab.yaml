@@ -62,7 +62,15 @@ runs:
       - *cut
       - *broadcast
       - {at: 2s, do: ask, nodes: [<<other>>], body: {type: read}, answer: {messages: []}}
-  faults: {nodes: 5, workload: broadcast, topology: <<shape>>, time_limit: 8s, nemesis: [partition, loss, duplicate], nemesis_interval: 1s}
+  faults:
+    nodes: 5
+    workload: broadcast
+    topology: <<shape>>
+    time_limit: 6s
+    rate: 12
+    nemesis: [partition, partition-point, one-way, loss, duplicate, late-copy, latency, clock-skew]
+    nemesis_interval: 1s
+    tries: 2
   busy: {nodes: 5, workload: broadcast, time_limit: 5s, rate: 40, latency: 50ms}
 checks:
   - name: One node
@@ -71,7 +79,7 @@ checks:
       - {why: One node alone does not show all values that it has got., run: one-node, at_least: {answered: 1}}
   - name: Five nodes
     points: 2
-    needs: [One node]
+    after: [One node]
     conditions:
       - why: One value makes a storm of messages. A node must not pass on what it knows already.
         run: one-value
@@ -80,7 +88,7 @@ checks:
       - {why: Not all nodes show a value exactly once., run: one-value}
   - name: Partitions and loss
     points: 3
-    needs: [Five nodes]
+    after: [Five nodes]
     conditions:
       - {why: *own-copy, run: alone}
       - {why: A value that arrives twice is not shown exactly once. Messages must be idempotent., run: twice}
@@ -90,7 +98,7 @@ checks:
       - {why: Values are missing after many faults., run: faults, at_least: {answered: 1}}
   - name: Few messages
     points: 2
-    needs: [Partitions and loss]
+    after: [Partitions and loss]
     conditions:
       - {why: Values are missing under load., run: busy, at_least: {answered: 1, requests: 150}}
       - {why: The nodes send too many messages. One message can carry many values., run: busy, at_most: {messages_per_request: 3}}

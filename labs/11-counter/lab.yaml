@@ -53,7 +53,22 @@ runs:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
   restart:
     script: [*add, *agree, {do: kill, nodes: [<<other>>]}, {do: start}, *agree, {do: kill}, {do: start}, *add-more, *both]
-  crashes: {workload: pn-counter, time_limit: 8s, rate: 10, nemesis: [crash], nemesis_interval: 1s}
+  one-restart:
+    script:
+      - {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>}, times: 100}
+      - *agree
+      - {do: kill, nodes: [<<one>>]}
+      - {do: start}
+      - *add-more
+      - *both
+  crashes:
+    workload: pn-counter
+    time_limit: 6s
+    rate: 15
+    clients: 30
+    nemesis: [crash-point, crash, pause-point, partition, one-way, loss, late-copy, latency, clock-skew]
+    nemesis_interval: 1s
+    tries: 5
 checks:
   - name: The right sum
     points: 2
@@ -63,7 +78,7 @@ checks:
       - {why: A subtraction is lost. The larger number is not always the newer one., run: subtract}
   - name: A bad network
     points: 2
-    needs: [The right sum]
+    after: [The right sum]
     conditions:
       - {why: A message that arrives twice counts twice., run: twice}
       - {why: An old message that arrives late undoes a newer one. The order of merges must mean nothing., run: late}
@@ -71,8 +86,9 @@ checks:
       - {why: "After a partition, the sum is wrong, or a node has not answered meanwhile.", run: faults, at_least: {answered: 1}}
   - name: Crashes
     points: 2
-    needs: [A bad network]
+    after: [A bad network]
     conditions:
       - {why: An addition was confirmed and then lost in a crash. Save it before you answer., run: crash}
       - {why: "After a restart, the sum is wrong. A node must get back what the others have added, and go on with its own count.", run: restart}
-      - {why: The sum is wrong after several crashes., run: crashes}
+      - {why: "The others ignore what a node adds after its restart. They still know its old state, so the new one must count as newer.", run: one-restart}
+      - {why: The sum is wrong after several crashes. A node can die right after any message or save., run: crashes}

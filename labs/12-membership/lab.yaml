@@ -26,6 +26,9 @@ runs:
       - *pause
       - {do: loss, rate: 0.1}
       - &stay {do: ask, body: *members, answer: *five, any_order: true, for: 20s}
+      - {do: heal}
+      - *kill
+      - {do: ask, body: *members, answer: {alive: [<<a>>, <<b>>, <<c>>, <<d>>]}, any_order: true, within: 12s, why: A crash is not noticed in time. Patience must have an end.}
   one-way:
     nodes: 5
     script: [*all, *pause, {do: partition, nodes: [<<victim>>], to: [<<a>>], one_way: true}, *stay]
@@ -48,6 +51,17 @@ runs:
       - {do: heal}
       - {do: partition, nodes: [<<b>>, <<c>>, <<d>>], one_way: true}
       - {do: ask, nodes: [<<b>>, <<c>>, <<d>>], body: *members, answer: *five, any_order: true, fails: true, for: 5s}
+  adversary:
+    nodes: 5
+    time_limit: 60s
+    rate: 3
+    clients: 15
+    requests: members
+    rule: knows_who_lives
+    nemesis: [crash-point, pause-point, late-copy, clock-skew]
+    nemesis_interval: 14s
+    tries: 2
+  skew: {nodes: 5, nemesis: [clock-skew], script: [*all, *stay, *kill, *missed]}
   sixteen:
     nodes: 16
     script:
@@ -67,20 +81,22 @@ checks:
       - {why: "Not all nodes know within 12 s who lives, at the start or after a crash.", run: crash}
   - name: No false alarm
     points: 2
-    needs: [A crash is noticed]
+    after: [A crash is noticed]
     conditions:
       - {why: A living node counts as dead because messages were lost. Be more patient., run: loss}
   - name: Cuts and returns
     points: 2
-    needs: [No false alarm]
+    after: [No false alarm]
     conditions:
       - {why: "One node does not hear another, and takes it for dead. The others hear it, and could tell.", run: one-way}
       - {why: "A frozen node is not missed, or does not return when it continues. Dead must not mean for ever.", run: frozen}
       - {why: A node that starts again stays dead. Its new messages must count as newer than its old ones., run: restart}
       - {why: Stale gossip brings a dead node back to life. Only an update that is newer than all before may count., run: old-news}
+      - {why: Nodes do not know who lives when their clocks differ. A time from another node's clock says nothing., run: skew}
+      - {why: Nodes do not know who lives after several crashes and freezes., run: adversary}
   - name: It scales
     points: 2
-    needs: [Cuts and returns]
+    after: [Cuts and returns]
     conditions:
       - {why: Sixteen nodes do not know who lives., run: sixteen}
       # 14 nodes send in 17 seconds, and two in 4. One node may send a little more, as it cannot choose how often it is asked.

@@ -53,6 +53,15 @@ runs:
     time_limit: 6s
     rate: 20
     script: [{at: <<moment>>ms, do: kill, nodes: [<<one>>]}, {do: start}]
+  adversary:
+    services: true
+    workload: kafka
+    time_limit: 4s
+    rate: 25
+    clients: 12
+    nemesis: [crash-point, pause-point, latency, clock-skew]
+    nemesis_interval: 0.5s
+    tries: 4
   commit:
     services: true
     script:
@@ -90,18 +99,18 @@ checks:
       - {why: "Each key needs a log of its own, and a poll must show all keys that it names.", run: two-keys}
   - name: Confirmed means kept
     points: 2
-    needs: [One node]
+    after: [One node]
     conditions:
       - {why: A message was confirmed before it was kept. A crash has taken it., run: crash}
   - name: One order for all
     points: 3
-    needs: [Confirmed means kept]
+    after: [Confirmed means kept]
     conditions:
       - {why: Each node counts offsets for itself. All must share one log., run: in-turn}
       - {why: Nodes that append at the same moment do not each get an offset of their own. Read and write are two steps., run: together}
   - name: Committed offsets
     points: 2
-    needs: [One order for all]
+    after: [One order for all]
     conditions:
       - {why: A committed offset does not show on all nodes after a crash., run: commit}
       - {why: A committed offset goes backwards. A late commit must not undo a newer one., run: late-commit}
@@ -109,12 +118,16 @@ checks:
       - {why: "Each key needs a committed offset of its own, and a request can name several keys.", run: commit-two-keys}
   - name: No holes
     points: 1
-    needs: [One order for all]
+    after: [One order for all]
     conditions:
       - {why: The nodes refuse many requests under load. They need all four kinds., run: busy, without: [], at_least: {answered: 0.8}}
       - {why: A reader misses a message. A poll must leave no holes., run: busy, without: [lost message, skipped message]}
+      - why: A reader misses a message when a node is slow or dies between two of its requests. A poll must leave no holes.
+        run: adversary
+        without: [lost message, skipped message]
   - name: Each message once, in order
     points: 1
-    needs: [No holes]
+    after: [No holes]
     conditions:
       - {why: "A message comes twice or out of order, or a node does not answer at the end.", run: busy}
+      - {why: "When nodes are slow or die, a message comes twice or out of order, or a node does not answer at the end.", run: adversary}

@@ -611,6 +611,21 @@ runs:
       - *heal
       - &read-new {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *stuck}
       - *read-second
+  replaced-entries:
+    script:
+      # As above, but the first leader crashes just after its entries were replaced. Then only it has the new ones.
+      - *elect
+      - *write
+      - *cut
+      - *scratch
+      - *replace
+      - *heal
+      - *without-spare
+      - {do: ask, nodes: [next], body: *change, within: 3s, or_end: true}
+      - {do: kill}
+      - *heal
+      - {do: start, nodes: [leader, spare]}
+      - *read-new
   other-entries-of-five: {nodes: 5, script: *other-entries}
   old-leader:
     script: &old-leader
@@ -693,6 +708,16 @@ runs:
       - {do: ask, nodes: [next], body: *get, answer: *is-old, within: 5s, final: true, or_end: true}
       - *heal
       - *second-passes
+  older-request:
+    script:
+      - *elect
+      - {do: ask, nodes: [c], body: *get, answer: {type: error, code: 20}, within: 5s, why: *no-forward, silent: *no-forward}
+      - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<key>>, value: <<old>>, msg_id: 1}, or_end: true}
+      - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<key>>, value: <<new>>, msg_id: 2}, or_end: true}
+      - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<second_key>>, value: <<new>>, msg_id: 3}, or_end: true}
+      - {do: repeat, nodes: [c]}
+      - {do: wait, for: 0.5s}
+      - *read-new
   late-request-of-five: {nodes: 5, script: *late-request}
   request-after-crash:
     script: &request-after-crash
@@ -881,6 +906,18 @@ runs:
       - {do: duplicate, rate: 0.1}
       - {do: wait, for: 2s}
       - {do: start}
+  adversary: &adversary
+    time_limit: 14s
+    rate: 12
+    clients: 9
+    requests: request
+    last_requests: read_all
+    rule: one_store
+    one_sender: *leaders
+    nemesis: [crash-point, partition-point, pause-point, one-way, loss, late-copy, latency, clock-skew]
+    nemesis_interval: 2s
+    tries: 6
+  adversary-of-five: {<<: *adversary, nodes: 5, clients: 10, tries: 2}
 checks:
   - name: One leader a term
     points: 5
@@ -896,9 +933,16 @@ checks:
       - {why: &late-votes-why A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
       - {why: &campaign-why A candidate does not take over the higher term in an answer to request_vote., run: campaign}
       - {why: &step-down-why A leader votes for a candidate of a higher term and still leads., run: step-down}
+      - {why: "Two of three nodes elect no leader after elections without a winner. Two are a majority, and a candidate must try again.", run: retry}
+      - {why: *one-vote, run: votes-of-five}
+      - {why: *same-term-senders-why, run: same-term-of-five, without: [two senders]}
+      - {why: *same-term-why, run: same-term-of-five}
+      - {why: *late-votes-why, run: late-votes-of-five}
+      - {why: *campaign-why, run: campaign-of-five}
+      - {why: *step-down-why, run: step-down-of-three}
   - name: Replication
     points: 6
-    needs: [One leader a term]
+    after: [One leader a term]
     conditions:
       - {why: A leader confirms a write before a majority has it., run: minority}
       - {why: A leader confirms a write that only two of five nodes have., run: minority-of-five}
@@ -907,16 +951,18 @@ checks:
       - {why: &long-log-why A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
       - {why: &gap "A follower that was behind lacks confirmed values. It must refuse entries that leave a gap, and its refusal confirms nothing.", run: old-log}
       - {why: *gap, run: old-log-of-five}
+      - {why: *long-log-why, run: long-log-of-five}
   - name: Persistence
     points: 5
-    needs: [Replication]
+    after: [Replication]
     conditions:
       - {why: &kept-vote-why A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
       - {why: &kept-log-why "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
       - {why: *kept-log-why, run: kept-log-of-five}
+      - {why: *kept-vote-why, run: kept-vote-of-five}
   - name: Linearizable
     points: 4
-    needs: [Persistence]
+    after: [Persistence]
     conditions:
       - {why: &other-entries-why "An old leader keeps or applies entries that were never committed. Compare the term of the entry before, and delete an entry that differs with all after it.", run: other-entries}
       - {why: *other-entries-why, run: other-entries-of-five}
@@ -934,17 +980,12 @@ checks:
       - {why: The answers do not fit a single store., run: everything}
       - {why: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}
       - {why: "A new leader commits entries that only two of five nodes have. It knows nothing of its followers yet, so matchIndex begins at 0.", run: new-matches}
-      # The cases above in a cluster of the other size.
-      - {why: "Two of three nodes elect no leader after elections without a winner. Two are a majority, and a candidate must try again.", run: retry}
-      - {why: *one-vote, run: votes-of-five}
-      - {why: *same-term-senders-why, run: same-term-of-five, without: [two senders]}
-      - {why: *same-term-why, run: same-term-of-five}
-      - {why: *late-votes-why, run: late-votes-of-five}
-      - {why: *campaign-why, run: campaign-of-five}
-      - {why: *step-down-why, run: step-down-of-three}
-      - {why: *long-log-why, run: long-log-of-five}
-      - {why: *kept-vote-why, run: kept-vote-of-five}
       - {why: *own-entries-why, run: own-entries-of-five}
       - {why: *late-request-why, run: late-request-of-five}
       - {why: *request-after-crash-why, run: request-after-crash-of-five}
       - {why: *figure-8-why, run: figure-8-of-five}
+      - {why: "An older request of a client happens again when its copy arrives after newer ones. Its last msg_id is not enough, unless you compare by size.", run: older-request}
+      - {why: A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
+      - {why: *two, run: adversary, without: [two senders]}
+      - {why: &searched "Under the adversary's faults, the answers do not fit a single store, or none come when the faults are over.", run: adversary}
+      - {why: *searched, run: adversary-of-five}

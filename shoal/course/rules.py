@@ -41,9 +41,7 @@ def rule_of(run: Run) -> Rule | None:
             return Verdict(undecided=(_crash(run.rule, error),))
         if found is None or isinstance(found, Verdict):
             return Verdict() if found is None else found
-        return Verdict(
-            undecided=(f"{run.rule} in {RULES} returns {found!r}: use assert, or return a Verdict",)
-        )
+        return Verdict(undecided=(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict",))
 
     return judge if run.rule else None
 

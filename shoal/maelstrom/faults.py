@@ -10,13 +10,13 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.maelstrom import steps
-from shoal.maelstrom.adversary import MESSAGE_KINDS, POINT_KINDS, SKEW_KIND, Adversary, Strike
+from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, Strike
 from shoal.maelstrom.network import Link
 from shoal.scenario.schema.values import Seconds
 
 TIMED_KINDS = ("partition", "one-way", "loss", "duplicate", "crash", "pause")
-KINDS = (*TIMED_KINDS, *POINT_KINDS, *MESSAGE_KINDS, SKEW_KIND)
-"""All kinds of random fault. The last four have no steps: they last for the whole run."""
+KINDS = (*TIMED_KINDS, *POINT_KINDS, *LASTING_KINDS)
+"""All kinds of random fault."""
 BRIEF_S = 0.02
 """The shortest fault that begins at a point: messages in flight outlive it."""
 RATE = 0.2
@@ -39,6 +39,8 @@ class RandomFaults:
 
     async def draw(self, kind: str) -> AsyncIterator[steps.DrawnStep]:
         """Yield the steps for one kind of fault. They depend on the clock: apply each before the next."""
+        if kind in LASTING_KINDS:
+            yield steps.Note(text=LASTING_KINDS[kind])
         while kind in TIMED_KINDS and self._now() < self._until_s:
             yield self._wait()
             if self._now() < self._until_s:

@@ -78,6 +78,10 @@ INDEFINITE = frozenset({0, 13})
 """After these error codes, and after custom ones, the operation may have taken effect."""
 
 
+ABOUT_DATA = {code: {"code": code} for code in (20, 21, 22)}
+"""The errors that say something about the data, each with its result in the history that a rule gets."""
+
+
 def is_definite(code: object) -> bool:
     """Return whether this error code guarantees that the operation had no effect."""
     return isinstance(code, int) and code in ERRORS and code not in INDEFINITE

@@ -14,7 +14,7 @@ from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, MaelstromKind
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.messages import Body, fields_of
+from shoal.maelstrom.messages import ABOUT_DATA, Body, fields_of
 from shoal.node.interfaces import Clock
 
 ANSWER_S = 2.0
@@ -113,7 +113,9 @@ class Questions:
             return None if step.fails else self._finding(SILENT, node, reason)
         except Refused as refused:
             answer, refusal = {"type": "error", "code": refused.code}, refused
-            if refused.is_definite:
+            if refused.code in ABOUT_DATA:
+                call.succeed(ABOUT_DATA[refused.code])
+            elif refused.is_definite:
                 call.fail()
         finally:
             client.close()

@@ -227,7 +227,7 @@ class Run:
         )
 
     def _whole_history(self) -> list[Operation]:
-        """Return the requests of the workload and the script, and the faults, in the order of their begins."""
+        """Return the requests of the workload and the script, and the faults, by their begins."""
         faults = [
             Operation(NEMESIS, one.kind, "", one.text, None, one.at_s, one.at_s, Outcome.OK, one.node)
             for one in self._changes

@@ -10,7 +10,7 @@ from typing import Any
 
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Verdict
-from shoal.maelstrom.messages import Body, fields_of
+from shoal.maelstrom.messages import ABOUT_DATA, Body, fields_of
 from shoal.maelstrom.workloads.workload import Judgement, Options, Request, Workload
 
 Rule = Callable[[Sequence[Operation]], Verdict]
@@ -62,4 +62,6 @@ class OwnWorkload(Workload):
 
 
 def _request(body: Body) -> Request:
-    return Request(body["type"], body, str(body.get("key", "")), fields_of(body), fields_of)
+    return Request(
+        body["type"], body, str(body.get("key", "")), fields_of(body), fields_of, refusals=ABOUT_DATA
+    )
