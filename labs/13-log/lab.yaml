@@ -58,7 +58,7 @@ runs:
     workload: kafka
     time_limit: 4s
     rate: 25
-    clients: 12
+    clients: 30
     nemesis: [crash-point, pause-point, latency, clock-skew]
     nemesis_interval: 0.5s
     tries: 4

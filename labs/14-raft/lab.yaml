@@ -906,18 +906,28 @@ runs:
       - {do: duplicate, rate: 0.1}
       - {do: wait, for: 2s}
       - {do: start}
-  adversary: &adversary
+  adversary:
     time_limit: 14s
     rate: 12
-    clients: 9
+    clients: 20
     requests: request
     last_requests: read_all
     rule: one_store
     one_sender: *leaders
-    nemesis: [crash-point, partition-point, pause-point, one-way, loss, late-copy, latency, clock-skew]
+    nemesis: &all-faults [partition-point, crash-point, pause-point, one-way, loss, late-copy, latency, clock-skew]
     nemesis_interval: 2s
     tries: 6
-  adversary-of-five: {<<: *adversary, nodes: 5, clients: 10, tries: 2}
+  adversary-of-five:
+    nodes: 5
+    time_limit: 14s
+    rate: 12
+    clients: 20
+    requests: request
+    last_requests: read_all
+    rule: one_store
+    nemesis: *all-faults
+    nemesis_interval: 2s
+    tries: 2
 checks:
   - name: One leader a term
     points: 5

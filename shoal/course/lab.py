@@ -60,13 +60,17 @@ class Run(Struct, frozen=True, kw_only=True):
     """The function of rules.py that lists the requests for each node after the faults."""
     rule: str = ""
     """The function of rules.py that judges the history."""
-    rules: str = ""
-    """The text of rules.py. The loader fills it in."""
     script: tuple[steps.AnyStep, ...] = ()
     services: bool = False
     """Whether nodes may use lin-kv and the other services."""
     one_sender: dict[str, str] = msgspec.field(default_factory=dict)
     """Message type -> field. For each value of that field, only one node may send that type."""
+
+
+class RunWithRules(Run, frozen=True, kw_only=True):
+    """A run of a lab that has a rules.py, with the text of that file."""
+
+    rules: str
 
 
 class Condition(Struct, frozen=True, kw_only=True):

@@ -15,9 +15,9 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
-from shoal.course.lab import Condition, Lab, LabError, Run
+from shoal.course.lab import Condition, Lab, LabError, Run, RunWithRules
 from shoal.course.rules import RULES, functions_of
 from shoal.maelstrom import faults, steps
 from shoal.maelstrom.adversary import POINT_KINDS
@@ -126,7 +126,10 @@ def _lab(file: LabFile, seed: int) -> Lab:
         lab = converted(
             _completed(value, lambda word: word in drawn), positions, name, Lab, _cluster_problems
         )
-        return replace(lab, runs={name: replace(run, rules=file.rules) for name, run in lab.runs.items()})
+        runs: dict[str, Run] = {
+            key: RunWithRules(**asdict(run), rules=file.rules) for key, run in lab.runs.items()
+        }
+        return replace(lab, runs=runs) if file.rules else lab
     except ScenarioError as error:
         raise LabError(str(error)) from None
 
@@ -255,8 +258,6 @@ def _rule_problems(run: Run, functions: Sequence[str]) -> Iterator[Problem]:
         yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
     if run.last_requests and not run.requests:
         yield ("last_requests",), "last_requests needs requests"
-    if run.rules:
-        yield ("rules",), f"write the functions into {RULES}, and name one with `rule`"
 
 
 def _ask_problems(step: steps.Ask) -> Iterator[str]:

@@ -53,13 +53,13 @@ def play_run(
 def tried(run: Run, seed: int, number: int) -> tuple[Run, int]:
     """Return the run and the seed of a try, counted from 1.
 
-    A try after the first has only some of the faults, at another pace (Groce et al., "Swarm Testing", 2012):
-    all faults at once can keep a system from ever reaching the state in which it goes wrong.
+    A try after the first has the first fault and only some of the others, at another pace: all faults at once
+    can keep a system from the state in which it goes wrong (Groce et al., "Swarm Testing", 2012).
     """
     if number == 1:
         return run, seed
     rng = random.Random(f"{seed}/{number}")
-    kinds = tuple(kind for kind in run.nemesis if rng.random() < 0.6) or run.nemesis
+    kinds = (*run.nemesis[:1], *(kind for kind in run.nemesis[1:] if rng.random() < 0.5))
     interval = Seconds(run.nemesis_interval * rng.choice((0.4, 1, 2)))
     return msgspec.structs.replace(run, nemesis=kinds, nemesis_interval=interval), rng.getrandbits(30)
 

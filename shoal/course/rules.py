@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any
 
-from shoal.course.lab import LabError, Run
+from shoal.course.lab import LabError, Run, RunWithRules
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.maelstrom.messages import Body
@@ -32,7 +32,7 @@ def rule_of(run: Run) -> Rule | None:
 
     def judge(history: Sequence[Operation]) -> Verdict:
         try:
-            found = _names(run.rules)[run.rule](history)
+            found = _function(run, run.rule)(history)
         except AssertionError as broken:
             return Verdict((_finding(run.rule, broken.args),))
         except Undecided as reason:
@@ -51,7 +51,7 @@ def requests_of(run: Run) -> OwnRequests | None:
 
     def bodies(name: str, *arguments: object) -> list[Body]:
         try:
-            made = _names(run.rules)[name](*arguments)
+            made = _function(run, name)(*arguments)
             found: list[Body] = json.loads(json.dumps([made] if name == run.requests else list(made)))
         except Exception as error:  # noqa: BLE001 - it is reported
             raise LabError(_crash(name, error)) from None
@@ -66,6 +66,11 @@ def requests_of(run: Run) -> OwnRequests | None:
         return bodies(run.last_requests, history)
 
     return OwnRequests(following, last if run.last_requests else None) if run.requests else None
+
+
+def _function(run: Run, name: str) -> Any:
+    assert isinstance(run, RunWithRules), "the loader has found the function"
+    return _names(run.rules)[name]
 
 
 @lru_cache(8)

@@ -8,6 +8,7 @@ signature is seen. So strikes hit elections and repairs of logs, and seldom the 
 from __future__ import annotations
 
 import asyncio
+import math
 import random
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
@@ -58,8 +59,9 @@ class Adversary:
         """Messages are disturbed until this time. All copies have arrived by then."""
         self.down: set[str] = set()
         """The nodes that a fault has killed or paused."""
-        self.seats: set[str] = set()
-        """The clients that send their requests again."""
+        self.dead: set[str] = set()
+        """Those that were killed at a point. Clients avoid them: requests would only wait there."""
+        self._retrying: set[str] = set()
         self._rngs = {kind: self._rng(kind) for kind in self._kinds}
         self._slow_part, self._late_part = (
             self._rng(f"part of {kind}").choice((0.03, 0.1, 0.3)) for kind in ("latency", "late-copy")
@@ -72,6 +74,13 @@ class Adversary:
         """Return how far the clocks of a node are ahead, in all its lives."""
         return self._rng(f"clock/{node}").uniform(0, OFFSET_S_MAX) if "clock-skew" in self._kinds else 0.0
 
+    def resend_s(self, client: str) -> float:
+        """Return after how many seconds a client repeats a request. If it does, its messages are disturbed."""
+        if "retry" not in self._kinds:
+            return math.inf
+        self._retrying.add(client)
+        return RESEND_S
+
     def arrivals(
         self, message: Message, source: str, delay_s: float, is_between_nodes: bool
     ) -> Sequence[float]:
@@ -80,7 +89,7 @@ class Adversary:
             return (delay_s,)
         copies, rng = 0.0, None
         if is_client(source) or is_client(message.dest):
-            if (rng := self._rngs.get("retry")) and (source in self.seats or message.dest in self.seats):
+            if (rng := self._rngs.get("retry")) and self._retrying & {source, message.dest}:
                 if rng.random() < CLIENT_LOSS:
                     return ()
                 copies = CLIENT_COPIES

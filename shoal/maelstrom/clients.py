@@ -7,14 +7,13 @@ flight (as in Jepsen). Each client always talks to the same node.
 from __future__ import annotations
 
 import asyncio
-import math
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from shoal.judge.history import Call, History
-from shoal.maelstrom.adversary import RESEND_S
+from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Malformed
 from shoal.maelstrom.network import Network
@@ -45,8 +44,7 @@ class Clients:
     _history: History
     _rng: random.Random
     _failed: Callable[[str], None]
-    _retrying: set[str] | None = None
-    """If clients send their requests again: a set that gets their names."""
+    _adversary: Adversary
 
     def __post_init__(self) -> None:
         self._count = 0
@@ -74,7 +72,10 @@ class Clients:
                 await self._freed.wait()
             if self._clock.now() >= until_s:
                 break
-            seat = self._free.pop(self._rng.randrange(len(self._free)))
+            seat = self._rng.choice(
+                [one for one in self._free if one.node not in self._adversary.dead] or self._free
+            )
+            self._free.remove(seat)
             task = scope.start(self._perform(workload, seat), f"client {seat.client.name}")
             running.add(task)
             task.add_done_callback(running.discard)
@@ -118,10 +119,7 @@ class Clients:
 
     async def _ask_once(self, seat: Seat, request: Request) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
-        resend_s = math.inf
-        if self._retrying is not None:
-            self._retrying.add(seat.client.name)
-            resend_s = RESEND_S
+        resend_s = self._adversary.resend_s(seat.client.name)
         call = self._history.begin(
             seat.client.name, request.function, request.key, request.argument, server=seat.node
         )

@@ -70,11 +70,13 @@ class RandomFaults:
             yield steps.Cut(name=kind, links=frozenset(), text=f"the cut of {', '.join(victims)} ends")
             return
         self._down.update(victims)
+        self._adversary.dead.update(victims if kind == "crash-point" else ())
         yield (steps.Kill if kind == "crash-point" else steps.Pause)(nodes=victims)
         yield wait
         for victim in self._rng.sample(victims, len(victims)):
             yield (steps.Start if kind == "crash-point" else steps.Resume)(nodes=(victim,))
             self._down.remove(victim)
+            self._adversary.dead.discard(victim)
 
     def _wait(self) -> steps.Wait:
         drawn = self._rng.uniform(0.0, 2 * self._interval_s)

@@ -106,9 +106,8 @@ class Run:
         self._scripted = History(clock.now)
         self._adversary = adversary = Adversary(settings.faults, self._rng, clock.now)
         self._network.arrivals = adversary.arrivals
-        retrying = adversary.seats if "retry" in settings.faults else None
         self._clients = Clients(
-            self._network, clock, self._history, self._rng("clients"), self._fail, retrying
+            self._network, clock, self._history, self._rng("clients"), self._fail, adversary
         )
         given = settings.options, self._rng("workload")
         self._workload = (

@@ -1,0 +1,24 @@
+sends once:
+  replace: [["node.every(1, offer_again)", ""]]
+  loses: [Everywhere]
+  says: must be sent again
+sorted by text:
+  replace: [["list(shown)", "sorted(shown)"]]
+  loses: [Everywhere]
+  says: does not only grow
+only the order of each author:
+  replace: [["its[name] <= clock[name]", "True"]]
+  loses: [In causal order]
+  says: before its question
+a gap of the author is allowed:
+  replace: [["its[author] == clock[author] + 1", "True"]]
+  loses: [In causal order]
+  says: too early
+sums are compared:
+  replace: [["all(a[name] <= b[name] for name in a)", "sum(a.values()) < sum(b.values())"]]
+  loses: ["Before, after or concurrent"]
+  says: One number cannot tell
+all numbers must be smaller:
+  replace: [["a[name] <= b[name]", "a[name] < b[name]"]]
+  loses: ["Before, after or concurrent"]
+  says: compared wrongly

@@ -1,0 +1,94 @@
+title: Quorum register
+aim: read the last write, with no leader
+vary:
+  one, other, third: [n1, n2, n3]
+  p, q, r, s, t: [n1, n2, n3, n4, n5]
+  key, second_key: 1000-9999
+  old, new: 100-999
+hints:
+  - Both requests have the same two phases. First ask a majority, then tell a majority.
+  - A version is a counter and something that no other write has. A node keeps a copy only if its version is higher.
+  - A read stores what it has found on a majority before it answers. Save a copy before you confirm it.
+silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
+runs:
+  plain:
+    script:
+      - {do: ask, body: &get {type: read, key: <<key>>}, answer: {value: null}}
+      - &old {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<second_key>>, value: <<new>>}}
+      - &read-old {do: ask, body: *get, answer: {value: <<old>>}}
+  majorities:
+    nemesis: [clock-skew]
+    tries: 3
+    script:
+      - {do: partition, nodes: [<<third>>]}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, times: 3, silent: &enough A majority can talk and does not answer. It must not wait for all nodes.}
+      - {do: heal}
+      - {do: partition, nodes: [<<one>>]}
+      - {do: ask, nodes: [<<third>>], body: &change {type: write, key: <<key>>, value: <<new>>}, silent: *enough}
+      - {do: heal}
+      - {do: partition, nodes: [<<third>>]}
+      - {do: ask, nodes: [<<one>>], body: *get, answer: {value: <<new>>}, silent: *enough}
+  minority:
+    nodes: 5
+    script:
+      - {do: partition, nodes: [<<p>>, <<q>>]}
+      - {do: duplicate, rate: 1}
+      - {do: ask, nodes: [<<p>>], body: *change, fails: true}
+      - {do: ask, nodes: [<<q>>], body: *get, fails: true}
+      - {do: ask, nodes: [<<r>>], body: *change, silent: *enough}
+  together:
+    rule: one_register
+    script:
+      - {do: partition, nodes: [<<one>>], to: [<<other>>]}
+      - {do: ask, nodes: [<<other>>], body: *change, background: true}
+      - *old
+      - {do: wait, for: 1s}
+      - &reads {do: ask, body: *get, times: 2}
+      - {do: heal}
+      - {do: partition, nodes: [<<one>>], to: [<<third>>]}
+      - *reads
+      - {do: heal}
+      - {do: partition, nodes: [<<other>>], to: [<<third>>]}
+      - *reads
+  half-done:
+    time_limit: 6s
+    rate: 30
+    clients: 90
+    requests: request
+    last_requests: read_all
+    rule: one_register
+    nemesis: [latency, partition-point, one-way, loss, late-copy, clock-skew]
+    nemesis_interval: 1s
+    tries: 6
+  crash:
+    script: [*old, {do: kill}, {do: start}, *read-old]
+  adversary:
+    time_limit: 6s
+    rate: 25
+    clients: 90
+    requests: request
+    last_requests: read_all
+    rule: one_register
+    nemesis: [crash-point, pause-point, partition, loss, latency, clock-skew]
+    nemesis_interval: 0.5s
+    tries: 6
+checks:
+  - name: Majorities
+    points: 3
+    conditions:
+      - {why: A read does not show the last write of its key., run: plain}
+      - {why: A write on another majority does not win over older ones. It must ask a majority for the highest version., run: majorities}
+      - {why: Two of five nodes answer a request. They cannot know what the other three have done., run: minority}
+      - {why: Requests at the same time do not fit one register. No two writes may have the same version., run: together}
+  - name: A write that is half done
+    points: 3
+    after: [Majorities]
+    conditions:
+      - {why: "With slow and lost messages, the answers do not fit one register. A read must leave its value on a majority, a late message must not undo a newer one, and two writes on one node need different versions.", run: half-done}
+  - name: Crashes
+    points: 2
+    after: [A write that is half done]
+    conditions:
+      - {why: A confirmed value is gone after all nodes have crashed., run: crash}
+      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: adversary}

@@ -1,0 +1,28 @@
+one register for all keys:
+  replace: [['str(message["key"])', '"all"']]
+  loses: [Majorities]
+  says: last write of its key
+the time is the version:
+  replace: [["import random", "import random, time"], ["version[0] + 1", "time.time()"]]
+  loses: [Majorities]
+  says: for the highest version
+two nodes are a majority:
+  replace: [["2 * len(replies) <= len(node.ids)", "len(replies) < 2"], ["2 * len(replies) > len(node.ids)", "len(replies) == 2"]]
+  loses: [Majorities]
+  says: Two of five
+versions can be equal:
+  replace: [["random.getrandbits(50)", "0"]]
+  loses: [Majorities]
+  says: the same version
+a read does not write back:
+  replace: [['        ask_majority("put"', "        else:\n            return node.reply(message, value=value)\n        ask_majority(\"put\""]]
+  loses: [A write that is half done]
+  says: must leave its value
+nothing is saved:
+  replace: [['save("copies", copies)', "pass"]]
+  loses: [Crashes]
+  says: all nodes have crashed
+saved after the answer:
+  replace: [['save("copies", copies)', 'node.after(0, lambda: save("copies", copies))']]
+  loses: [Crashes]
+  says: before it confirms

@@ -1,0 +1,28 @@
+a no is not heard:
+  replace: [['if not reply["yes"]', "if False"]]
+  loses: [All or none]
+  says: Each node must vote
+the coordinator does not vote:
+  replace: [["node.ids", "node.others"]]
+  loses: [All or none]
+  says: its own veto
+no timeout:
+  replace: [["node.after(3,", "node.after(300,"]]
+  loses: [A bad network]
+  says: within 4 s
+a late prepare undoes a decision:
+  replace: [['    enter(message["txn"], "prepared")', "    if states.get(message[\"txn\"]) == \"committed\":\n        del states[message[\"txn\"]]\n    enter(message[\"txn\"], \"prepared\")"]]
+  loses: [A bad network]
+  says: is final
+a prepared node gives up:
+  replace: [['    enter(message["txn"], "prepared")', "    enter(message[\"txn\"], \"prepared\")\n    node.after(12, lambda: enter(message[\"txn\"], \"aborted\"))"]]
+  loses: [A bad network]
+  says: never decide by itself
+nothing is saved:
+  replace: [['save("state", [states, coordinators])', "pass"]]
+  loses: [Crashes]
+  says: when all nodes crash
+the answer comes before the decision is saved:
+  replace: [["enter(txn, state)\n            node.reply(message, state=state)", "node.reply(message, state=state)\n            enter(txn, state)"]]
+  loses: [Crashes]
+  says: before you give it
