@@ -1,4 +1,4 @@
-"""The requests and rules of the runs with an adversary. The list of a post's node says what happened before it."""
+"""The requests and rules of the random runs. The list of a post's node says what happened before it."""
 
 import random
 

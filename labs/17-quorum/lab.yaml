@@ -63,6 +63,17 @@ runs:
     tries: 6
   crash:
     script: [*old, {do: kill}, {do: start}, *read-old]
+  last-copy:
+    # Only two nodes get the writes. Then only one of them meets the readers.
+    time_limit: 8s
+    rate: 30
+    clients: 240
+    requests: write_then_read
+    rule: one_register
+    nemesis: [crash-point]
+    nemesis_interval: 0.15s
+    tries: 3
+    script: [{do: partition, nodes: [<<third>>]}, {at: 4s, do: heal}, {do: partition, nodes: [<<one>>]}]
   adversary:
     time_limit: 6s
     rate: 25
@@ -72,7 +83,7 @@ runs:
     rule: one_register
     nemesis: [crash-point, pause-point, partition, loss, latency, clock-skew]
     nemesis_interval: 0.5s
-    tries: 6
+    tries: 3
 checks:
   - name: Majorities
     points: 3
@@ -91,4 +102,5 @@ checks:
     after: [A write that is half done]
     conditions:
       - {why: A confirmed value is gone after all nodes have crashed., run: crash}
-      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: adversary}
+      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: last-copy}
+      - {why: "Under crashes and a bad network, the answers do not fit one register, or none come in the end.", run: adversary}

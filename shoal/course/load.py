@@ -34,6 +34,8 @@ from shoal.suggestions import suggested
 
 LABS = Path(__file__).parents[1] / "labs"
 FILE = "lab.yaml"
+ORDER = (1, 2, 3, 4, 19, 5, 20, 6, 7, 8, 9, 15, 10, 16, 11, 12, 17, 13, 18, 14)
+"""The numbers of Shoal's labs, so that each builds on those before it. A lab keeps its number for ever."""
 _PLACEHOLDER = re.compile(r"<< ?(\w+) ?>>")
 _RANGE = re.compile(r"(\d{1,9})-(\d{1,9})")
 
@@ -82,7 +84,7 @@ class LabFile:
 
 
 def built_in() -> list[Path]:
-    """Return the folders of the labs that come with Shoal, in their order."""
+    """Return the folders of the labs that come with Shoal, by their numbers."""
     return sorted(file.parent for file in LABS.glob(f"[0-9]*/{FILE}"))
 
 

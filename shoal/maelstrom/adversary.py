@@ -75,7 +75,7 @@ class Adversary:
         return self._rng(f"clock/{node}").uniform(0, OFFSET_S_MAX) if "clock-skew" in self._kinds else 0.0
 
     def resend_s(self, client: str) -> float:
-        """Return after how many seconds a client repeats a request. If it does, its messages are disturbed."""
+        """Return after how many seconds a client repeats a request. Its messages are then disturbed."""
         if "retry" not in self._kinds:
             return math.inf
         self._retrying.add(client)

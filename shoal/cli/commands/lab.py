@@ -6,6 +6,7 @@ import getpass
 import os
 import shlex
 import shutil
+import sys
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
     pass
 
 
+TEMPLATES = {"commands": "template", "program": "template-program"}
+"""The folder in labs/ for each kind of lab."""
+
+
 @click.group(cls=CommandGroup)
 def command() -> None:
     """Do the labs of a course, from bridges to Raft.
@@ -38,13 +43,13 @@ def command() -> None:
 @command.command("list")
 @json_option
 def list_labs(as_json: bool) -> None:
-    """Show the labs that come with Shoal."""
-    from shoal.course.load import built_in, load
+    """Show the labs that come with Shoal, in a good order."""
+    from shoal.course.load import ORDER, built_in, load
 
     labs = {int(folder.name[:2]): load(folder).lab(0) for folder in built_in()}
     rows = [
         (number, lab.title, lab.points, "commands" if lab.cluster else "program", lab.aim)
-        for number, lab in labs.items()
+        for number, lab in sorted(labs.items(), key=lambda item: ORDER.index(item[0]))
     ]
     columns = ("lab", "title", "points", "answer", "aim")
     if as_json:
@@ -165,15 +170,26 @@ def hint(level: int, as_json: bool) -> None:
 @command.command()
 @click.argument("folder", type=click.Path(path_type=Path))
 @click.option("--like", default="", help="Begin with a copy of this lab, not with the template.")
-def new(folder: Path, like: str) -> None:
+@click.option(
+    "--kind",
+    type=click.Choice(tuple(TEMPLATES)),
+    help="How students answer.  [default: a terminal asks; otherwise commands]",
+)
+def new(folder: Path, like: str, kind: str | None) -> None:
     """Create a new lab in FOLDER (for teachers)."""
     from shoal.course.load import LABS, find
     from shoal.course.verify import SOLUTION
 
     if folder.exists():
         raise click.UsageError(f"{folder} exists already: choose another name")
+    if like and kind:
+        raise click.UsageError("a copy has the kind of its lab: leave out --kind or --like")
+    if not (like or kind) and sys.stdin.isatty():
+        question = "Do students answer with docker commands, or with a program?"
+        kind = click.prompt(question, type=click.Choice(tuple(TEMPLATES)), default="commands", err=True)
     with reporting_errors():
-        shutil.copytree(find(like) if like else LABS / "template", folder)
+        source = find(like) if like else LABS / TEMPLATES[kind or "commands"]
+        shutil.copytree(source, folder, ignore=shutil.ignore_patterns("__pycache__"))
     verify = suggested(f"lab verify {shlex.quote(str(folder))}")
     if any(folder.glob(f"{SOLUTION}/*")):
         click.echo(f"{folder} has a lab that works. Change lab.yaml and text.md.", err=True)

@@ -1,0 +1,32 @@
+# docs/teaching.md of Shoal describes all keys.
+title: The largest number
+aim: agree in the end
+vary:                               # each student gets other values
+  number: 100-999
+hints:
+  - What must a node do if its message is lost?
+  - It does no harm to tell a number twice.
+  - Send your largest number to all others, again and again.
+runs:
+  one-number:                       # a script finds a mistake with every seed
+    script:
+      - {do: ask, nodes: [n1], body: {type: offer, number: <<number>>}}
+      - {do: ask, body: {type: largest}, answer: {number: <<number>>}, within: 10s}
+  adversary:                        # a search finds mistakes that you have not thought of
+    time_limit: 5s
+    requests: offer                 # these three are functions of rules.py
+    last_requests: ask_for_largest
+    rule: all_agree
+    nemesis: [loss, partition, late-copy]
+    nemesis_interval: 1s
+    tries: 10
+checks:
+  - name: One number
+    points: 1
+    conditions:
+      - {why: A number does not reach all nodes., run: one-number}
+  - name: All agree
+    points: 2
+    after: [One number]
+    conditions:
+      - {why: The nodes differ after faults. A lost message must be sent again., run: adversary}

@@ -1,0 +1,8 @@
+tells nobody:
+  replace: [["node.every(1, tell)", ""]]
+  loses: [One number]
+  says: does not reach
+tells only once:
+  replace: [["node.every(1, tell)", ""], ["    news(message)\n", "    news(message)\n    tell()\n"]]
+  loses: [All agree]
+  says: must be sent again
