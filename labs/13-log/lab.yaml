@@ -62,6 +62,7 @@ runs:
     nemesis: [crash-point, pause-point, latency, clock-skew]
     nemesis_interval: 0.5s
     tries: 4
+    rule: no_holes
   commit:
     services: true
     script:
@@ -124,7 +125,7 @@ checks:
       - {why: A reader misses a message. A poll must leave no holes., run: busy, without: [lost message, skipped message]}
       - why: A reader misses a message when a node is slow or dies between two of its requests. A poll must leave no holes.
         run: adversary
-        without: [lost message, skipped message]
+        without: [lost message, skipped message, broken rule]
   - name: Each message once, in order
     points: 1
     after: [No holes]

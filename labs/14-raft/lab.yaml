@@ -536,6 +536,27 @@ runs:
         answer: *yes
         fails: true
         why: A candidate forgets in a crash that it has voted for itself. Save term and vote before you ask for votes.
+  last-words:
+    script:
+      - *choose
+      - *alone
+      - {do: halt}
+      - {do: ask, from: <<one>>, body: *first, answer: *yes, or_end: true}
+      - *crash
+      - *return
+      - *second
+  last-copy:
+    script:
+      - *elect
+      - *write
+      - {do: partition, nodes: [c]}
+      - {do: wait, for: 50ms}
+      - {do: halt, nodes: [b]}
+      - {do: ask, nodes: [leader], body: *change, or_end: true}
+      - *crash
+      - *heal
+      - {do: start, nodes: [not-leader]}
+      - {do: ask, body: *get, answer: *is-new, within: 20s, final: true}
   kept-vote-of-five: {nodes: 5, script: *kept-vote}
   kept-log:
     script: &kept-log
@@ -969,6 +990,8 @@ checks:
       - {why: &kept-vote-why A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
       - {why: &kept-log-why "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
       - {why: *kept-log-why, run: kept-log-of-five}
+      - {why: A node dies right after its vote and forgets it. Save first and then answer., run: last-words}
+      - {why: A follower dies right after it has confirmed entries and loses them. Save them before you answer., run: last-copy}
       - {why: *kept-vote-why, run: kept-vote-of-five}
   - name: Linearizable
     points: 4

@@ -64,16 +64,15 @@ runs:
   crash:
     script: [*old, {do: kill}, {do: start}, *read-old]
   last-copy:
-    # Only two nodes get the writes. Then only one of them meets the readers.
-    time_limit: 8s
-    rate: 30
-    clients: 240
-    requests: write_then_read
-    rule: one_register
-    nemesis: [crash-point]
-    nemesis_interval: 0.15s
-    tries: 3
-    script: [{do: partition, nodes: [<<third>>]}, {at: 4s, do: heal}, {do: partition, nodes: [<<one>>]}]
+    script:
+      # Only two nodes get the write, and one of them dies as it confirms. Then only that one meets the reader.
+      - {do: partition, nodes: [<<third>>]}
+      - {do: halt, nodes: [<<other>>], skip: 1}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, or_end: true}
+      - {do: kill, nodes: [<<one>>, <<other>>]}
+      - {do: heal}
+      - {do: start, nodes: [<<other>>]}
+      - *read-old
   adversary:
     time_limit: 6s
     rate: 25

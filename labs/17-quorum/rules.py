@@ -14,14 +14,6 @@ def request(rng, history):
     return {"type": "read", "key": key}
 
 
-def write_then_read(rng, history):
-    """Write each key once in the first four seconds. Then read them all."""
-    written = [one.argument["key"] for one in history if one.function == "write"]
-    if not history or history[-1].begin < 4:
-        return {"type": "write", "key": len(history), "value": rng.randrange(1000)}
-    return {"type": "read", "key": rng.choice(written)}
-
-
 def read_all(history):
     return [{"type": "read", "key": key} for key in range(len(history) // REQUESTS_PER_KEY + 1)]
 

@@ -57,7 +57,7 @@ class RandomFaults:
         """Yield the steps of a fault that hits the node at its point, and at times others with it."""
         others = [name for name in self._nodes if name != strike.node and name not in self._down]
         count = self._rng.choice(
-            (0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
+            (0, 0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
         )
         victims = (strike.node, *sorted(self._rng.sample(others, count)))
         wait = self._wait() if self._rng.random() < 0.6 else steps.Wait(lasts=Seconds(BRIEF_S))

@@ -5,10 +5,12 @@ After a crash, a node can restart as a new process in the same working directory
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from shoal.maelstrom.adversary import SAVED
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import SHOWN_CHARACTERS, Body, Malformed, Message, parse, shown, written
 from shoal.maelstrom.network import Network
@@ -47,14 +49,16 @@ class Node:
         self._is_over = False
         self._is_doomed = False
         """Whether the adversary has struck: the program is dead, though it is not killed yet."""
+        self.messages_left = math.inf
+        """After this many further messages, the program stops dead."""
         self._received = ""
         """The type of the last message that the program got."""
         self._held: list[Message] | None = []
-        """Messages from other nodes, buffered until this one answers ``init``; then None."""
+        """Messages that are buffered until this node answers ``init``; then None."""
 
     async def start(self, start: Start) -> None:
         """Start the program. Raises NoStart."""
-        self._held, self._is_doomed = [], False
+        self._held, self._is_doomed, self.messages_left = [], False, math.inf
         self._program = await self._launcher.start(start, self)
         self._network.join(self.name, self._receive)
 
@@ -102,7 +106,7 @@ class Node:
         return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
 
     def _receive(self, message: Message) -> None:
-        if self._held is not None and message.src in self._network.nodes:
+        if self._held is not None and _type_of(message) != "init":
             self._held.append(message)
         elif self._program is not None:
             self._received = _type_of(message)
@@ -126,11 +130,13 @@ class Node:
                     f'{self.name} sends a message with the unknown name "{name}": {shown(line)}'
                 )
         self._network.send(message, self.name)
+        self.messages_left -= 1
+        self._is_doomed = self.messages_left <= 0
         return self._pass(f"has sent {_type_of(message)}")
 
     def goes_on(self, moment: str) -> bool:
         if moment == "write":
-            self._pass("has saved a file")
+            self._pass(SAVED)
         return not self._is_doomed
 
     def _pass(self, what: str) -> None:

@@ -38,7 +38,7 @@ from shoal.maelstrom.result import (
 from shoal.maelstrom.script import Script
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
-from shoal.maelstrom.steps import Repeat
+from shoal.maelstrom.steps import Halt, Repeat
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.own import OwnWorkload
 from shoal.maelstrom.workloads.workload import Judgement
@@ -222,7 +222,8 @@ class Run:
             root / node,
             f"{self._seed}/{node}/{number}",
             self._adversary.clock_offset_s(node),
-            is_stepped="crash-point" in self._settings.faults,
+            is_stepped="crash-point" in self._settings.faults
+            or any(isinstance(step, Halt) for step in self._settings.script),
         )
 
     def _whole_history(self) -> list[Operation]:

@@ -86,6 +86,10 @@ class Script:
                 await self._find(step)
             case steps.Kill() | steps.Start() | steps.Pause() | steps.Resume():
                 await self._change_nodes(step)
+            case steps.Halt():
+                for node in self._chosen(step.nodes):
+                    self._log(f"{node} will stop dead after {step.skip + 1} more of its messages", "note")
+                    self._cluster.nodes[node].messages_left = step.skip + 1
             case steps.Repeat():
                 senders = self._chosen(step.nodes)
                 self._log(f"the old messages of {', '.join(senders)} arrive once more")

@@ -121,6 +121,13 @@ class Kill(NodeStep, tag="kill", frozen=True, kw_only=True):
     """Kill the programs of these nodes. Their files are kept."""
 
 
+class Halt(NodeStep, tag="halt", frozen=True, kw_only=True):
+    """Stop each of these nodes dead right after its next message. A `kill` must follow before its `start`."""
+
+    skip: Annotated[int, msgspec.Meta(ge=0)] = 0
+    """How many messages a node sends before that one."""
+
+
 class Start(NodeStep, tag="start", frozen=True, kw_only=True):
     """Restart these killed nodes; by default, all killed nodes."""
 
@@ -147,7 +154,7 @@ class Cut(Step, frozen=True, kw_only=True):
     text: str
 
 
-AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Kill | Start | Pause
+AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Halt | Kill | Start | Pause
 """The steps that a lab.yaml can contain."""
 DrawnStep = Wait | Note | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
 """The steps that faults.py generates."""
