@@ -215,6 +215,7 @@ class Run:
         return []
 
     def _start_of(self, root: Path, node: str, number: int) -> Start:
+        halts = any(isinstance(step, Halt) for step in self._settings.script)
         (root / node).mkdir(parents=True, exist_ok=True)
         return Start(
             self._place.command,
@@ -222,8 +223,7 @@ class Run:
             root / node,
             f"{self._seed}/{node}/{number}",
             self._adversary.clock_offset_s(node),
-            is_stepped="crash-point" in self._settings.faults
-            or any(isinstance(step, Halt) for step in self._settings.script),
+            is_stepped=halts or "crash-point" in self._settings.faults,
         )
 
     def _whole_history(self) -> list[Operation]:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, LabFile, built_in, find, load
+from shoal.course.load import LABS, ORDER, LabFile, built_in, find, load
 from shoal.course.students import seed_of
 from shoal.course.submissions import write_files
 from shoal.course.verify import answer_of, verify, wrong_answers
@@ -23,9 +23,10 @@ BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 
 
 @pytest.mark.long
-def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
+def test_the_course_has_whole_labs_in_a_good_order() -> None:
     labs = {folder: load(folder).lab(0) for folder in built_in()}
-    assert (len(labs), sum(lab.points for lab in labs.values())) == (14, 100)
+    assert [int(folder.name[:2]) for folder in labs] == sorted(ORDER)
+    assert sum(lab.points for lab in list(labs.values())[:14]) == 100
     for folder, lab in labs.items():
         sentences = [wrong.says for wrong in wrong_answers(folder).values()]
         assert len(set(sentences)) == len(sentences) >= 4, folder.name
@@ -45,7 +46,7 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize("name", sampled(NAMES[8:13], "11-counter"))
+@pytest.mark.parametrize("name", sampled([*NAMES[8:13], *NAMES[14:18]], "15-rpc", others="further"))
 @pytest.mark.long
 def test_each_program_gets_its_grade(name: str) -> None:
     """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
@@ -90,7 +91,7 @@ def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cl
 def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -> None:
     with terminal(tmp_path) as type_in:
         said = type_in("shoal lab start 9 --language javascript; cd lab-09-ids; ! shoal lab check")
-        assert 'Not checked, because "Echo" fails.' in said
+        assert "0 of 5 points" in said
         with (tmp_path / "lab-09-ids" / "main.js").open("a") as program:
             program.write("let count = 0; node.on('echo', one => node.reply(one, { echo: one.echo }))\n")
             program.write("node.on('generate', one => node.reply(one, { id: node.id + count++ }))\n")

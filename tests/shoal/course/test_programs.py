@@ -52,7 +52,7 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
     for one in lab.conditions():
         sizes.setdefault(one.run.partition("-of-")[0], set()).add(lab.runs[one.run].nodes)
     assert {name: found for name, found in sizes.items() if found != {3, 5}} == {
-        "retry": {3},
+        **{name: {3} for name in ("retry", "last-words", "last-copy", "older-request", "replaced-entries")},
         **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
     }
 
@@ -86,7 +86,7 @@ def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node
     assert lost_by(lab, "main.js", (RIGHT / file).read_text()) == ""
 
 
-@pytest.mark.parametrize("folder", built_in()[8:], ids=lambda folder: folder.name)
+@pytest.mark.parametrize("folder", built_in()[8:18], ids=lambda folder: folder.name)
 def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
     def constants(seed: int) -> set[str]:
         found = set()

@@ -1,0 +1,123 @@
+"""The adversary finds mistakes that no script was written for, and a teacher's rule has three verdicts."""
+
+import re
+
+import pytest
+from click.testing import CliRunner
+
+from shoal.cli.main import shoal
+from shoal.course.grading import Job, grade
+from shoal.course.lab import LabError
+from shoal.course.load import LABS, LabFile, built_in, find, load
+from shoal.course.verify import WrongAnswer, answer_of, verify
+from tests.tools.mutants import grades
+
+TEMPLATE = LABS / "template-program"
+LAB = """
+title: One run
+runs: {it: {%s}}
+checks: [{name: It, points: 1, conditions: [{why: It fails., run: it}]}]
+"""
+ASK = "script: [{do: ask, body: {type: largest}}], rule: judge"
+
+
+def mark_of(lab, run, *changes, rules=""):
+    files = answer_of(find(str(lab)), 0, WrongAnswer(replace=changes, loses=(), says=""))
+    return grade(Job(LabFile("mine", LAB % run, rules), "", (0,), files, trusts=True)).marks[0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("lab", "run", "kind", "old", "new"),
+    [
+        (
+            11,
+            "workload: pn-counter",
+            "crash-point",
+            'save("sums", sums)',
+            'node.after(0, lambda: save("sums", sums))',
+        ),
+        (11, "workload: pn-counter", "retry", "", ""),
+        (
+            15,
+            "nodes: 1, requests: request, rule: exactly_once",
+            "crash-point, retry",
+            'save("account", [balance, last])',
+            'save("account", [balance, load("account", [0, {}])[1]]); save("account", [balance, last])',
+        ),
+    ],
+    ids=["a save after its answer", "a request comes again", "a crash between two saves"],
+)
+def test_a_fault_shows_a_mistake_that_timed_crashes_hide(lab, run, kind, old, new):
+    rules, changes = load(find(str(lab))).rules, [(old, new)] if old else []
+    run += ", time_limit: 4s, rate: 20, clients: 9, nemesis_interval: 0.3s, tries: 2, nemesis: "
+    assert mark_of(lab, f"{run}[{kind}]", *changes, rules=rules).state == "failed"
+    assert mark_of(lab, f"{run}[crash]", *changes, rules=rules).state == "passed"
+
+
+@pytest.mark.parametrize(("kinds", "state"), [("", "passed"), ("clock-skew", "failed")])
+def test_clocks_differ_only_with_clock_skew(kinds, state):
+    rules = "def judge(history): assert len({str(one.result) for one in history}) == 1"
+    times = ("number=max(numbers))\n\n\nnode", "at=__import__('time').time())\n\n\nnode")
+    assert mark_of(TEMPLATE, f"{ASK}, nemesis: [{kinds}]", times, rules=rules).state == state
+
+
+@pytest.mark.parametrize(
+    ("body", "state", "seen"),
+    [
+        ("assert [one.server for one in history] == ['n1', 'n2', 'n3']", "passed", ""),
+        (
+            "assert history[0].result == {}, (f'it is {history[0].result}', history[0])",
+            "failed",
+            "it is {'number': 0}",
+        ),
+        ("raise Undecided('too few')", "not checked", "too few"),
+        ("history[9]", "not checked", "has raised IndexError('list index out of range') in line 2"),
+        ("return False", "not checked", "returns False: use assert"),
+    ],
+)
+def test_a_rule_has_three_verdicts(body, state, seen):
+    mark = mark_of(
+        TEMPLATE, ASK, rules=f"from shoal.judge.verdict import Undecided\ndef judge(history): {body}"
+    )
+    assert (mark.state, seen in mark.seen) == (state, True)
+
+
+@pytest.mark.parametrize(
+    ("run", "error"),
+    [
+        (ASK.replace("judge", "jugde"), 'rules.py has no function "jugde": it has judge'),
+        ("time_limit: 1s, requests: judge", "requests needs a rule"),
+        (f"{ASK}, nemesis: [crash-point]", "crash-point needs a time_limit"),
+        (f"{ASK}, nemesis: [crush]", 'there is no fault "crush"'),
+        ("script: [{do: ask, client: carol, body: {type: a}}]", "client needs a whole number as the msg_id"),
+    ],
+)
+def test_a_mistake_in_a_run_is_told(run, error):
+    with pytest.raises(LabError, match=re.escape(error)):
+        LabFile("mine", LAB % run, "def judge(history): pass").lab(0)
+
+
+@pytest.mark.long
+def test_an_early_mistake_costs_only_its_own_points():
+    files = answer_of(find("9"), 0, WrongAnswer(replace=(('message["echo"]', "0"),), loses=(), says=""))
+    assert [mark.points for mark in grade(Job(load(find("9")), "", (0,), files, trusts=True)).marks] == [
+        0,
+        2,
+        1,
+        1,
+    ]
+
+
+@pytest.mark.long
+def test_a_new_lab_with_a_program_works(tmp_path):
+    made = CliRunner().invoke(shoal, ["lab", "new", str(tmp_path / "mine"), "--kind", "program"])
+    assert (made.exit_code, (tmp_path / "mine/rules.py").exists()) == (0, True)
+    assert verify(tmp_path / "mine", 0) == []
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("folder", built_in()[8:18], ids=lambda folder: folder.name)
+def test_the_notes_name_each_mutant_that_keeps_its_points(folder):
+    notes = (folder / "notes.md").read_text()
+    assert [name for name, run in grades(folder.name) if bool(run) == (f"* {name}" in notes)] == []
