@@ -55,6 +55,8 @@ class Watch:
     """Whether to fill in ``Result.run_log`` even if the run does not fail."""
     history: bool = False
     """Whether to fill in ``Result.operations``."""
+    begins: Callable[[Clock], None] = lambda clock: None
+    """Called first, with the clock that gives findings and faults their times."""
 
 
 QUIET = Watch()
@@ -86,6 +88,7 @@ class Run:
         self._watch = watch
         self._place = place
         self._clock = clock = place.clock
+        watch.begins(clock)
         self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
         """The first fatal finding, which aborts the run."""
         self._changes: list[Change] = []
