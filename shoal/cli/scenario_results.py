@@ -17,6 +17,15 @@ if TYPE_CHECKING:
     from shoal.scenario.worlds.testbed import Testbed
     from shoal.web.runs import Recording
 
+FILE = click.Path(dir_okay=False, writable=True, path_type=Path)
+report_option = click.option("--report", type=FILE, help="Write an HTML report that replays the run.")
+keep_option = click.option(
+    "--keep",
+    type=click.Path(file_okay=False, writable=True, path_type=Path),
+    metavar="FOLDER",
+    help="Keep the logs, the history, the verdict and the report in this new or empty folder.",
+)
+
 
 @dataclass(slots=True)
 class Reports:
@@ -84,27 +93,17 @@ def report_options(command: Callable[..., int]) -> Callable[..., int]:
 
     @functools.wraps(command)
     def wrapped(*, report: Path | None, junit: Path | None, keep: Path | None, **others: Any) -> int:
-        if keep is not None:
-            _make_empty_folder(keep)
+        make_empty_folder(keep)
         return command(reports=Reports(report, junit, keep), **others)
 
-    place = click.Path(dir_okay=False, writable=True, path_type=Path)
-    for option in (
-        click.option(
-            "--keep",
-            type=click.Path(file_okay=False, writable=True, path_type=Path),
-            metavar="FOLDER",
-            help="Keep the logs, the history, the verdict and the report in this new or empty folder.",
-        ),
-        click.option("--junit", type=place, help="Write the results as JUnit XML."),
-        click.option("--report", type=place, help="Write an HTML report that replays the run."),
-    ):
-        wrapped = option(wrapped)
-    return wrapped
+    junit_option = click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
+    return report_option(junit_option(keep_option(wrapped)))
 
 
-def _make_empty_folder(folder: Path) -> None:
+def make_empty_folder(folder: Path | None) -> None:
     """Create the folder before the run, so that a wrong one costs no run. Two runs never share one."""
+    if folder is None:
+        return
     try:
         folder.mkdir(parents=True, exist_ok=True)
         problem = "is not empty: name a new folder, or remove this one" if any(folder.iterdir()) else ""

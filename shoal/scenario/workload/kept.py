@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from shoal.judge.jepsen import BadHistory, frozen
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.models.base import TRANSACTION
+from shoal.scenario.models.foreign import NAMES, judged_file
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import Basis, OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -35,6 +36,9 @@ class _Workload(msgspec.Struct, frozen=True, kw_only=True):
     ended: float
     undecided: tuple[str, ...] = ()
     basis: Basis | None = None
+    history: str | None = None
+    """Of a Maelstrom run: the name of its file in Jepsen's form; "" if its workload has no model."""
+    isolation: str = ""
 
 
 class _Run(msgspec.Struct, frozen=True):
@@ -49,6 +53,8 @@ def judged_again(folder: Path, isolation: str = "") -> list[WorkloadResult]:
         raise BadHistory(f"{folder / VERDICT} is not what --keep writes: {error}") from None
     if not workloads:
         raise BadHistory(f"the run in {folder} had no workload, so it has no history")
+    if workloads[0].history is not None:
+        return [_of_maelstrom(folder, workloads[0], isolation)]
     if isolation and not any(one.basis and one.basis.isolation for one in workloads):
         raise BadHistory(f"the run in {folder} had no transactions: leave out --isolation")
     operations: dict[str, list[OperationResult]] = {one.name: [] for one in workloads}
@@ -58,6 +64,18 @@ def judged_again(folder: Path, isolation: str = "") -> list[WorkloadResult]:
         return [_judged(one, operations[one.name], isolation) for one in workloads]
     except (ValueError, TypeError, LookupError) as error:
         raise BadHistory(f"{folder / HISTORY} does not fit its workloads: {error}") from None
+
+
+def _of_maelstrom(folder: Path, kept: _Workload, isolation: str) -> WorkloadResult:
+    if not kept.history or kept.model not in NAMES:
+        raise BadHistory(f"there is no model for the workload {kept.name}: its verdict is in verdict.txt")
+    result = judged_file(folder / Path(kept.history).name, kept.model, isolation or kept.isolation)
+    # The run knew more than this history, such as a program that exited.
+    if result.verdict and kept.undecided and not isolation:
+        return replace(
+            result, verdict=Verdict(undecided=kept.undecided), sentence=f"not decided: {kept.undecided[0]}"
+        )
+    return result
 
 
 def _lines(file: Path, workloads: dict[str, _Workload]) -> Iterator[_Line]:
