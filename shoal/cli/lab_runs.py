@@ -2,25 +2,32 @@
 
 from __future__ import annotations
 
-import math
+import dataclasses
+import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from shoal.cli.grades import print_grade, reporting_errors
 from shoal.cli.output import json_option, name_option, next_step, print_json
 from shoal.cli.parameter_types import TIME
+from shoal.cli.terminal import live_line
+from shoal.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
 from shoal.suggestions import suggested
 
 if TYPE_CHECKING:
     from shoal.course.workplace import Workplace
+    from shoal.maelstrom.diagram import Diagram
     from shoal.maelstrom.result import Result
     from shoal.maelstrom.run import Watch
+    from shoal.maelstrom.shrink import Play
 
-LINES_SHOWN, LINES_DRAWN = 25, 1000
-"""How many messages a replay shows in the terminal, and on its HTML page."""
+EVENTS_MAX = 1000
+"""How many messages the JSON of a replay has."""
 seed_option = click.option("--seed", type=click.IntRange(min=0), help="Seed of the run.  [default: your own]")
 
 
@@ -48,11 +55,12 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
     with reporting_errors():
         place = here()
         if place.lab.cluster is None:
-            run, result = _play(place, run, seed, Watch(show), name if in_containers else "")
+            with _chosen(place, run, seed, name if in_containers else "") as chosen:
+                result = chosen.play(chosen.settings, chosen.seed, Watch(show))
             if as_json:
                 print_json(result.as_json())
             else:
-                click.echo("\n".join(text_of(result, suggested(f"lab replay {run} --seed {result.seed}"))))
+                click.echo("\n".join(text_of(result, suggested(chosen.words))))
             return result.verdict.exit_code
         if run or seed is not None or in_containers:
             raise click.UsageError("RUN, --seed and --in-containers are for labs with a program")
@@ -69,46 +77,85 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
 @click.argument("run", required=False)
 @seed_option
 @click.option("--until", type=TIME, help="Show the messages before this time.  [default: the first mistake]")
+@click.option(
+    "--shrink/--no-shrink",
+    default=None,
+    help="Look for a smaller run that fails alike.  [default: if there is no option but --seed]",
+)
+@click.option("--time-limit", type=click.FloatRange(0.01, TIME_LIMIT_S_MAX), help="Seconds of the workload.")
+@click.option("--rate", type=click.FloatRange(0.01, 1000), help="Requests per second of the workload.")
+@click.option("--nemesis", metavar="LIST", help="Those of the run's random faults that stay, with commas.")
+@click.option(
+    "--nemesis-interval",
+    type=click.FloatRange(0.01, TIME_LIMIT_S_MAX),
+    help="Mean seconds between two changes of a random fault.",
+)
 @json_option
-def replay(run: str | None, seed: int | None, until: float | None, as_json: bool) -> None:
-    """Play a run of your program again, and draw its messages.
+def replay(
+    run: str | None, seed: int | None, until: float | None, shrink: bool | None, as_json: bool, **sizes: Any
+) -> None:
+    """Play a run of your program again, shrink it if it fails, and draw what led to the failure.
 
     \b
     shoal lab replay partition --seed 412
     shoal lab replay partition --until 3.5s
     """
-    import msgspec
+    from shoal.maelstrom import shrink as shrinking
+    from shoal.maelstrom.diagram import Diagram
+    from shoal.maelstrom.transcript import Played
+    from shoal.web.maelstrom_page import page_of
 
-    from shoal.course.replay import NodeMessages, replay_page
-    from shoal.maelstrom.run import Watch
-    from shoal.report.messages import text_of
-
-    log = NodeMessages()
+    given = {f"--{name.replace('_', '-')}": str(value) for name, value in sizes.items() if value is not None}
+    notes = []
     with reporting_errors("playing"):
-        place = here()
-        if place.lab.cluster is not None:
+        if (place := here()).lab.cluster is not None:
             raise click.UsageError(
                 f'this lab has no program: "{suggested("trace --help")}" shows how to follow packets'
             )
-        run, result = _play(place, run, seed, Watch(messages=log.watch), "")
-        if until is None:
-            until = min((one.at or math.inf for one in result.mistakes), default=math.inf)
-        undecided = [f"undecided: {reason}" for reason in result.undecided]
-        verdict = (
-            "\n".join([*(one.sentence for one in result.mistakes), *undecided])
-            or "The judge finds no wrong answer in this run."
-        )
-        lanes, rows = log.rows(result, until, LINES_DRAWN)
-        drawn = replay_page(
-            log, result, until, [*text_of(lanes, rows)], suggested(f"lab replay {run} --seed {result.seed}")
-        )
-        Path("replay.html").write_text(drawn, "utf-8")
+        with _chosen(place, run, seed, "") as chosen:
+            settings = _resized(chosen.settings, sizes)
+            played = Played.by(partial(chosen.play, settings, chosen.seed))
+            shrinks = not (given or as_json or until is not None) if shrink is None else shrink
+            if shrinks and played.result.mistakes and settings.time_limit_s:
+                shrunk = shrinking.shrink(settings, played, chosen.play, (), live_line)
+                settings, played, given = shrunk.settings, shrunk.played, given | shrunk.changed
+                notes.append(shrunk.sentence + " --no-shrink shows the whole run." * bool(shrunk.changed))
+        result, diagram = played.result, Diagram(settings, played, until)
+        again = suggested(" ".join([chosen.words, *map(shlex.join, given.items())]))
+        Path("replay.html").write_text(page_of(result, diagram, again, notes), "utf-8")
     if as_json:
-        shown = {"mistakes": result.as_json()["mistakes"], "events": msgspec.to_builtins(rows)}
-        print_json({**result.verdict.as_json(), **shown})
+        print_json({**result.verdict.as_json(), **_fields(result, diagram), "again": again})
         return
-    click.echo("\n".join([*text_of(*log.rows(result, until, LINES_SHOWN)), "", verdict]))
-    next_step("xdg-open replay.html", "it plays the run; --until shows earlier messages here")
+    undecided = [f"undecided: {reason}" for reason in result.undecided]
+    verdict = [*(one.sentence for one in result.mistakes), *undecided]
+    click.echo("\n".join([*diagram.text(), "", *(verdict or ["The judge finds no wrong answer in this run."])]))
+    if notes:
+        click.echo("\n".join(["", *notes, *[f"Play it again: {again}"] * bool(given)]))
+    next_step("xdg-open replay.html", "it has the other lines too; --until shows earlier ones here")
+
+
+def _resized(settings: Settings, sizes: dict[str, Any]) -> Settings:
+    """Apply the options with which a shrunk run is played again. Raises UsageError."""
+    fields = {"time_limit_s": "time_limit", "rate": "rate", "fault_interval_s": "nemesis_interval"}
+    changes = {field: sizes[option] for field, option in fields.items() if sizes[option] is not None}
+    if sizes["nemesis"] is not None:
+        changes["faults"] = tuple(filter(None, sizes["nemesis"].split(",")))
+        if unknown := [kind for kind in changes["faults"] if kind not in settings.faults]:
+            has = ", ".join(settings.faults) or "none"
+            raise click.UsageError(f'this run has no random fault "{unknown[0]}": it has {has}')
+    if changes and not settings.time_limit_s:
+        raise click.UsageError("this run is only a script: leave out the options for a workload")
+    return dataclasses.replace(settings, **changes)
+
+
+def _fields(result: Result, diagram: Diagram) -> dict[str, Any]:
+    import msgspec
+
+    return {
+        "mistakes": result.as_json()["mistakes"],
+        "events": msgspec.to_builtins([row for row, _ in diagram.events(EVENTS_MAX)]),
+        "excerpt": msgspec.to_builtins([line.row() for line in diagram.excerpt]),
+    }
 
 
 def here() -> Workplace:
@@ -117,24 +164,40 @@ def here() -> Workplace:
     return Workplace.of(Path())
 
 
-def _play(
-    place: Workplace, run: str | None, seed: int | None, watch: Watch, cluster: str
-) -> tuple[str, Result]:
-    """Play one of the lab's runs with the student's program; return the run's name and result."""
+@dataclasses.dataclass(frozen=True, slots=True)
+class Chosen:
+    """One of a lab's runs, ready to play with the student's program."""
+
+    words: str
+    """The arguments of `shoal` that replay it."""
+    settings: Settings
+    seed: int
+    """The seed to play it with."""
+    play: Play
+
+
+@contextmanager
+def _chosen(place: Workplace, name: str | None, seed: int | None, cluster: str) -> Iterator[Chosen]:
+    """Choose a run and its seed, and keep the student's program ready."""
     from msgspec.structs import replace
 
-    from shoal.course.program_checks import play_run
+    from shoal.course.program_checks import play_settings, settings_of
     from shoal.course.student_program import choice_of, limits_here
     from shoal.course.students import PROGRAMS
 
     seed = place.seed if seed is None else seed
     runs = place.file.lab(seed).runs
-    run = run or next(iter(runs))
-    if run not in runs:
-        raise click.UsageError(f'this lab has no run "{run}": choose from {", ".join(runs)}')
+    name = name or next(iter(runs))
+    if name not in runs:
+        raise click.UsageError(f'this lab has no run "{name}": choose from {", ".join(runs)}')
+    run, title = runs[name], f"{name}, seed {seed}"
     with place.program() as program:
         if program is None:
             raise click.UsageError(f"this folder has no program: write one of {', '.join(PROGRAMS)}")
-        jail = None if cluster else limits_here()
-        result = play_run(runs[run], choice_of(program), seed, jail, watch, cluster)
-    return run, replace(result, title=f"{run}, seed {seed}")
+        choice = choice_of(program)
+
+        def play(settings: Settings, seed: int, watch: Watch) -> Result:
+            return replace(play_settings(run, settings, choice, seed, watch), title=title)
+
+        settings = settings_of(run, None if cluster else limits_here(), cluster)
+        yield Chosen(f"lab replay {name} --seed {seed}", settings, seed, play)

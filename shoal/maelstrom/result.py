@@ -61,6 +61,11 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         return self.verdict.findings
 
     @property
+    def first_mistake(self) -> Finding | None:
+        """The earliest finding. One without a time comes last."""
+        return min(self.mistakes, key=lambda one: one.at or math.inf, default=None)
+
+    @property
     def undecided(self) -> tuple[str, ...]:
         """What could not be judged, and why."""
         return self.verdict.undecided
@@ -132,7 +137,7 @@ def spread(times: Sequence[float]) -> str:
     )
 
 
-def text_of(result: Result, again: str) -> Iterator[str]:
+def text_of(result: Result, again: str, diagram: Sequence[str] = ()) -> Iterator[str]:
     """Yield the lines of the text report. ``again`` is the command that replays the run."""
     yield f"{result.title}: {result.verdict.word}"
     for mistake in result.mistakes:
@@ -150,6 +155,8 @@ def text_of(result: Result, again: str) -> Iterator[str]:
         for change in result.faults:
             yield f"  {change.at_s:7.2f} s  {change.text}"
     yield ""
+    if diagram:
+        yield from (*diagram, "")
     figures = {**result.figures, "clock": result.clock, "again": again}
     width = max(map(len, figures)) + 2
     for name, value in figures.items():

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 import msgspec
 
 from shoal.judge import Operation, jepsen
+from shoal.node.model.visible import visible
 from shoal.report.summary import failure, moment, summary
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.result import Result
-from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.transcript import Printed
 
@@ -25,27 +27,40 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
     ``again`` is the command that repeats the run.
     """
     ending = [f"Play it again: {again}"] if result.passed else failure(result, again)
-    _write(folder / "verdict.txt", [*summary(scenario, result), *map(str, printed.gaps), "", *ending])
-    verdict = msgspec.json.encode(result.as_json(), enc_hook=float)
-    (folder / "verdict.json").write_bytes(msgspec.json.format(verdict, indent=2) + b"\n")
-    _write(folder / "events.log", (moment(one.at, f"{one.who}: {one.what}") for one in result.story))
+    write_verdict(folder, [*summary(scenario, result), *map(str, printed.gaps), "", *ending], result.as_json())
+    write_lines(folder / "events.log", (moment(one.at, f"{one.who}: {one.what}") for one in result.story))
     if result.workloads:
-        history = (
-            msgspec.json.encode({"workload": workload.name, **msgspec.structs.asdict(one)}).decode()
-            for workload in result.workloads
-            for one in workload.operations
-        )
-        _write(folder / "history.jsonl", history)
+        write_history(folder, ((each.name, one) for each in result.workloads for one in each.operations))
     for number, workload in enumerate(result.workloads, 1):
         if workload.basis is not None and not workload.basis.has_leftovers:
-            _write(folder / f"jepsen-{number}-{workload.model}.json", jepsen.lines(_for_jepsen(workload)))
+            file = folder / f"jepsen-{number}-{workload.model}.json"
+            write_lines(file, jepsen.lines(_for_jepsen(workload)))
     logs: dict[str, list[str]] = {program.container: [] for program in printed.programs}
     for line in printed.lines:
         logs.setdefault(line.who, []).append(moment(line.at, line.what))
+    for name, lines in logs.items():
+        lines.extend(f"shoal: {gap}" for gap in printed.gaps_of([name]))
+    write_logs(folder, logs)
+
+
+def write_verdict(folder: Path, text: Iterable[str], fields: Mapping[str, Any]) -> None:
+    """Write the summary, and the fields of `--json`."""
+    write_lines(folder / "verdict.txt", text)
+    verdict = msgspec.json.encode(fields, enc_hook=float)
+    (folder / "verdict.json").write_bytes(msgspec.json.format(verdict, indent=2) + b"\n")
+
+
+def write_history(folder: Path, operations: Iterable[tuple[str, OperationResult]]) -> None:
+    """Write the operations, each with the name of its workload."""
+    lines = ({"workload": name, **msgspec.structs.asdict(one)} for name, one in operations)
+    write_lines(folder / "history.jsonl", (msgspec.json.encode(line).decode() for line in lines))
+
+
+def write_logs(folder: Path, logs: Mapping[str, Iterable[str]]) -> None:
+    """Write a file for each container or node."""
     (folder / "logs").mkdir(exist_ok=True)
     for name, lines in logs.items():
-        gaps = (f"shoal: {gap}" for gap in printed.gaps_of([name]))
-        _write(folder / "logs" / f"{quote(name, safe='')}.log", [*lines, *gaps])
+        write_lines(folder / "logs" / f"{quote(name, safe='')}.log", lines)
 
 
 def _for_jepsen(workload: WorkloadResult) -> list[Operation]:
@@ -60,6 +75,7 @@ def _for_jepsen(workload: WorkloadResult) -> list[Operation]:
     return model.in_jepsens_form([one.judged() for one in kept])
 
 
-def _write(file: Path, lines: Iterable[str]) -> None:
+def write_lines(file: Path, lines: Iterable[str]) -> None:
+    """Write a text file. Control characters are escaped, so that it is safe to print."""
     with file.open("w", encoding="utf-8", errors="replace") as opened:
-        opened.writelines(f"{line}\n" for line in lines)
+        opened.writelines(f"{visible(line)}\n" for line in lines)

@@ -29,6 +29,10 @@ class Row:
     """The container that sends or prints; "" for a fault."""
     target: str = ""
     arrived: bool = True
+    others: tuple[tuple[str, bool], ...] = ()
+    """More targets of the same message, each with whether it arrived there."""
+    is_marked: bool = False
+    """Whether the verdict is about it."""
 
 
 class MessageLog:
@@ -81,23 +85,27 @@ def text(result: Result) -> Iterator[str]:
         yield from text_of(*rows(result))
 
 
-def text_of(names: list[str], events: list[Row]) -> Iterator[str]:
-    """Yield the lines of a text diagram with these lanes and rows."""
-    yield "  seconds  " + "".join(f"{name[: LANE_CHARACTERS - 1]:<{LANE_CHARACTERS}}" for name in names)
+def text_of(names: list[str], events: list[Row], width: int = LANE_CHARACTERS) -> Iterator[str]:
+    """Yield the lines of a text diagram with these lanes and rows. ``width`` is that of a lane."""
+    yield "  seconds  " + "".join(f"{name[: width - 1]:<{width}}" for name in names)
     for event in events:
-        yield f"{event.at:9.4f}  {_lanes(names, event)}  {event.text}".rstrip()
+        mark = "!" if event.is_marked else " "
+        yield f"{event.at:9.4f}  {_lanes(names, event, width)}{mark} {event.text}".rstrip()
 
 
-def _lanes(names: list[str], event: Row) -> str:
-    places = {name: number * LANE_CHARACTERS for number, name in enumerate(names)}
-    line = list(("|" + " " * (LANE_CHARACTERS - 1)) * len(names))
+def _lanes(names: list[str], event: Row, width: int) -> str:
+    places = {name: number * width for number, name in enumerate(names)}
+    line = list(("|" + " " * (width - 1)) * len(names))
     if event.target:
-        begin, end = places[event.source], places[event.target]
-        step = 1 if end > begin else -1
-        for place in range(begin + step, end, step):
-            line[place] = "-"
-        head = ">" if step > 0 else "<"
-        line[end - step] = head if event.arrived else "x"
+        begin, heads = places[event.source], {}
+        for target, arrived in ((event.target, event.arrived), *event.others):
+            end = places[target]
+            step = 1 if end > begin else -1
+            for place in range(begin + step, end, step):
+                line[place] = "-"
+            heads[end - step] = (">" if step > 0 else "<") if arrived else "x"
+        for place, head in heads.items():
+            line[place] = head
     elif event.source:
         line[places[event.source]] = "*"
     return "".join(line)

@@ -34,6 +34,7 @@ MODULES = (
     "latency",
     "anomalies",
     "system",
+    "diagram",
     "run",
     "terminal",
     "main",

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import re
-import shlex
-from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -17,18 +15,13 @@ from shoal.cli.output import (
     json_option,
     name_option,
     print_error,
-    print_json,
     seed_option,
     with_options,
 )
+from shoal.cli.scenario_results import keep_option, make_empty_folder, report_option
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
-from shoal.suggestions import program, suggested
-
-if TYPE_CHECKING:
-    from shoal.maelstrom.programs.choose import Choice
-    from shoal.maelstrom.result import Result
-    from shoal.maelstrom.run import Watch
+from shoal.suggestions import suggested
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",
@@ -43,14 +36,10 @@ MODELS = (
     "strong-session-snapshot-isolation", "strong-snapshot-isolation",
 )  # fmt: skip
 DISTRIBUTIONS = ("constant", "uniform", "exponential")
-OWN = re.compile(r"--(seed|seeds|test-count)")
-"""Options that are removed from the printed command for reproducing one run."""
 WORDS = "shoal.words"
 INTERVAL_IN_CONTAINERS_S_MAX = 1_800
 """A fault lasts up to twice the interval, and faults of a live cluster expire after an hour."""
 LONG_DASHES = ("\N{EN DASH}", "\N{EM DASH}")
-LOG_BYTES_MAX = 64 << 20
-"""The size limit of each node's log file. Later output is discarded."""
 
 
 @click.group(cls=CommandGroup)
@@ -172,6 +161,10 @@ OURS = (
                  help="For untrusted programs: a node sees only its own files, and has no network."),
     click.option("--logs", type=click.Path(file_okay=False, path_type=Path),
                  help="Write the standard error of each node to a file in this directory."),
+    click.option("--shrink", is_flag=True,
+                 help="After a failure, look for a shorter run with fewer faults that fails alike."),
+    report_option,
+    keep_option,
 )  # fmt: skip
 
 
@@ -188,11 +181,13 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     shoal maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10
     shoal maelstrom test -w broadcast --bin ./gossip.js --nemesis partition
     shoal maelstrom test -w unique-ids --bin ./ids.py --nemesis crash --seeds 100
+    shoal maelstrom test -w lin-kv --bin ./kv.py --nemesis crash --shrink --report run.html
     shoal maelstrom test -w lin-kv --bin ./raft -- --fast
     shoal maelstrom test -w broadcast --bin ./gossip.py --in-containers
 
     ARGUMENTS go to the program. Exit code 0: passed; 1: failed; 2: it cannot start; 3: undecided.
     """
+    from shoal.cli.maelstrom_runs import Test
     from shoal.cluster.record import ClusterError
     from shoal.maelstrom.programs.choose import choose
     from shoal.maelstrom.programs.launcher import NoStart
@@ -213,19 +208,11 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
                 f"{options['program']} cannot run on virtual time: only Python, JavaScript and Go files can"
             )
         settings = _settings(options)
-        result = _play(settings, choice, seeds, options)
+        make_empty_folder(options["keep"])
+        return Test(settings, choice, options, ctx.meta[WORDS], as_json).run(seeds)
     except (NoStart, Failed, ClusterError) as error:
         print_error(str(error))
         return 2
-    again = _again(ctx.meta[WORDS], result.seed)
-    if as_json:
-        print_json({**result.as_json(), "again": again})
-    else:
-        from shoal.maelstrom.result import text_of
-
-        for line in text_of(result, again):
-            click.echo(line)
-    return result.verdict.exit_code
 
 
 def _check_dashes(arguments: tuple[str, ...]) -> None:
@@ -290,55 +277,3 @@ def _seeds(options: dict[str, Any]) -> Sequence[int]:
         if text is not None:
             return chosen_seeds(text, options["seed"], option=option)
     return [options["seed"]]
-
-
-def _play(settings: Settings, choice: Choice, seeds: Sequence[int], options: dict[str, Any]) -> Result:
-    """Play one seed, or many until one fails."""
-    from shoal.maelstrom.play import play, play_many, replayed
-    from shoal.report.seeds import Seeds
-
-    if len(seeds) == 1:
-        return replayed(settings, choice, play(settings, choice, seeds[0], _watch(options)))
-    runs = Seeds(play_many(settings, choice, seeds))
-    click.echo(f"{runs}.\n", err=True)
-    return replayed(settings, choice, runs.worst)
-
-
-def _watch(options: dict[str, Any]) -> Watch:
-    """Return the callbacks that log stderr and network messages, as the --log options request."""
-    from shoal.maelstrom.messages import Message, written
-    from shoal.maelstrom.run import Watch
-
-    shown = {kind for kind in ("send", "recv") if options[f"log_net_{kind}"]}
-    sizes: Counter[str] = Counter()
-
-    def errors(name: str, text: bytes) -> None:
-        if options["log_stderr"]:
-            for line in text.decode(errors="backslashreplace").splitlines():
-                click.echo(f"{name}: {line}", err=True)
-        if options["logs"] is not None and sizes[name] < LOG_BYTES_MAX:
-            options["logs"].mkdir(parents=True, exist_ok=True)
-            with (options["logs"] / f"{name}.log").open("ab" if sizes[name] else "wb") as file:
-                file.write(text)
-            sizes[name] += len(text)
-
-    def messages(event: str, message: Message) -> None:
-        if event in shown:
-            click.echo(f"{event} {written(message).decode().rstrip()}", err=True)
-
-    return Watch(errors, messages if shown else None)
-
-
-def _again(words: Sequence[str], seed: int) -> str:
-    """Return the command line that reproduces the run with this seed."""
-    kept: list[str] = []
-    rest = iter(words)
-    for word in rest:
-        if word == "--":
-            kept += [word, *rest]
-        elif OWN.fullmatch(word):
-            next(rest)
-        elif not OWN.match(word.partition("=")[0] if "=" in word else ""):
-            kept.append(word)
-    # Not suggested(): the kept arguments already have --name, if the user gave it.
-    return f"{program()} maelstrom test --seed {seed} {shlex.join(kept)}"

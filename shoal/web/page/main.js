@@ -1,6 +1,7 @@
 // The player: loads the journal from the server or from the HTML file, and renders it at one point in time.
 import { html, nothing, render } from "./vendor/lit-html.js";
 import { details, lists } from "./details.js";
+import { diagram } from "./diagram.js";
 import { asTable, drawing } from "./drawing.js";
 import { Journal } from "./journal.js";
 import { forks, report } from "./run.js";
@@ -28,6 +29,7 @@ class Page {
   duration = 20;
   lanes = []; // network names in order of first appearance, so that lanes keep their positions
   notice = "";
+  isWhole = false; // whether the message diagram has all its lines, or its excerpt
   sparks = new Sparks();
 
   get begin() {
@@ -188,24 +190,24 @@ function headlineOf(page, swarm) {
   return failed && !page.system ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`] : headline(swarm);
 }
 
-/** Renders the verdict on the user's system, its plots and the result. The replay follows them. */
-function systemFirst({ about, system, report: result }) {
-  const { sentence } = about.run.system, look = { passed: "good", failed: "bad", undecided: "warning" }[about.run.result.verdict];
-  return html`<p class="headline verdict ${look} ${sentence.length > 110 ? "long" : ""}" role="status" aria-label="Verdict"><span aria-hidden="true">${SIGNS[look]}</span> ${sentence}</p>
-    ${system.content} ${result} <h2 id="replay" class="part">Replay: the hosts and their packets</h2>`;
+/** Renders the verdict on the user's system, its plots or its message diagram, and the result. The replay follows them. */
+function systemFirst(page) {
+  const { about, system, report: result } = page, { sentence } = about.run.system ?? about.run.diagram, look = { passed: "good", failed: "bad", undecided: "warning" }[about.run.result.verdict];
+  return html`<p class="headline verdict ${look} ${sentence.length > 110 || !system ? "long" : ""}" role="status" aria-label="Verdict"><span aria-hidden="true">${SIGNS[look]}</span> ${sentence}</p>
+    ${system?.content ?? diagram(page)} ${result} <h2 id="replay" class="part">Replay: ${system ? "the hosts and their packets" : "the nodes and their messages"}</h2>`;
 }
 
 function view(page, swarm) {
-  const { about, terminal } = page, [level, message] = headlineOf(page, swarm);
+  const { about, terminal } = page, [level, message] = headlineOf(page, swarm), hasSystem = page.system || about.run?.diagram;
   const containers = swarm.hosts.reduce((sum, host) => sum + host.containers.length, 0);
   return html`<header><h1>${about.title}</h1>
       <span class="soft">${about.is_lab ? "" : `${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}`}${about.can_act || about.run ? "" : ", read-only"}</span>
       ${about.run ? verdictOf(about)
         : html`<b class="chip ${page.mode === "live" ? "" : "past"}">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
     <main>
-      ${page.system ? systemFirst(page) : nothing}
+      ${hasSystem ? systemFirst(page) : nothing}
       <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${message}</p>
-      <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${asTable(page, swarm)} ${page.system ? nothing : page.report}</div>
+      <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
       <div>${details(page, swarm)}
       ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast path: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}

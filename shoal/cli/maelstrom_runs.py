@@ -1,0 +1,159 @@
+"""Plays the runs of `shoal maelstrom test`, shrinks a failure, and writes the reports."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+import click
+
+from shoal.cli.output import print_error, print_json
+from shoal.cli.terminal import live_line
+from shoal.maelstrom.diagram import Diagram
+from shoal.maelstrom.messages import Message, written
+from shoal.maelstrom.play import play, play_many, replayed
+from shoal.maelstrom.programs.choose import Choice
+from shoal.maelstrom.result import IN_CONTAINERS, REAL, Result, text_of
+from shoal.maelstrom.run import QUIET, Watch
+from shoal.maelstrom.settings import Settings
+from shoal.maelstrom.shrink import shrink
+from shoal.maelstrom.transcript import Played
+from shoal.report.seeds import Seeds
+from shoal.suggestions import program
+
+OWN = ("--seed", "--seeds", "--test-count", "--report", "--keep")
+"""Options that are removed, with their values, from the printed command for reproducing one run."""
+LOG_BYTES_MAX = 64 << 20
+"""The size limit of each node's log file. Later output is discarded."""
+SHRINKING_SEEDS = 3
+"""Other faults make another run, so a smaller run gets this many seeds."""
+
+
+@dataclass(frozen=True, slots=True)
+class Test:
+    """One call of the command. ``words`` are its arguments as they were typed."""
+
+    settings: Settings
+    choice: Choice
+    options: Mapping[str, Any]
+    words: Sequence[str]
+    as_json: bool
+
+    def run(self, seeds: Sequence[int]) -> int:
+        """Play, print and write; return the exit code. Raises NoStart, Failed, ClusterError."""
+        played = self._played(seeds[0], self._watch()) if len(seeds) == 1 else self._worst(seeds)
+        result = replayed(self.settings, self.choice, played.result)
+        settings, played = self.settings, replace(played, result=result)
+        again, notes = self._again(result.seed, {}), []
+        fields = {**result.as_json(), "again": again}
+        if self.options["shrink"] and result.mistakes:
+            others = range(result.seed, result.seed + SHRINKING_SEEDS)
+            shrunk = shrink(settings, played, self._play, others, live_line)
+            settings, played, notes = shrunk.settings, shrunk.played, [shrunk.sentence]
+            if shrunk.changed:
+                notes.append(f"The whole run: {again}")
+                again = self._again(played.result.seed, shrunk.changed)
+                fields["shrunk"] = {**played.result.as_json(), "again": again}
+            click.echo("\n".join([*notes, ""]), err=self.as_json)
+        is_written = self.options["report"] or self.options["keep"]
+        diagram = Diagram(settings, played) if is_written or result.mistakes else None
+        text = [*text_of(played.result, again, [*diagram.text()] if diagram and result.mistakes else ())]
+        if self.as_json:
+            print_json(fields)
+        else:
+            click.echo("\n".join(text))
+        try:
+            if diagram is not None and is_written:
+                self._write(settings, played, diagram, text, again, notes)
+        except OSError as error:
+            print_error(f"{error.filename or 'the report'} cannot be written: {error.strerror}")
+            return 2
+        return result.verdict.exit_code
+
+    def _play(self, settings: Settings, seed: int, watch: Watch) -> Result:
+        return play(settings, self.choice, seed, watch)
+
+    def _played(self, seed: int, watch: Watch = QUIET) -> Played:
+        return Played.by(partial(self._play, self.settings, seed), watch)
+
+    def _worst(self, seeds: Sequence[int]) -> Played:
+        """Play seeds until one fails. Real time does not repeat, so there each run is recorded."""
+        kept = self._played(seeds[0])
+        runs = Seeds([kept.result])
+        if kept.result.clock in (REAL, IN_CONTAINERS):
+            for seed in seeds[1:]:
+                if kept.result.mistakes:
+                    break
+                played = self._played(seed)
+                runs.add(played.result)
+                kept = played if runs.worst is played.result else kept
+        elif not kept.result.mistakes:
+            for result in play_many(self.settings, self.choice, seeds[1:]):
+                runs.add(result)
+        click.echo(f"{runs}.\n", err=True)
+        worst = runs.worst
+        if worst is kept.result:
+            return kept
+        if worst.mistakes or self.options["report"] or self.options["keep"]:
+            if (played := self._played(worst.seed)).result.verdict == worst.verdict:
+                return played
+            click.echo("The seed has ended differently when it was recorded, so nothing is drawn.", err=True)
+        return Played(worst)
+
+    def _write(
+        self, settings: Settings, played: Played, diagram: Diagram, text: list[str], again: str, notes: list[str]
+    ) -> None:
+        from shoal.maelstrom.folder import keep
+        from shoal.report.folder import PAGE
+        from shoal.web.maelstrom_page import page_of
+
+        page = page_of(played.result, diagram, again, notes[:1])
+        if (folder := self.options["keep"]) is not None:
+            keep(folder, settings, played, [*notes, *text], again)
+            (folder / PAGE).write_text(page, "utf-8")
+            click.echo(f"The logs, the history, the verdict and the report are in {folder}.", err=True)
+        if (file := self.options["report"]) is not None:
+            file.write_text(page, "utf-8")
+            click.echo(f"The report is in {file}.", err=True)
+
+    def _watch(self) -> Watch:
+        """Return the callbacks that log stderr and network messages, as the --log options request."""
+        options = self.options
+        shown = {kind for kind in ("send", "recv") if options[f"log_net_{kind}"]}
+        sizes: Counter[str] = Counter()
+
+        def errors(name: str, text: bytes) -> None:
+            if options["log_stderr"]:
+                for line in text.decode(errors="backslashreplace").splitlines():
+                    click.echo(f"{name}: {line}", err=True)
+            if options["logs"] is not None and sizes[name] < LOG_BYTES_MAX:
+                options["logs"].mkdir(parents=True, exist_ok=True)
+                with (options["logs"] / f"{name}.log").open("ab" if sizes[name] else "wb") as file:
+                    file.write(text)
+                sizes[name] += len(text)
+
+        def messages(event: str, message: Message) -> None:
+            if event in shown:
+                click.echo(f"{event} {written(message).decode().rstrip()}", err=True)
+
+        return Watch(errors, messages if shown else None)
+
+    def _again(self, seed: int, changed: Mapping[str, str]) -> str:
+        """Return the command line that plays one run, with these options in place of the given ones."""
+        kept: list[str] = []
+        rest = iter(self.words)
+        for word in rest:
+            if word == "--":
+                break
+            if word in (*OWN, *changed):
+                next(rest)
+            elif word != "--shrink" and word.partition("=")[0] not in (*OWN, *changed):
+                kept.append(word)
+        kept += [word for pair in changed.items() for word in pair]
+        kept += ["--", *rest] if "--" in self.words else []
+        # Not suggested(): the kept arguments already have --name, if the user gave it.
+        return f"{program()} maelstrom test --seed {seed} {shlex.join(kept)}"

@@ -1,0 +1,170 @@
+"""Records the messages of a run and the nodes' stderr, for its diagram (diagram.py) and for `--keep`."""
+
+from __future__ import annotations
+
+import json
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import msgspec
+
+from shoal.maelstrom.messages import Body, Message, is_client
+from shoal.maelstrom.result import Result
+from shoal.maelstrom.run import QUIET, Watch
+from shoal.node.interfaces import Clock
+from shoal.node.model.visible import visible
+
+BYTES_MAX = 48 << 20
+"""The memory for each of: the clients' messages, the other messages, the log lines. The oldest go first."""
+ENTRY_BYTES = 300
+"""What an entry takes beside its content."""
+LINE_BYTES_MAX = 4_096
+"""A longer log line is cut."""
+AT_ONCE_S = 0.25
+"""A message that takes longer is late. A copy that arrives later gets an entry of its own."""
+ENVELOPE = ("type", "msg_id", "in_reply_to")
+
+
+@dataclass(slots=True, eq=False)
+class Entry:
+    """A message; or a log line, if it has no target."""
+
+    number: int
+    """Its place among all entries."""
+    at: float
+    source: str
+    content: bytes
+    """The log line, or the fields of the body as JSON, without those of ENVELOPE."""
+    target: str = ""
+    type: str = ""
+    msg_id: Any = None
+    in_reply_to: Any = None
+    id: int = 0
+    arrived_at: float | None = None
+    arrivals: int = 0
+    copies: Entry | None = None
+    """The message of which this is a late copy."""
+
+    @property
+    def fields(self) -> Body:
+        """The body of a message, without the fields of ENVELOPE."""
+        fields: Body = msgspec.json.decode(self.content)
+        return fields
+
+    @property
+    def text(self) -> str:
+        """The log line, or the message as in ``write key=1 value=2``. Control characters are escaped."""
+        if not self.target:
+            return visible(self.content.decode(errors="backslashreplace"))
+        words = [self.type, *(f"{key}={json.dumps(value)}" for key, value in self.fields.items())]
+        return visible(" ".join(words).replace("\n", "\\n"))
+
+
+class Entries:
+    """The latest entries that fit into BYTES_MAX."""
+
+    def __init__(self) -> None:
+        self._kept: deque[Entry] = deque()
+        self._bytes = 0
+        self.by_id: dict[int, Entry] = {}
+        self.dropped = 0
+
+    def __iter__(self) -> Iterator[Entry]:
+        return iter(self._kept)
+
+    def add(self, entry: Entry) -> None:
+        """Add an entry, and drop the oldest if there is no room."""
+        self._kept.append(entry)
+        self._bytes += ENTRY_BYTES + len(entry.content) + len(entry.type)
+        if entry.id:
+            self.by_id[entry.id] = entry
+        while self._bytes > BYTES_MAX:
+            old = self._kept.popleft()
+            self._bytes -= ENTRY_BYTES + len(old.content) + len(old.type)
+            self.by_id.pop(old.id, None)
+            self.dropped += 1
+
+
+class Transcript:
+    """What the clients and nodes of one run have sent, and what the nodes have logged."""
+
+    def __init__(self) -> None:
+        self.of_clients, self.of_nodes, self.logs = Entries(), Entries(), Entries()
+        self._now: Callable[[], float] = lambda: 0.0
+        self._count = 0
+        self._open: dict[str, Entry] = {}
+        """For each node, its log line that has no newline yet."""
+
+    def watch(self, other: Watch = QUIET) -> Watch:
+        """Return callbacks that fill this transcript, and also call those of ``other``."""
+
+        def errors(node: str, text: bytes) -> None:
+            self._log(node, text)
+            other.errors(node, text)
+
+        def messages(event: str, message: Message) -> None:
+            (self._sent if event == "send" else self._arrived)(message)
+            if other.messages is not None:
+                other.messages(event, message)
+
+        def begins(clock: Clock) -> None:
+            self._now = clock.now
+            other.begins(clock)
+
+        return replace(other, errors=errors, messages=messages, begins=begins, history=True)
+
+    def messages(self) -> list[Entry]:
+        """Return all messages, in the order of time."""
+        return sorted([*self.of_clients, *self.of_nodes], key=lambda one: one.number)
+
+    def lines(self) -> list[Entry]:
+        """Return all log lines, in the order of time."""
+        return sorted([*self.logs, *self._open.values()], key=lambda one: one.number)
+
+    def _log(self, node: str, text: bytes) -> None:
+        *whole, rest = text.split(b"\n")
+        for at, piece in enumerate([*whole, rest] if rest else whole):
+            self._count += 1
+            line = self._open.pop(node, None) or Entry(self._count, self._now(), node, b"")
+            line.content = (line.content + piece[:LINE_BYTES_MAX])[:LINE_BYTES_MAX]
+            if at < len(whole):
+                self.logs.add(line)
+            else:
+                self._open[node] = line
+
+    def _sent(self, message: Message) -> None:
+        self._count += 1
+        body = message.body
+        content = msgspec.json.encode({key: value for key, value in body.items() if key not in ENVELOPE})
+        ids = (one if isinstance(one, int) else None for one in (body.get("msg_id"), body.get("in_reply_to")))
+        entry = Entry(self._count, self._now(), message.src, content, message.dest, str(body.get("type")))
+        entry.id, (entry.msg_id, entry.in_reply_to) = message.id, ids
+        (self.of_clients if is_client(message.src) or is_client(message.dest) else self.of_nodes).add(entry)
+
+    def _arrived(self, message: Message) -> None:
+        entries = self.of_nodes if message.id in self.of_nodes.by_id else self.of_clients
+        if (entry := entries.by_id.get(message.id)) is None:
+            return
+        now = self._now()
+        if entry.arrived_at is not None and now - entry.arrived_at > AT_ONCE_S:
+            self._count += 1
+            entries.add(replace(entry, number=self._count, at=now, id=0, arrived_at=now, copies=entry))
+            return
+        entry.arrivals += 1
+        entry.arrived_at = now if entry.arrived_at is None else entry.arrived_at
+
+
+@dataclass(frozen=True, slots=True)
+class Played:
+    """The result of a run, with its transcript."""
+
+    result: Result
+    transcript: Transcript = field(default_factory=Transcript)
+
+    @classmethod
+    def by(cls, play: Callable[[Watch], Result], watch: Watch = QUIET) -> Played:
+        """Call ``play`` with callbacks that record its run, and that call those of ``watch``."""
+        transcript = Transcript()
+        return cls(play(transcript.watch(watch)), transcript)

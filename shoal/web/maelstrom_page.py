@@ -1,0 +1,86 @@
+"""Makes the page of a Maelstrom run: its diagram, then a replay with nodes as hosts."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Sequence
+
+import msgspec
+
+from shoal.judge.verdict import Verdict
+from shoal.maelstrom.diagram import Diagram
+from shoal.maelstrom.result import Change, Result, text_of
+from shoal.node.model.overview import HostOverview, Overview
+from shoal.node.swarm.address_book import LAN
+from shoal.scenario.results import result as scenario_result
+from shoal.web import document
+from shoal.web.journal import PACKETS_MAX, Journal
+from shoal.web.recorder import Recorder
+
+
+def page_of(result: Result, diagram: Diagram, again: str, notes: Sequence[str] = ()) -> str:
+    """Return the page's HTML. ``again`` is the command that plays the run; ``notes`` go below the diagram."""
+    events = diagram.events(PACKETS_MAX)
+    recorder = Recorder(journal := Journal())
+    recorder.advance(0.0)
+    for name in diagram.lanes([row for row, _ in events]):
+        recorder.answered(name, Overview(host=HostOverview()), ())
+    for row, change in events:
+        journal.advance(row.at)
+        if change is not None:
+            _record_fault(recorder, change)
+            continue
+        lost = "" if row.arrived else "not_arrived"
+        ends = {"network": LAN, "source": row.source, "target": row.target, "lost": lost}
+        text = f"{row.source} → {row.target}: {row.text}"
+        journal.add("packet", {**ends, "text": text, "outer": (), "inner": [text], "walk": ()})
+        if lost:
+            journal.add("drops", {"node": row.target, "network": LAN, "reason": lost, "count": 1})
+    findings = tuple(
+        dataclasses.replace(one, at=one.at or journal.now, operations=()) for one in result.mistakes
+    )
+    journal.advance(max([journal.now, *(one.at for one in findings)]))
+    verdict = Verdict(findings, result.undecided)
+    shown = scenario_result.Result(title=result.title, world="simulated", seed=result.seed, verdict=verdict)
+    run = {
+        "again": again,
+        "summary": [*text_of(result, again)],
+        "result": shown.as_json(),
+        "messages": (),
+        "forks": (),
+        "diagram": {
+            "sentence": _sentence(result),
+            "lanes": diagram.lanes(diagram.lines),
+            "lines": msgspec.to_builtins(diagram.lines),
+            "count": diagram.count,
+            "notes": [*notes, *diagram.notes],
+        },
+    }
+    return document.page(
+        document.whole({"title": result.title, "origin": 0.0, "is_lab": True, "run": run}, journal)
+    )
+
+
+def _sentence(result: Result) -> str:
+    if (finding := result.first_mistake) is not None:
+        return f"{finding.kind}: {finding.sentence}"
+    return f"Not decided: {result.undecided[0]}" if result.undecided else "The judge finds no wrong answer."
+
+
+def _record_fault(recorder: Recorder, change: Change) -> None:
+    journal, well = recorder.journal, Overview(host=HostOverview())
+    journal.add("event", change.text)
+    match change.kind:
+        case "crash":
+            recorder.absent(change.node, "dead")
+        case "pause":
+            recorder.absent(change.node, "frozen")
+        case "start" | "resume":
+            recorder.answered(change.node, well, ())
+        case "heal":
+            journal.set("change", "network", None)
+            for node, host in journal.all("host").items():
+                if host["state"] == "frozen":
+                    recorder.answered(node, well, ())
+        case "network":
+            journal.set("change", "network", f"The last change of the network: {change.text}.")
