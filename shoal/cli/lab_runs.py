@@ -76,11 +76,14 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
 @click.command()
 @click.argument("run", required=False)
 @seed_option
+@click.option(
+    "--try", "number", type=click.IntRange(min=1), default=1, help="Which try of a run that has several."
+)
 @click.option("--until", type=TIME, help="Show the messages before this time.  [default: the first mistake]")
 @click.option(
     "--shrink/--no-shrink",
     default=None,
-    help="Look for a smaller run that fails alike.  [default: if there is no option but --seed]",
+    help="Look for a smaller failing run.  [default: unless --until, --json or a size is given]",
 )
 @click.option("--time-limit", type=click.FloatRange(0.01, TIME_LIMIT_S_MAX), help="Seconds of the workload.")
 @click.option("--rate", type=click.FloatRange(0.01, 1000), help="Requests per second of the workload.")
@@ -92,7 +95,13 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
 )
 @json_option
 def replay(
-    run: str | None, seed: int | None, until: float | None, shrink: bool | None, as_json: bool, **sizes: Any
+    run: str | None,
+    seed: int | None,
+    number: int,
+    until: float | None,
+    shrink: bool | None,
+    as_json: bool,
+    **sizes: Any,
 ) -> None:
     """Play a run of your program again, shrink it if it fails, and draw what led to the failure.
 
@@ -112,7 +121,7 @@ def replay(
             raise click.UsageError(
                 f'this lab has no program: "{suggested("trace --help")}" shows how to follow packets'
             )
-        with _chosen(place, run, seed, "") as chosen:
+        with _chosen(place, run, seed, "", number) as chosen:
             settings = _resized(chosen.settings, sizes)
             played = Played.by(partial(chosen.play, settings, chosen.seed))
             shrinks = not (given or as_json or until is not None) if shrink is None else shrink
@@ -128,7 +137,9 @@ def replay(
         return
     undecided = [f"undecided: {reason}" for reason in result.undecided]
     verdict = [*(one.sentence for one in result.mistakes), *undecided]
-    click.echo("\n".join([*diagram.text(), "", *(verdict or ["The judge finds no wrong answer in this run."])]))
+    click.echo(
+        "\n".join([*diagram.text(), "", *(verdict or ["The judge finds no wrong answer in this run."])])
+    )
     if notes:
         click.echo("\n".join(["", *notes, *[f"Play it again: {again}"] * bool(given)]))
     next_step("xdg-open replay.html", "it has the other lines too; --until shows earlier ones here")
@@ -177,11 +188,13 @@ class Chosen:
 
 
 @contextmanager
-def _chosen(place: Workplace, name: str | None, seed: int | None, cluster: str) -> Iterator[Chosen]:
-    """Choose a run and its seed, and keep the student's program ready."""
+def _chosen(
+    place: Workplace, name: str | None, seed: int | None, cluster: str, number: int = 1
+) -> Iterator[Chosen]:
+    """Choose a run, its seed and its try, and keep the student's program ready."""
     from msgspec.structs import replace
 
-    from shoal.course.program_checks import play_settings, settings_of
+    from shoal.course.program_checks import play_settings, settings_of, tried
     from shoal.course.student_program import choice_of, limits_here
     from shoal.course.students import PROGRAMS
 
@@ -190,7 +203,11 @@ def _chosen(place: Workplace, name: str | None, seed: int | None, cluster: str) 
     name = name or next(iter(runs))
     if name not in runs:
         raise click.UsageError(f'this lab has no run "{name}": choose from {", ".join(runs)}')
-    run, title = runs[name], f"{name}, seed {seed}"
+    if number > runs[name].tries:
+        raise click.UsageError(f'the run "{name}" has no try {number}: its last is {runs[name].tries}')
+    run, its_seed = tried(runs[name], seed, number)
+    title = f"{name}, seed {seed}" + f", try {number}" * (number > 1)
+    words = f"lab replay {name} --seed {seed}" + f" --try {number}" * (number > 1)
     with place.program() as program:
         if program is None:
             raise click.UsageError(f"this folder has no program: write one of {', '.join(PROGRAMS)}")
@@ -200,4 +217,4 @@ def _chosen(place: Workplace, name: str | None, seed: int | None, cluster: str) 
             return replace(play_settings(run, settings, choice, seed, watch), title=title)
 
         settings = settings_of(run, None if cluster else limits_here(), cluster)
-        yield Chosen(f"lab replay {name} --seed {seed}", settings, seed, play)
+        yield Chosen(words, settings, its_seed, play)

@@ -105,7 +105,13 @@ class Test:
         return Played(worst)
 
     def _write(
-        self, settings: Settings, played: Played, diagram: Diagram, text: list[str], again: str, notes: list[str]
+        self,
+        settings: Settings,
+        played: Played,
+        diagram: Diagram,
+        text: list[str],
+        again: str,
+        notes: list[str],
     ) -> None:
         from shoal.maelstrom.folder import keep
         from shoal.report.folder import PAGE

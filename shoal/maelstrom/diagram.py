@@ -49,7 +49,7 @@ class Diagram:
         self._nodes = settings.options.nodes
         self._is_fate_known = result.clock != IN_CONTAINERS
         self._last_s = self._messages[-1].at if self._messages else 0.0
-        exchanges = exchanges_of(self._messages, result)
+        exchanges = exchanges_of(self._messages, settings, result)
         self._requests = {one.request: one for one in exchanges}
         finding, logs = result.first_mistake, transcript.lines()
         evidence = None
@@ -59,7 +59,7 @@ class Diagram:
         end = evidence.end if evidence else self.until_s
         self._named = set(evidence.named if evidence else ())
         items: list[Item] = [*self._faults, *sorted([*self._messages, *logs], key=lambda one: one.number)]
-        lines = self._merged(sorted((one for one in items if time_of(one) <= end), key=time_of))
+        lines = self._merged(self._in_order([one for one in items if time_of(one) <= end]))
         shown = set(range(len(lines))[-LINES_SHOWN:])
         order = [*reversed(range(len(lines)))]
         if evidence is not None:
@@ -69,8 +69,12 @@ class Diagram:
         """The number of lines, with those that are not drawn."""
         drawn = sorted(shown.union(order[:LINES_DRAWN]))
         self.lines = [self._line(lines[at], is_shown=at in shown) for at in drawn]
-        self.notes = [] if self._is_fate_known else ["In containers, Shoal does not see which messages arrive."]
-        if dropped := sum(one.dropped for one in (transcript.of_clients, transcript.of_nodes, transcript.logs)):
+        self.notes = (
+            [] if self._is_fate_known else ["In containers, Shoal does not see which messages arrive."]
+        )
+        if dropped := sum(
+            one.dropped for one in (transcript.of_clients, transcript.of_nodes, transcript.logs)
+        ):
             self.notes.append(f"The oldest {dropped:,} messages and log lines were not kept.")
 
     @property
@@ -106,28 +110,40 @@ class Diagram:
             found.append((Row(one.at, text, _lane(one.source), _lane(one.target), not fate), None))
         return sorted(found, key=lambda pair: pair[0].at)
 
+    def _in_order(self, items: Sequence[Item]) -> list[Item]:
+        """Sort by time. A fault follows what nodes do at its instant, but not requests or a new start."""
+        starts = {(one.at_s, one.node) for one in self._faults if one.kind == "start"}
+
+        def place(one: Item) -> tuple[float, int]:
+            if isinstance(one, Change):
+                return one.at_s, 1
+            return one.at, 2 * (one in self._requests or (one.at, one.source) in starts)
+
+        return sorted(items, key=place)
+
     def _merged(self, items: Sequence[Item]) -> list[list[Item]]:
         """Put into one line the faults of one instant, and what a node sends to several others at once."""
         lines: list[list[Item]] = []
-        open_lines: dict[object, list[Item]] = {}
+        open_lines: dict[object, tuple[list[Item], set[str]]] = {}
         for one in items:
+            key: object = one
             if isinstance(one, Change):
-                key: object = round(one.at_s, 3)
+                key = round(one.at_s, 2), len(lines) - (bool(lines) and isinstance(lines[-1][0], Change))
             elif one.target and not is_client(one.source) and not is_client(one.target) and not one.copies:
                 key = (one.at, one.source, one.type, one.content, self._remark(one))
-            else:
-                key = one
-            line = open_lines.get(key)
-            if line is None or any(isinstance(old, Entry) and old.target == one.target for old in line):  # type: ignore[union-attr]
-                line = open_lines[key] = []
-                lines.append(line)
-            line.append(one)
+            target = one.text if isinstance(one, Change) else one.target
+            if key not in open_lines or target in open_lines[key][1]:
+                open_lines[key] = [], set()
+                lines.append(open_lines[key][0])
+            open_lines[key][0].append(one)
+            open_lines[key][1].add(target)
         return lines
 
     def _line(self, items: Sequence[Item], *, is_shown: bool) -> Line:
-        first, *others = (one for one in items if isinstance(one, Entry)) if isinstance(items[0], Entry) else [None]
-        if first is None:
-            return Line(time_of(items[0]), "; ".join(one.text for one in items), is_shown=is_shown)
+        if isinstance(items[0], Change):
+            text = "; ".join(one.text for one in items).replace(":; ", ": ")
+            return Line(items[0].at_s, text, is_shown=is_shown)
+        first, *others = (one for one in items if isinstance(one, Entry))
         text, remarks = _cut(first.text, LONG_CHARACTERS), [self._remark(first)]
         if client := next(filter(is_client, (first.source, first.target)), ""):
             text = f"{client}: {text}"

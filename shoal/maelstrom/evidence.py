@@ -63,8 +63,9 @@ def time_of(item: Item) -> float:
     return item.at if isinstance(item, Entry) else item.at_s
 
 
-def exchanges_of(messages: Sequence[Entry], result: Result) -> list[Exchange]:
-    """Pair requests with responses. What comes from a node that is down, a script has sent in its name."""
+def exchanges_of(messages: Sequence[Entry], settings: Settings, result: Result) -> list[Exchange]:
+    """Pair requests with responses. A script can send a request in the name of a node that is down."""
+    posing = [one.body.get("type") for one in settings.script if isinstance(one, steps.Ask) and one.source]
     changes = [one for one in reversed(result.faults) if one.kind in ("crash", "start")]
     down: set[str] = set()
     found: list[Exchange] = []
@@ -75,7 +76,7 @@ def exchanges_of(messages: Sequence[Entry], result: Result) -> list[Exchange]:
             (down.add if change.kind == "crash" else down.discard)(change.node)
         if one.copies is not None:
             continue
-        if is_client(one.source) or (one.source in down and one.msg_id == 1 and one.in_reply_to is None):
+        if is_client(one.source) or (one.source in down and one.type in posing):
             found.append(Exchange(one))
             latest[one.source, one.msg_id] = found[-1]
         elif (is_client(one.target) or one.target in down) and (one.target, one.in_reply_to) in latest:

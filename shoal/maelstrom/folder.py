@@ -43,7 +43,10 @@ def keep(folder: Path, settings: Settings, played: Played, text: Iterable[str], 
         "history": model and f"jepsen-1-{model}.json",
         "isolation": BETWEEN[level][0] if level in BETWEEN else level,
         "undecided": [
-            *(f"the run has failed for more than this history shows: {one.sentence}" for one in result.mistakes),
+            *(
+                f"the run has failed for more than this history shows: {one.sentence}"
+                for one in result.mistakes
+            ),
             *result.undecided,
         ],
     }
@@ -63,7 +66,9 @@ def keep(folder: Path, settings: Settings, played: Played, text: Iterable[str], 
 
 
 def _kept(one: Operation) -> OperationResult:
-    is_read = one.function in READS or (one.function == "txn" and all(step[0] == "r" for step in one.argument))
+    is_read = one.function in READS or (
+        one.function == "txn" and all(step[0] == "r" for step in one.argument)
+    )
     values = tuple(one.result) if one.argument is None and isinstance(one.result, list) else None
     return OperationResult(
         client=one.client,

@@ -7,6 +7,7 @@ steps, its expectations would be wrong for a right program too.
 from __future__ import annotations
 
 import math
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -47,7 +48,7 @@ class Shrunk:
 def shrink(
     settings: Settings, first: Played, play: Play, seeds: Sequence[int], progress: Callable[[str], None]
 ) -> Shrunk:
-    """Shrink a run that has failed. A candidate gets the seed of the best run so far, then other ``seeds``."""
+    """Shrink a run that has failed. A candidate gets the best run's seed, then the other ``seeds``."""
     if reason := _why_not(settings, first.result):
         return Shrunk(settings, first, {}, f"Nothing is shrunk, because {reason}.")
     shrinker = _Shrinker(settings, first, play, seeds, progress)
@@ -95,11 +96,17 @@ class _Shrinker:
                 self._progress(f"shrinking: run {self.runs} of at most {RUNS_MAX}; so far {so_far}")
                 played = Played.by(partial(self._play, candidate, seed))
                 found = played.result.first_mistake
-                is_same = found and (found.kind, found.subject) == (finding.kind, finding.subject)
+                is_same = found is not None and _manner(found) == _manner(finding)
                 if is_same and _rank(candidate, played.result) < _rank(self.settings, result):
                     self.settings, self.best = candidate, played
                     return True
         return False
+
+
+def _manner(finding: Finding) -> tuple[str, ...]:
+    """Return what a smaller run must keep. One rule of a teacher can have many assertions."""
+    words = re.sub(r"\S*\d\S*", "", finding.sentence) if finding.kind == "broken rule" else ""
+    return finding.kind, finding.subject, words
 
 
 def _why_not(settings: Settings, result: Result) -> str:

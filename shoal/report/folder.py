@@ -27,7 +27,9 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
     ``again`` is the command that repeats the run.
     """
     ending = [f"Play it again: {again}"] if result.passed else failure(result, again)
-    write_verdict(folder, [*summary(scenario, result), *map(str, printed.gaps), "", *ending], result.as_json())
+    write_verdict(
+        folder, [*summary(scenario, result), *map(str, printed.gaps), "", *ending], result.as_json()
+    )
     write_lines(folder / "events.log", (moment(one.at, f"{one.who}: {one.what}") for one in result.story))
     if result.workloads:
         write_history(folder, ((each.name, one) for each in result.workloads for one in each.operations))

@@ -20,6 +20,7 @@ from shoal.cli.output import (
 )
 from shoal.cli.scenario_results import keep_option, make_empty_folder, report_option
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
+from shoal.maelstrom.faults import KINDS
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.suggestions import suggested
 
@@ -28,7 +29,6 @@ WORKLOADS = (
     "txn-rw-register", "unique-ids",
 )  # fmt: skip
 TOPOLOGIES = ("grid", "line", "total", "tree", "tree2", "tree3", "tree4")
-FAULTS = ("partition", "one-way", "loss", "duplicate", "crash", "pause")
 MODELS = (
     "consistent-view", "cursor-stability", "monotonic-atomic-view", "monotonic-view", "read-atomic",
     "read-committed", "read-uncommitted", "repeatable-read", "serializable", "snapshot-isolation",
@@ -128,8 +128,8 @@ SHARED = (
                  help="Mean latency between nodes, in milliseconds."),
     click.option("--latency-dist", type=click.Choice(DISTRIBUTIONS), default="constant", show_default=True,
                  help="How the latency varies."),
-    click.option("--nemesis", type=Listed((*FAULTS, "kill")), default="",
-                 help=f"Faults, separated by commas: {', '.join(FAULTS)}."),
+    click.option("--nemesis", type=Listed((*KINDS, "kill")), default="",
+                 help=f"Faults, separated by commas: {', '.join(KINDS)}."),
     click.option("--nemesis-interval", type=click.FloatRange(0.01, TIME_LIMIT_S_MAX), default=10,
                  show_default=True, help="Mean time between two changes of a fault, in seconds."),
     click.option("--topology", type=click.Choice(TOPOLOGIES), default="grid", show_default=True,
