@@ -23,7 +23,7 @@ RUNS_MAX = 40
 SECONDS_MAX = 60.0
 """No candidate starts after this real time."""
 TIME_LIMIT_S_MIN, RATE_MIN = 1.0, 0.5
-FIXED = {
+FIXED: dict[str, str] = {
     BROKEN: "a broken program ends the run at once",
     FLOOD: "a flood ends the run at once",
     "not available": "with fewer requests, their share would say less",
