@@ -6,11 +6,12 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from shoal.maelstrom.evidence import SET_UP, Evidence, Item, exchanges_of, time_of
+from shoal.maelstrom.evidence import SET_UP, Evidence, Item, exchanges_of, step_of, time_of
 from shoal.maelstrom.messages import ERRORS, is_client
+from shoal.maelstrom.questions import WRONG
 from shoal.maelstrom.result import IN_CONTAINERS, Change
 from shoal.maelstrom.settings import Settings
-from shoal.maelstrom.transcript import AT_ONCE_S, Entry, Played
+from shoal.maelstrom.transcript import Entry, Played
 from shoal.report import messages as report
 from shoal.report.messages import Row
 
@@ -20,6 +21,8 @@ TEXT_CHARACTERS, LONG_CHARACTERS = 90, 1_000
 """How much of a message the terminal shows, and the page."""
 ON_THE_WAY_S = 0.2
 """A message sent within this time before the end of a run counts as in flight, not as lost."""
+LATE_S = 0.25
+"""A message that takes longer gets the time of its arrival."""
 CLIENTS = "clients"
 
 
@@ -58,6 +61,11 @@ class Diagram:
         self.until_s = until_s if until_s is not None else (finding and finding.at) or math.inf
         end = evidence.end if evidence else self.until_s
         self._named = set(evidence.named if evidence else ())
+        self._repeats: dict[tuple[str, str, str, bytes], list[float]] = {}
+        """The times at which a node has sent the same message to the same node."""
+        for one in self._messages:
+            if one.at <= end and one.copies is None and one not in self._requests:
+                self._repeats.setdefault(_sameness(one), []).append(one.at)
         items: list[Item] = [*self._faults, *sorted([*self._messages, *logs], key=lambda one: one.number)]
         lines = self._merged(self._in_order([one for one in items if time_of(one) <= end]))
         shown = set(range(len(lines))[-LINES_SHOWN:])
@@ -72,6 +80,8 @@ class Diagram:
         self.notes = (
             [] if self._is_fate_known else ["In containers, Shoal does not see which messages arrive."]
         )
+        if finding and finding.kind == WRONG and (step := step_of(settings, finding)) and step.why:
+            self.notes.append(step.why)
         if dropped := sum(
             one.dropped for one in (transcript.of_clients, transcript.of_nodes, transcript.logs)
         ):
@@ -125,10 +135,12 @@ class Diagram:
         """Put into one line the faults of one instant, and what a node sends to several others at once."""
         lines: list[list[Item]] = []
         open_lines: dict[object, tuple[list[Item], set[str]]] = {}
+        count = 0  # of the entries, but those that start a node
         for one in items:
             key: object = one
+            count += isinstance(one, Entry) and one.type.removesuffix("_ok") not in SET_UP
             if isinstance(one, Change):
-                key = round(one.at_s, 2), len(lines) - (bool(lines) and isinstance(lines[-1][0], Change))
+                key = round(one.at_s, 2), count
             elif one.target and not is_client(one.source) and not is_client(one.target) and not one.copies:
                 key = (one.at, one.source, one.type, one.content, self._remark(one))
             target = one.text if isinstance(one, Change) else one.target
@@ -150,6 +162,8 @@ class Diagram:
         if lost := [one for one in (first, *others) if one.target and not self._has_arrived(one)]:
             some = f" to {', '.join(one.target for one in lost)}" if len(lost) <= len(others) else ""
             remarks.insert(0, self._loss(first) + some)
+            if len(times := self._repeats.get(_sameness(lost[0]), ())) > 1:
+                remarks.append(f"sent {len(times):,} times until {times[-1]:.2f} s")
         return Line(
             at=first.at,
             text=text,
@@ -171,7 +185,7 @@ class Diagram:
             remarks += [] if exchange.responses or one.type in SET_UP else ["no answer"]
         if one.type == "error" and isinstance(code := one.fields.get("code"), int) and code in ERRORS:
             remarks += [] if ERRORS[code].encode() in one.content else [ERRORS[code]]
-        if one.arrived_at is not None and one.arrived_at - one.at > AT_ONCE_S:
+        if one.arrived_at is not None and one.arrived_at - one.at > LATE_S:
             remarks.append(f"arrives at {one.arrived_at:.2f} s")
         return "; ".join([*remarks, *["arrives twice"] * (one.arrivals > 1)])
 
@@ -201,6 +215,10 @@ def _chosen(lines: Sequence[Sequence[Item]], groups: Sequence[tuple[int, list[li
         for queue in queues:
             take(queue, 1)
     return shown
+
+
+def _sameness(message: Entry) -> tuple[str, str, str, bytes]:
+    return message.source, message.target, message.type, message.content
 
 
 def _lane(name: str) -> str:

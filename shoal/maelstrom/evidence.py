@@ -24,7 +24,7 @@ from shoal.maelstrom.messages import Body, is_client
 from shoal.maelstrom.result import Change, Result
 from shoal.maelstrom.script import step_name
 from shoal.maelstrom.settings import Settings
-from shoal.maelstrom.transcript import Entry
+from shoal.maelstrom.transcript import INSTANT_S, Entry
 
 SET_UP = ("init", "topology")
 QUERIES = ("read", "poll", "list_committed_offsets", "status")
@@ -34,8 +34,6 @@ NAMED_MAX = 4
 SEARCHED_MAX = 5_000
 """How many messages are searched for the values of a request."""
 DEPTH_MAX = 8
-INSTANT_S = 0.001
-"""Times that differ by less count as one."""
 
 Item = Entry | Change
 
@@ -61,6 +59,12 @@ class Exchange:
 def time_of(item: Item) -> float:
     """Return when something happened, in seconds."""
     return item.at if isinstance(item, Entry) else item.at_s
+
+
+def step_of(settings: Settings, finding: Finding) -> steps.Question | None:
+    """Return the step of the script that has made a finding, if one has."""
+    named = (step for at, step in enumerate(settings.script, 1) if step_name(at) == finding.subject)
+    return next((step for step in named if isinstance(step, steps.Question)), None)
 
 
 def exchanges_of(messages: Sequence[Entry], settings: Settings, result: Result) -> list[Exchange]:
@@ -110,7 +114,6 @@ class Evidence:
     def groups(self, faults: Sequence[Change], logs: Sequence[Entry]) -> list[tuple[int, list[list[Item]]]]:
         """Return each group's share of lines, and its parts, the best first. A part is shown whole."""
         between = [one for one in self._between if one.at <= self.end]
-        copies = [one for one in between if one.copies is not None]
         carriers = self._carriers(between)
         return [
             (2 * NAMED_MAX + 2, [[*self.named]]),
@@ -118,7 +121,7 @@ class Evidence:
             (4, [[*one.entries] for one in self._related]),
             (5, [[one] for one in self._logs(logs)]),
             (5, [[one] for one in carriers]),
-            (4, [[one] for one in self.nearest(_without_repeats(between, set(copies)))]),
+            (4, [[one] for one in _varied(self.nearest(_without_repeats(between)))]),
         ]
 
     def nearest(self, items: Iterable[Any]) -> list[Any]:
@@ -142,16 +145,19 @@ class Evidence:
             ]
             found += tries[:1] + [one for one in tries[1:] if _is_retry(one, tries[0])][-1:]
         nodes = [word for word in self._words if word in settings.options.nodes]
-        named = (step for at, step in enumerate(settings.script, 1) if step_name(at) == finding.subject)
         before = [one for one in self._exchanges if one.request.at <= (finding.at or math.inf)]
-        if isinstance(step := next(named, None), steps.Question):
+        if (step := step_of(settings, finding)) is not None:
             asked = [one for one in before if one.request.type == step.body.get("type")]
             asked = [one for one in asked if one.request.at < finding.at]
             last = {one.request.target: one for one in asked}
             accused = dict.fromkeys(nodes if isinstance(step, steps.Find) else nodes[:1])
             found += [last[node] for node in accused if node in last][-NAMED_MAX - 1 :]
+            if isinstance(step, steps.Ask) and step.within and found:  # the last try has failed too
+                found += [one for one in self._exchanges if _asks_the_same(one, found[0])][-1:]
             if isinstance(step, steps.Ask) and step.unique and found:
                 found += _giving_the_same(asked, found[0], step.unique)[:1]
+        elif found and finding.kind == "lost message":
+            found += [one for one in self._exchanges if _reads_past(one, found[0])][:1]
         elif found and all(one.end < finding.at - INSTANT_S for one in finding.operations):
             # The final read that lacks a value is not among the operations.
             found += [one for one in before if one.request.target in nodes[:1]][-1:]
@@ -173,7 +179,7 @@ class Evidence:
     def _related_exchanges(self) -> list[Exchange]:
         """Return the other requests on the same key, each only once. Confirmed changes come first."""
         keys = {key for one in self._named for key in _keys(one.request.fields)}
-        if not keys and (self._finding.operations[1:] or not self._named):
+        if not keys and self._finding.operations[1:]:
             return []
         others = [
             one
@@ -185,7 +191,7 @@ class Evidence:
             others = [one for one in others if keys & _keys(one.request.fields)]
         elif self._finding.operations and self._finding.operations[0].function == "add":
             return []  # the elements of a set are independent
-        times = [one.at for one in self.named]
+        times = [one.at for one in self.named] or [self._finding.at]
         others.sort(key=lambda one: min(abs(one.request.at - at) for at in times))
         distinct = {_gist(one): one for one in reversed([*self._named, *others])}
         others = [one for one in others if distinct[_gist(one)] is one]
@@ -204,7 +210,9 @@ class Evidence:
                 if way not in first and _carries(one.fields, request.fields, values):
                     first[way] = one
             times = sorted({one.at for one in first.values()})
-            found += [(0 if one.copies else times.index(one.at), one) for one in first.values()]
+            for one in first.values():
+                is_repeated = one.copies is not None and one.type == request.type
+                found.append((-1 if is_repeated else times.index(one.at), one))
         return [one for _, one in sorted(found, key=lambda pair: pair[0])]
 
     def _logs(self, logs: Sequence[Entry]) -> list[Entry]:
@@ -216,6 +224,21 @@ class Evidence:
 
 def _is_retry(one: Exchange, first: Exchange) -> bool:
     return (one.request.msg_id, one.request.content) == (first.request.msg_id, first.request.content)
+
+
+def _asks_the_same(one: Exchange, other: Exchange) -> bool:
+    return one.request.target == other.request.target and _gist(one)[0] == _gist(other)[0]
+
+
+def _reads_past(poll: Exchange, send: Exchange) -> bool:
+    """Return whether a poll of `kafka` has returned the offset of a send, or a later one."""
+    if poll.request.type != "poll" or not poll.responses or not send.responses:
+        return False
+    key, offset = send.request.fields.get("key"), send.responses[0].fields.get("offset")
+    try:
+        return any(record[0] >= offset for record in poll.responses[0].fields["msgs"][key])
+    except (LookupError, TypeError):  # an error, or a response that came too late to be checked
+        return False
 
 
 def _giving_the_same(asked: Sequence[Exchange], other: Exchange, name: str) -> list[Exchange]:
@@ -262,11 +285,25 @@ def _carries(value: Any, fields: Body, values: set[str], depth: int = DEPTH_MAX)
     return depth > 0 and any(_carries(one, fields, values, depth - 1) for one in inner)
 
 
-def _without_repeats(messages: Iterable[Entry], kept: set[Entry]) -> Iterator[Entry]:
+def _without_repeats(messages: Iterable[Entry]) -> Iterator[Entry]:
     """Leave out a message that says what the last of its type on its link said, such as a heartbeat."""
-    last: dict[tuple[str, str, str], tuple[bytes, bool]] = {}
+    last: dict[tuple[str, str, str, bool], tuple[bytes, bool]] = {}
     for one in messages:
-        way, said = (one.source, one.target, one.type), (one.content, one.arrived_at is None)
-        if last.get(way) != said or one in kept:
+        way = (one.source, one.target, one.type, one.copies is None)
+        said = (one.content, one.arrived_at is None)
+        if last.get(way) != said:
             yield one
         last[way] = said
+
+
+def _varied(messages: Sequence[Entry]) -> list[Entry]:
+    """Let the types of message take turns, two contents at a time. So an election is not crowded out."""
+    contents: dict[tuple[str, bool], dict[bytes, int]] = {}
+    senders: dict[tuple[str, bool, bytes], tuple[str, float]] = {}
+
+    def turn(one: Entry) -> tuple[bool, int]:
+        seen = contents.setdefault((one.type, one.copies is None), {})
+        first = senders.setdefault((one.type, one.copies is None, one.content), (one.source, one.at))
+        return first != (one.source, one.at), seen.setdefault(one.content, len(seen)) // 2
+
+    return sorted(messages, key=turn)

@@ -22,8 +22,8 @@ ENTRY_BYTES = 300
 """What an entry takes beside its content."""
 LINE_BYTES_MAX = 4_096
 """A longer log line is cut."""
-AT_ONCE_S = 0.25
-"""A message that takes longer is late. A copy that arrives later gets an entry of its own."""
+INSTANT_S = 0.001
+"""Times that differ by less count as one. A copy that arrives later gets an entry of its own."""
 ENVELOPE = ("type", "msg_id", "in_reply_to")
 
 
@@ -58,8 +58,8 @@ class Entry:
         """The log line, or the message as in ``write key=1 value=2``. Control characters are escaped."""
         if not self.target:
             return visible(self.content.decode(errors="backslashreplace"))
-        words = [self.type, *(f"{key}={json.dumps(value)}" for key, value in self.fields.items())]
-        return visible(" ".join(words).replace("\n", "\\n"))
+        words = (f"{key}={json.dumps(value, separators=(',', ':'))}" for key, value in self.fields.items())
+        return visible(" ".join([self.type, *words]).replace("\n", "\\n"))
 
 
 class Entries:
@@ -148,7 +148,7 @@ class Transcript:
         if (entry := entries.by_id.get(message.id)) is None:
             return
         now = self._now()
-        if entry.arrived_at is not None and now - entry.arrived_at > AT_ONCE_S:
+        if entry.arrived_at is not None and now - entry.arrived_at > INSTANT_S:
             self._count += 1
             entries.add(replace(entry, number=self._count, at=now, id=0, arrived_at=now, copies=entry))
             return
