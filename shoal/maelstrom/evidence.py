@@ -217,7 +217,7 @@ class Evidence:
 
     def _logs(self, logs: Sequence[Entry]) -> list[Entry]:
         """Return the log lines, the nearest first. A line that a node repeats comes after all others."""
-        nearest: list[Entry] = self.nearest(logs)
+        nearest: list[Entry] = self.nearest(reversed(logs))  # of a traceback, the end
         first = {(one.source, one.content): one for one in reversed(nearest)}
         return sorted(nearest, key=lambda one: first[one.source, one.content] is not one)
 

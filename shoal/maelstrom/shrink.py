@@ -18,6 +18,7 @@ from shoal.maelstrom.result import IN_CONTAINERS, REAL, Result
 from shoal.maelstrom.run import BROKEN, FLOOD, Watch
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.transcript import Played
+from shoal.scenario.results.fault_effects import counted
 
 RUNS_MAX = 40
 SECONDS_MAX = 60.0
@@ -55,7 +56,7 @@ def shrink(
     while any([shrinker.take_first(one) for one in (_shorter, _fewer_kinds, _slower, _rarer)]):  # noqa: C419
         pass
     progress("")
-    runs = f"{shrinker.runs} run{'s' * (shrinker.runs != 1)}"
+    runs = counted(shrinker.runs, "run")
     smaller, best = shrinker.settings, shrinker.best
     if best is first:
         return Shrunk(settings, first, {}, f"No smaller run has failed in the same way, in {runs}.")
@@ -150,11 +151,8 @@ def _rank(settings: Settings, result: Result) -> tuple[float, ...]:
 
 
 def _size(settings: Settings, result: Result) -> str:
-    requests, changes = len(result.operations), len(result.faults)
-    return (
-        f"{requests:,} request{'s' * (requests != 1)} in {settings.time_limit_s:g} s "
-        f"and {changes:,} change{'s' * (changes != 1)} of faults"
-    )
+    requests = f"{counted(len(result.operations), 'request')} in {settings.time_limit_s:g} s"
+    return f"{requests} with {counted(len(result.faults), 'fault event')}" if result.faults else requests
 
 
 def _options(settings: Settings) -> dict[str, str]:
