@@ -26,6 +26,7 @@ class NetworkOverview(msgspec.Struct, frozen=True, kw_only=True):
     driver: str
     subnet: str = ""
     vni: int = 0
+    is_encrypted: bool = False
 
 
 class HostOverview(msgspec.Struct, frozen=True, kw_only=True):

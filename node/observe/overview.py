@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ..containers.instances import Instances
 from ..drivers.machine import LAN_INTERFACE
 from ..model.container import ContainerRecord
+from ..model.encryption import is_encrypted
 from ..model.network import NetworkRecord, lan_address6
 from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from ..stack.sandbox import Sandbox
@@ -84,4 +85,5 @@ def _is_shown(network: NetworkRecord, used: Counter[str]) -> bool:
 
 def _network(network: NetworkRecord) -> NetworkOverview:
     subnets = ", ".join(one.subnet for one in network.used_subnets)
-    return NetworkOverview(driver=network.driver, subnet=subnets, vni=network.vnis[0] if network.vnis else 0)
+    vni = network.vnis[0] if network.vnis else 0
+    return NetworkOverview(driver=network.driver, subnet=subnets, vni=vni, is_encrypted=is_encrypted(network))

@@ -15,7 +15,16 @@ import click
 
 from shoal.cli.node_calls import check_running
 from shoal.cluster.capture.reasons import ClusterTables, reasons
-from shoal.cluster.capture.walk import Step, before_close, places_of, steps_of, walk_of
+from shoal.cluster.capture.walk import (
+    PING_BYTES,
+    Step,
+    before_close,
+    of_own_connection,
+    of_own_ping,
+    places_of,
+    steps_of,
+    walk_of,
+)
 from shoal.cluster.connections import connect_node
 from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.processes import alive
@@ -95,8 +104,9 @@ def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) 
                 address,
                 _connect_command(engine, tools, address, port)
                 if port
-                else ("ping", "-c", "1", "-W", "1", address),
+                else ("ping", "-c", "1", "-W", "1", "-s", str(PING_BYTES), address),
                 f"route: {' '.join(route.split())}",
+                int(port) if port else None,
             )
             return asyncio.run(_watch(cluster, entry.config.name, probe))
     except EngineError as error:
@@ -129,6 +139,8 @@ class Probe:
     address: str
     command: tuple[str, ...]
     route: str
+    port: int | None = None
+    """The port of a connection; None for a ping."""
 
 
 @contextmanager
@@ -231,7 +243,11 @@ async def _watch(cluster: Cluster, node: str, probe: Probe) -> Walk:
         if seen.hits > (before[name, identity].hits if (name, identity) in before else 0)
         and FRAME_PLANES & set(seen.fault.scope.planes)
     ]
-    walk = before_close(walk_of(steps.steps, node, probe.sandbox, parse_ip(probe.address)))
+    ends = node, probe.sandbox, parse_ip(probe.address)
+    own = (
+        of_own_ping(steps.steps) if probe.port is None else of_own_connection(steps.steps, *ends, probe.port)
+    )
+    walk = before_close(walk_of(own, *ends))
     names = {entry.config.underlay_address: entry.config.name for entry in cluster.nodes}
     return Walk(
         steps=tuple(walk),

@@ -162,7 +162,7 @@ class Diagram:
         if lost := [one for one in (first, *others) if one.target and not self._has_arrived(one)]:
             some = f" to {', '.join(one.target for one in lost)}" if len(lost) <= len(others) else ""
             remarks.insert(0, self._loss(first) + some)
-            if len(times := self._repeats.get(_sameness(lost[0]), ())) > 1:
+            if len(times := self._repeats.get(_sameness(lost[0]), [])) > 1:
                 remarks.append(f"sent {len(times):,} times until {times[-1]:.2f} s")
         return Line(
             at=first.at,

@@ -49,6 +49,20 @@ def traced(cluster: Cluster, container: str, target: str) -> Walk:
     return trace(present, present.node("node-1"), container, target)
 
 
+def test_other_pings_and_connections_to_the_same_target_are_left_out(
+    cluster: Cluster, docker: Docker, far: str
+) -> None:
+    for busy in (f"ping -i 0.02 {far}", f"while true; do wget -qO /dev/null {far}; sleep 0.02; done"):
+        assert docker("node-1", "exec", "-d", "walker", "sh", "-c", busy).code == 0
+    ping, connection = (traced(cluster, "walker", target) for target in ("goal", "goal:80"))
+    for walk in (ping, connection):
+        assert walk.places == ("walker", "node-1", "tunnel", "node-2", "goal")
+    packets = [[line for line in story(walk) if re.search("ICMP|TCP", line)] for walk in (ping, connection)]
+    assert [re.findall(r"echo \w+|TCP", line) for line in packets[0]] == [["echo request"], ["echo reply"]]
+    assert len(packets[1]) == 3, "the handshake"
+    assert all("TCP" in line for line in packets[1])
+
+
 def test_an_answered_ping_is_followed_there_and_back(cluster: Cluster, far: str) -> None:
     done = shoal("trace", "node-1/walker", "goal", "--name", cluster.name, "--json")
     assert done.returncode == 0, done.stderr

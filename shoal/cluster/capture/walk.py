@@ -2,12 +2,12 @@
 
 Steps on one node with the same timestamp have the same cause. So the walk includes every instant at which the
 first packet moves, and every packet between a pair of addresses seen at such an instant. That follows packets
-through NAT.
+through NAT. Before that, the packets of other pings and connections are left out.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 
@@ -15,14 +15,18 @@ from shoal.cluster.capture.packets import is_same
 from shoal.node.model.capture import CapturedFrames, CapturePoint
 from shoal.node.model.network import BALANCER_PREFIX, INGRESS_SANDBOX
 from shoal.node.model.times import NANOSECONDS
-from shoal.node.wire import discovery, ethernet, ip, ipv4, tcp
+from shoal.node.wire import discovery, ethernet, icmp, ip, ipv4, tcp
 
 PASSES = 3
 """How often to repeat the search with newly found addresses. A packet passes NAT only a few times."""
+PING_BYTES = 61
+"""The payload of a trace's ping. It is no program's default, and NAT keeps it."""
 HOST = "host "
 """Prefix of the interfaces of a host."""
 Ends = frozenset[bytes]
 """A packet's source and destination addresses, unordered."""
+Connection = frozenset[tuple[bytes, int]]
+"""The address and port of both ends of a TCP connection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +57,68 @@ def steps_of(node: str, caught: CapturedFrames) -> list[Step]:
             continue
         steps.append(Step(node, at_ns, point, frame, point.verdict))
     return steps
+
+
+def of_own_ping(steps: Iterable[Step]) -> list[Step]:
+    """Return the steps without the IP packets that are no ping of PING_BYTES, its reply or its error."""
+
+    def is_own(head: ip.Head, payload: bytes) -> bool:
+        is_echo = head.protocol == ipv4.PROTOCOL_ICMP and head.is_first and icmp.is_echo(payload, head.source)
+        return is_echo and head.total_bytes - head.payload_at == icmp.HEADER_BYTES + PING_BYTES
+
+    return [step for step in steps if (found := _subject(step.frame)) is None or is_own(*found)]
+
+
+def of_own_connection(
+    steps: Sequence[Step], node: str, container: str, target: bytes, port: int
+) -> list[Step]:
+    """Return the steps without the IP packets of other connections than a trace's.
+
+    That is the container's first new connection to the port in which it sends no data. NAT changes addresses
+    and ports, but keeps the sequence number of a SYN.
+    """
+    subjects = [(step, _subject(step.frame)) for step in sorted(steps, key=lambda step: step.at_ns)]
+    opened: dict[Connection, bytes] = {}
+    """The sequence number of each SYN."""
+    candidates: dict[Connection, bool] = {}
+    """The container's connections to the port, and whether they are without data."""
+    for step, found in subjects:
+        if found is None or (connection := _connection(found[0])) is None or len(found[1]) < tcp.HEADER_BYTES:
+            continue
+        head, segment = found
+        if segment[13] & (tcp.SYN | tcp.ACK) == tcp.SYN:
+            opened.setdefault(connection, segment[4:8])
+        is_sent = step.node == node and step.point.interface.startswith(f"{container} ")
+        if (
+            is_sent
+            and connection in opened
+            and head.ports
+            and (head.destination, head.ports[1]) == (target, port)
+        ):
+            is_empty = head.total_bytes - head.payload_at <= (segment[12] >> 4) * 4
+            candidates[connection] = candidates.get(connection, True) and is_empty
+    number = next((opened[one] for one, is_empty in candidates.items() if is_empty), None)
+    own = {connection for connection, its in opened.items() if its == number}
+    return [step for step, found in subjects if found is None or _connection(found[0]) in own]
+
+
+def _subject(frame: bytes) -> tuple[ip.Head, bytes] | None:
+    """Return the head and payload of a frame's IP packet; for an ICMP error, of the packet that it quotes."""
+    data = frame[ethernet.HEADER_BYTES :]
+    if discovery.is_link_control(frame) or (head := ip.peek_frame(frame)) is None:
+        return None
+    payload = data[head.payload_at :]
+    if head.protocol == ipv4.PROTOCOL_ICMP and head.is_first and icmp.is_error(payload, head.source):
+        data = payload[icmp.HEADER_BYTES :]
+        if (quoted := ip.peek(data)) is not None:
+            return quoted, data[quoted.payload_at :]
+    return head, payload
+
+
+def _connection(head: ip.Head) -> Connection | None:
+    if head.protocol != ipv4.PROTOCOL_TCP or head.ports is None:
+        return None
+    return frozenset(zip((head.source, head.destination), head.ports, strict=True))
 
 
 def walk_of(steps: Iterable[Step], node: str, container: str, target: bytes) -> list[Step]:

@@ -1,6 +1,6 @@
 // The details panel, with the selected item and its actions, and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
-import { containerRow, kindOf, stateOf, problemOf } from "./drawing.js";
+import { addressesIn, containerRow, driverOf, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";
 import { LOST_S, WORDS, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
@@ -41,8 +41,7 @@ function ofHost(page, host, hosts) {
 function ofContainer(page, host, container) {
   const quoted = /^[\w.-]+$/.test(container.name) ? container.name : `'${container.name.replaceAll("'", "'\\''")}'`;
   return [`Container ${container.name}`, html`<p>A ${kindOf(container)} on ${host.name}, of the image ${container.image}. It is ${container.status}.</p>
-    <ul>${Object.entries(container.addresses).map(([network, address]) =>
-      html`<li>${[...new Set([address, container.addresses6?.[network] ?? address])].join(" and ")} in ${network}</li>`)}</ul>
+    <ul>${Object.keys(container.addresses).map((network) => html`<li>${addressesIn(container, network).join(" and ")} in ${network}</li>`)}</ul>
     ${host.state === "alive" && ["running", "unhealthy"].includes(container.status) ? terminalButton(page, host.name, container.name, ` && docker exec -it ${quoted} sh`) : nothing}`];
 }
 
@@ -58,7 +57,7 @@ function ofNetwork(page, network) {
   const saved = journal.between("packet", span[0] - 1e-6, span[1]).filter((one) => isIts(one) && one.value.block);
   const leftOut = journal.between("left_out", ...span).reduce((sum, one) => sum + one.value, 0);
   const last = journal.between("packet", -Infinity, moment).filter(isIts).slice(-LINES).reverse();
-  return [`Network ${network.name}`, html`<p>${[network.driver, network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
+  return [`Network ${network.name}`, html`<p>${[driverOf(network), network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
     ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
     <p class="controls" ?hidden=${page.about.is_lab}><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
       <button @click=${() => page.change({ span: [span[0] < moment ? span[0] : -Infinity, moment] })}>Span to here</button>

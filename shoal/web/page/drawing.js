@@ -23,15 +23,24 @@ export function problemOf(host, named = listed) {
   return host.is_behind ? "⚠ its view is behind" : "";
 }
 
+export function driverOf(network) {
+  return network.is_encrypted ? `encrypted ${network.driver}` : network.driver;
+}
+
+/** Returns a container's addresses in a network: one, or one of each family. */
+export function addressesIn(container, network) {
+  return [...new Set([container.addresses[network], container.addresses6?.[network]])].filter(Boolean);
+}
+
 function shapeOf({ status, service, is_simulated: isSimulated }) {
   return status !== "running" ? "✕" : service ? (isSimulated ? "◇" : "◆") : isSimulated ? "○" : "●";
 }
 
 export function containerRow(page, host, container) {
   const name = container.service ? withoutIds(container.name) : container.name;
-  const beside = container.status === "running" ? Object.values(container.addresses).at(-1) : container.status;
+  const [beside, below] = container.status === "running" ? addressesIn(container, Object.keys(container.addresses).at(-1)) : [container.status];
   return html`<li><button class="row" title=${kindOf(container)} @click=${() => page.select({ host: host.name, container: container.name })}>
-    <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span> <span class="soft">${beside}</span></button></li>`;
+    <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span> <span class="soft both">${beside}${below ? html`<br>${below}` : nothing}</span></button></li>`;
 }
 
 function card(page, host, isSmall) {
@@ -72,7 +81,8 @@ function lane(page, network, hosts, isSmall) {
   };
   return html`<div class="lane color-${page.lanes.indexOf(network.name) % 6} ${network.spansHosts ? "" : "local"}" data-network=${network.name} style="--thickness: ${thickness}px">
     <button class="label" aria-pressed=${page.watched === network.name} @click=${() => page.watch(network.name)}>
-      <b class="name">${network.name}</b> <span class="soft">${network.rate ? `${figure(network.rate)} packets/s` : network.driver}</span></button>
+      <span class="title"><b class="name">${network.name}</b>${network.is_encrypted ? html` <span class="good">encrypted</span>` : nothing}</span>
+      <span class="soft">${network.rate ? `${figure(network.rate)} packets/s` : network.driver}</span></button>
     ${hosts.map(cell)}</div>`;
 }
 
@@ -91,9 +101,9 @@ export function drawing(page, { hosts, networks, services }) {
 export function asTable(page, { hosts, networks }) {
   const tables = () => [
     table(["Host", "State", "Problem"], hosts.map((host) => [host.name, stateOf(host), problemOf(host)])),
-    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, one.driver, one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
+    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, driverOf(one), one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
     hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
-      [one.name, host.name, kindOf(one), one.status, Object.entries(one.addresses).map((pair) => pair.join(" ")).join(", ")]))) : nothing,
+      [one.name, host.name, kindOf(one), one.status, Object.keys(one.addresses).map((network) => `${network} ${addressesIn(one, network).join(" and ")}`).join(", ")]))) : nothing,
   ];
   return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
     <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;

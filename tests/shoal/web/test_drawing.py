@@ -203,6 +203,27 @@ def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) ->
         expect(details(page)).to_contain_text("→")
 
 
+def test_an_encrypted_network_is_marked_and_both_families_are_shown(tmp_path: Path) -> None:
+    both = parse("""
+title: Both
+nodes: 2
+networks:
+  safe: {options: {encrypted: ""}, enable_ipv6: true}
+  clear: {}
+containers:
+  web: {on: node-1, network: safe, image: nginx}
+  probe: {on: node-2, network: safe}
+  other: {on: node-2, network: clear}
+timeline: [{at: 1s, do: expect, from: probe, to: web, reachable: true}]
+""")
+    with opened(report(tmp_path, *record_simulation(both, 0))) as page:
+        go_to(page, 1)
+        expect(page.locator("[data-network=clear]")).not_to_contain_text("encrypted")
+        expect(host(page, "node-1")).to_contain_text(re.compile(r"web\s+10\.[\d.]+fd[\da-f:]+"))
+        page.get_by_role("button", name=re.compile("^safe encrypted")).click()
+        expect(details(page)).to_contain_text("encrypted overlay")
+
+
 def test_the_headline_says_or_back_only_if_that_is_true_for_all(tmp_path: Path) -> None:
     cuts = parse("""
 title: One cut goes both ways, and one does not
