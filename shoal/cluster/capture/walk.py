@@ -99,6 +99,14 @@ def of_own_connection(
             candidates[connection] = candidates.get(connection, True) and is_empty
     number = next((opened[one] for one, is_empty in candidates.items() if is_empty), None)
     own = {connection for connection, its in opened.items() if its == number}
+    connections = [(step, _connection(found[0])) for step, found in subjects if found is not None]
+    moments = {(step.at_ns, step.node) for step, one in connections if one in own}
+    first = {one: step for step, one in reversed(connections) if one in opened}
+    own |= {  # docker-proxy opens a connection of its own
+        one
+        for one, step in first.items()
+        if one and step.point.interface.startswith(HOST) and (step.at_ns, step.node) in moments
+    }
     return [step for step, found in subjects if found is None or _connection(found[0]) in own]
 
 

@@ -208,18 +208,20 @@ def test_an_encrypted_network_is_marked_and_both_families_are_shown(tmp_path: Pa
 title: Both
 nodes: 2
 networks:
-  safe: {options: {encrypted: ""}, enable_ipv6: true}
+  safe: {options: {encrypted: ""}}
   clear: {}
+  six: {driver: bridge, on: [node-1], enable_ipv6: true}
 containers:
   web: {on: node-1, network: safe, image: nginx}
   probe: {on: node-2, network: safe}
+  both: {on: node-1, network: six}
   other: {on: node-2, network: clear}
 timeline: [{at: 1s, do: expect, from: probe, to: web, reachable: true}]
 """)
     with opened(report(tmp_path, *record_simulation(both, 0))) as page:
         go_to(page, 1)
         expect(page.locator("[data-network=clear]")).not_to_contain_text("encrypted")
-        expect(host(page, "node-1")).to_contain_text(re.compile(r"web\s+10\.[\d.]+fd[\da-f:]+"))
+        expect(host(page, "node-1")).to_contain_text(re.compile(r"both\s+[\d.]+fd[\da-f:]+"))
         page.get_by_role("button", name=re.compile("^safe encrypted")).click()
         expect(details(page)).to_contain_text("encrypted overlay")
 
