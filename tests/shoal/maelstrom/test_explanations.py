@@ -98,7 +98,7 @@ def test_a_kept_folder_has_safe_logs_and_is_judged_again(tmp_path: Path) -> None
     folder, page = tmp_path / "run", tmp_path / "run.html"
     code, output = typed(f"{FORGETS} --nemesis crash --keep {folder} --report {page}")
     assert code == 1
-    assert "--keep" not in output and "--report" not in output
+    assert not re.search("--keep|--report", output)
     assert (folder / "report.html").read_text() == page.read_text()
     assert "<img" not in page.read_text()
     assert diagram_in((folder / "verdict.txt").read_text()) == diagram_in(output)
