@@ -34,6 +34,7 @@ NAMED_MAX = 4
 SEARCHED_MAX = 5_000
 """How many messages are searched for the values of a request."""
 DEPTH_MAX = 8
+BETWEEN_WEIGHT = 0.05
 
 Item = Entry | Change
 
@@ -115,13 +116,14 @@ class Evidence:
         """Return each group's share of lines, and its parts, the best first. A part is shown whole."""
         between = [one for one in self._between if one.at <= self.end]
         carriers = self._carriers(between)
+        passed_on = {entry.type for one in self._exchanges for entry in one.entries}
         return [
             (2 * NAMED_MAX + 2, [[*self.named]]),
             (5, [[one] for one in self.nearest(faults)]),
             (4, [[*one.entries] for one in self._related]),
             (5, [[one] for one in self._logs(logs)]),
             (5, [[one] for one in carriers]),
-            (4, [[one] for one in _varied(self.nearest(_without_repeats(between)))]),
+            (4, [[one] for one in _varied(self.nearest(_without_repeats(between)), passed_on)]),
         ]
 
     def nearest(self, items: Iterable[Any]) -> list[Any]:
@@ -129,10 +131,11 @@ class Evidence:
         return sorted((one for one in items if time_of(one) <= self.end), key=self.distance)
 
     def distance(self, item: Item) -> float:
-        """Return the seconds to the nearest of the finding's own entries."""
+        """Return the seconds to the nearest of the finding's own entries. Those between them count less."""
         at = time_of(item)
         place = bisect.bisect(self._anchors, at)
-        return min(abs(at - one) for one in self._anchors[max(0, place - 1) : place + 1])
+        seconds = min(abs(at - one) for one in self._anchors[max(0, place - 1) : place + 1])
+        return seconds * (BETWEEN_WEIGHT if 0 < place < len(self._anchors) else 1)
 
     def _named_exchanges(self, settings: Settings) -> list[Exchange]:
         finding, found = self._finding, []
@@ -296,14 +299,19 @@ def _without_repeats(messages: Iterable[Entry]) -> Iterator[Entry]:
         last[way] = said
 
 
-def _varied(messages: Sequence[Entry]) -> list[Entry]:
-    """Let the types of message take turns, two contents at a time. So an election is not crowded out."""
+def _varied(messages: Sequence[Entry], last: set[str]) -> list[Entry]:
+    """Let the types of message take turns, each with its latest first. So the last election is shown.
+
+    The types in ``last`` wait.
+    """
+    latest = {one.type: one for one in sorted(messages, key=lambda one: one.number) if one.arrived_at}
+    messages = sorted(messages, key=lambda one: latest.get(one.type) is not one)
     contents: dict[tuple[str, bool], dict[bytes, int]] = {}
     senders: dict[tuple[str, bool, bytes], tuple[str, float]] = {}
 
     def turn(one: Entry) -> tuple[bool, int]:
         seen = contents.setdefault((one.type, one.copies is None), {})
         first = senders.setdefault((one.type, one.copies is None, one.content), (one.source, one.at))
-        return first != (one.source, one.at), seen.setdefault(one.content, len(seen)) // 2
+        return first != (one.source, one.at), seen.setdefault(one.content, len(seen)) + 2 * (one.type in last)
 
     return sorted(messages, key=turn)

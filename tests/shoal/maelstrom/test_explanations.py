@@ -91,7 +91,8 @@ def test_the_failing_one_of_many_seeds_is_drawn_with_its_lost_message() -> None:
     assert code == 1
     assert not output.startswith("0 seeds passed")
     value = re.search(r"! c\d+: broadcast message=(\d+)", output)
-    assert value and re.search(rf"x.* gossip values=\[{value[1]}\] \(lost", output)
+    assert value
+    assert re.search(rf"x.* gossip values=\[{value[1]}\] \(lost", output)
 
 
 def test_a_kept_folder_has_safe_logs_and_is_judged_again(tmp_path: Path) -> None:
