@@ -2,7 +2,8 @@
 
 A point is the instant right after a node has sent a message or saved a file. Its signature is the type of the
 message that the node got last, and what it has just done. The chance of a strike falls each time that a
-signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
+signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat. They prefer
+a point that was once followed by a save at the same instant: a crash there leaves work half done.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ RESEND_S = 0.5
 CLIENT_LOSS, CLIENT_COPIES = 0.2, 0.2
 """With "retry": the fraction of the messages from and to clients that is lost, and that comes again late."""
 SIGNATURES_MAX = 10_000
+SAVED = "has saved a file"
 LASTING_KINDS = {
     "latency": f"a message can take up to {DELAY_S_MAX:g} s longer",
     "late-copy": f"a message between nodes can arrive again, up to {LATE_S_MAX:g} s later",
@@ -67,6 +69,9 @@ class Adversary:
             self._rng(f"part of {kind}").choice((0.03, 0.1, 0.3)) for kind in ("latency", "late-copy")
         )
         self._seen = Counter[tuple[str, str]]()
+        self._before_saves: set[tuple[str, str]] = set()
+        self._last: dict[str, tuple[float, tuple[str, str]]] = {}
+        """By node: the time and the signature of its last point."""
         self._waiting: dict[str, tuple[asyncio.Future[Strike], float]] = {}
         """By kind: who waits for a strike, and from when on a common point is good enough."""
 
@@ -121,10 +126,17 @@ class Adversary:
         signature = received, what
         if signature in self._seen or len(self._seen) < SIGNATURES_MAX:
             self._seen[signature] += 1
+            at_s, before = self._last.get(node, (-1.0, signature))
+            if what == SAVED and at_s == self._now() and before[0] == received:
+                self._before_saves.add(before)
+            self._last[node] = self._now(), signature
         if node in self.down or self._now() >= self.until_s:
             return True
         for kind, (struck, patience_s) in self._waiting.items():
-            chance = max(1 / (1 + self._seen[signature]), 0.3 * (self._now() > patience_s))
+            is_half_done = kind == "crash-point" and signature in self._before_saves
+            chance = max(
+                1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > patience_s)
+            )
             if not struck.done() and self._rngs[kind].random() < chance:
                 struck.set_result(Strike(node, what))
                 if kind != "partition-point":

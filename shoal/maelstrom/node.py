@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from shoal.maelstrom.adversary import SAVED
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import SHOWN_CHARACTERS, Body, Malformed, Message, parse, shown, written
 from shoal.maelstrom.network import Network
@@ -50,7 +51,7 @@ class Node:
         self._received = ""
         """The type of the last message that the program got."""
         self._held: list[Message] | None = []
-        """Messages from other nodes, buffered until this one answers ``init``; then None."""
+        """Messages that are buffered until this node answers ``init``; then None."""
 
     async def start(self, start: Start) -> None:
         """Start the program. Raises NoStart."""
@@ -102,7 +103,7 @@ class Node:
         return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
 
     def _receive(self, message: Message) -> None:
-        if self._held is not None and message.src in self._network.nodes:
+        if self._held is not None and _type_of(message) != "init":
             self._held.append(message)
         elif self._program is not None:
             self._received = _type_of(message)
@@ -130,7 +131,7 @@ class Node:
 
     def goes_on(self, moment: str) -> bool:
         if moment == "write":
-            self._pass("has saved a file")
+            self._pass(SAVED)
         return not self._is_doomed
 
     def _pass(self, what: str) -> None:
