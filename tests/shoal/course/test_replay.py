@@ -68,6 +68,7 @@ def test_the_printed_command_plays_the_shrunk_run() -> None:
     assert after < before / 2
     again = re.findall(r"Play it again: .*lab replay (.*)", output)[0]
     assert diagram_in(replay(again)) == diagram_in(output) != []
+    assert re.search(rf"requests +{after}:", Path("replay.html").read_text())
     whole = replay("random --seed 3 --no-shrink")
     assert "hrunk" not in whole
     assert json.loads(replay("random --seed 3 --json"))["mistakes"][0]["sentence"] in whole
