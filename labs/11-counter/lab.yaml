@@ -51,6 +51,8 @@ runs:
     script: [{do: loss, rate: 0.2}, {at: <<start>>ms, do: partition, nodes: [<<other>>]}, {at: 8s, do: heal}]
   crash:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
+  last-words:
+    script: [{do: halt, nodes: [<<one>>]}, {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>00}, or_end: true}, {do: kill}, {do: start}, *agree]
   restart:
     script: [*add, *agree, {do: kill, nodes: [<<other>>]}, {do: start}, *agree, {do: kill}, {do: start}, *add-more, *both]
   one-restart:
@@ -89,6 +91,7 @@ checks:
     after: [A bad network]
     conditions:
       - {why: An addition was confirmed and then lost in a crash. Save it before you answer., run: crash}
+      - {why: A node dies right after add_ok and loses the addition. Save first and then answer., run: last-words}
       - {why: "After a restart, the sum is wrong. A node must get back what the others have added, and go on with its own count.", run: restart}
       - {why: "The others ignore what a node adds after its restart. They still know its old state, so the new one must count as newer.", run: one-restart}
       - {why: The sum is wrong after several crashes. A node can die right after any message or save., run: crashes}

@@ -2,8 +2,7 @@
 
 import random
 
-from shoal.judge import Outcome
-from shoal.judge.verdict import Undecided
+from shoal.judge import Outcome, Undecided
 
 
 def post_or_read(rng, history):

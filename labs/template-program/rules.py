@@ -1,7 +1,6 @@
 """The functions that lab.yaml names. A history is a list of shoal.judge.Operation."""
 
-from shoal.judge import Outcome
-from shoal.judge.verdict import Undecided
+from shoal.judge import Outcome, Undecided
 
 
 def offer(rng, history):

@@ -19,7 +19,7 @@ from msgspec.structs import asdict, replace
 
 from shoal.course.lab import Condition, Lab, LabError, Run, RunWithRules
 from shoal.course.rules import RULES, functions_of
-from shoal.maelstrom import faults, steps
+from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import NotText, decode_text
@@ -232,9 +232,7 @@ def _run_problems(run: Run) -> Iterator[Problem]:
     if run.nemesis and run.nemesis_interval <= 0:
         yield ("nemesis_interval",), "nemesis_interval must be more than 0s"
     for kind in run.nemesis:
-        if kind not in faults.KINDS:
-            yield ("nemesis",), f'there is no fault "{kind}": write one of {", ".join(faults.KINDS)}'
-        elif kind in POINT_KINDS and not run.time_limit:
+        if kind in POINT_KINDS and not run.time_limit:
             yield ("nemesis",), f"{kind} needs a time_limit"
     known = {f"n{number}" for number in range(1, run.nodes + 1)}
     for number, step in enumerate(run.script):

@@ -26,7 +26,7 @@ from shoal.judge.lines import BadLine, read_history
 from shoal.judge.models import IMPOSSIBLE, CasRegister, Counter, Lock, Model, Queue, Register, Set
 from shoal.judge.printed import at_least, at_most, never
 from shoal.judge.transactions import judge_lists, judge_registers
-from shoal.judge.verdict import Decision, Finding, Verdict
+from shoal.judge.verdict import Decision, Finding, Undecided, Verdict
 
 __all__ = [
     "IMPOSSIBLE",
@@ -46,6 +46,7 @@ __all__ = [
     "Queue",
     "Register",
     "Set",
+    "Undecided",
     "Verdict",
     "at_least",
     "at_most",

@@ -108,13 +108,13 @@ class Adversary:
             return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
         return (delay_s,)
 
-    async def strike(self, kind: str, patience_s: float) -> Strike | None:
+    async def strike(self, kind: str, late_s: float) -> Strike | None:
         """Wait for a point, for a fault of this kind; None if none comes in time.
 
-        After ``patience_s``, any point has a good chance.
+        After ``late_s``, any point has a good chance.
         """
         struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
-        self._waiting[kind] = struck, self._now() + patience_s
+        self._waiting[kind] = struck, self._now() + late_s
         try:
             await asyncio.wait([struck], timeout=self.until_s - self._now())
             return struck.result() if struck.done() else None
@@ -132,11 +132,9 @@ class Adversary:
             self._last[node] = self._now(), signature
         if node in self.down or self._now() >= self.until_s:
             return True
-        for kind, (struck, patience_s) in self._waiting.items():
+        for kind, (struck, late_s) in self._waiting.items():
             is_half_done = kind == "crash-point" and signature in self._before_saves
-            chance = max(
-                1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > patience_s)
-            )
+            chance = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > late_s))
             if not struck.done() and self._rngs[kind].random() < chance:
                 struck.set_result(Strike(node, what))
                 if kind != "partition-point":

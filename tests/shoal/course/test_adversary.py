@@ -31,11 +31,11 @@ def mark_of(lab, run, *changes, rules=""):
     ("lab", "run", "kind", "old", "new"),
     [
         (
-            11,
-            "workload: pn-counter",
-            "crash-point",
-            'save("sums", sums)',
-            'node.after(0, lambda: save("sums", sums))',
+            15,
+            "nodes: 1, requests: request, rule: exactly_once",
+            "crash-point, retry",
+            'save("account", [balance, last])',
+            'node.after(0, lambda: save("account", [balance, last]))',
         ),
         (11, "workload: pn-counter", "retry", "", ""),
         (
@@ -77,9 +77,7 @@ def test_clocks_differ_only_with_clock_skew(kinds, state):
     ],
 )
 def test_a_rule_has_three_verdicts(body, state, seen):
-    mark = mark_of(
-        TEMPLATE, ASK, rules=f"from shoal.judge.verdict import Undecided\ndef judge(history): {body}"
-    )
+    mark = mark_of(TEMPLATE, ASK, rules=f"from shoal.judge import Undecided\ndef judge(history): {body}")
     assert (mark.state, seen in mark.seen) == (state, True)
 
 
@@ -89,7 +87,7 @@ def test_a_rule_has_three_verdicts(body, state, seen):
         (ASK.replace("judge", "jugde"), 'rules.py has no function "jugde": it has judge'),
         ("time_limit: 1s, requests: judge", "requests needs a rule"),
         (f"{ASK}, nemesis: [crash-point]", "crash-point needs a time_limit"),
-        (f"{ASK}, nemesis: [crush]", 'there is no fault "crush"'),
+        (f"{ASK}, nemesis: [crush]", 'did you mean "crash"'),
         ("script: [{do: ask, client: carol, body: {type: a}}]", "client needs a whole number as the msg_id"),
     ],
 )
