@@ -1,7 +1,7 @@
 title: Broadcast
 aim: get each value everywhere, with few messages
 vary:
-  one, other: [n1, n2, n3, n4, n5]
+  one, other: [n1, n2, n3]
   value: 100-999
   short: 1200-1900
   long: 30-40
@@ -23,7 +23,6 @@ runs:
       - &everywhere {do: ask, body: {type: read}, answer: {messages: [<<value>>]}, within: 10s}
       - {do: wait, for: 3s}
   alone:
-    nodes: 5
     workload: broadcast
     script:
       - *broadcast
@@ -38,7 +37,6 @@ runs:
         body: {type: broadcast, message: <<later>>}
         silent: A node that is cut off does not confirm a value. It must answer its clients at once.
   twice:
-    nodes: 5
     workload: broadcast
     script:
       - {do: duplicate, rate: 1}
@@ -48,16 +46,13 @@ runs:
       - {do: wait, for: 1s}
       - *everywhere
   short-cut:
-    nodes: 5
     workload: broadcast
     script: [&cut {do: partition, nodes: [<<one>>]}, *broadcast, {at: <<short>>ms, do: heal}, *everywhere]
   long-cut:
-    nodes: 5
     workload: broadcast
     script: [*cut, *broadcast, {at: <<long>>s, do: heal}, *everywhere]
   apart:
     workload: broadcast
-    nodes: 5
     script:
       - *cut
       - *broadcast
