@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import random
 from dataclasses import dataclass
 
@@ -71,6 +72,8 @@ class RunningSandbox:
         """Names and address of each linked container, for /etc/hosts."""
         self._name_failpoint = name_failpoint
         self._name_server: NameServer | None = None
+        self._ways: dict[Family, tuple[str, str] | None] = {}
+        """The gateway and interface that each family's default route was given."""
 
     @property
     def interfaces(self) -> set[str]:
@@ -140,16 +143,23 @@ class RunningSandbox:
         if self.shared:
             return
         for family in FAMILIES:
-            self.sandbox.set_default_route("", "", family)
-            if (chosen := self.gateway(family)) is not None:
-                own = chosen.endpoint
-                self.sandbox.stack.routes.add(
-                    EVERYWHERE[family], own.gateway_of(family) or None, own.interface
-                )
+            self._route(family)
         named = sorted((one for one in self.attachments.values() if one.zone is not None), key=_naming_order)
         self.resolver.zone_links = tuple(_zone_link(attachment) for attachment in named)
         if named and self._name_server is None:
             self._name_server = NameServer(self.sandbox, self.resolver, self._name_failpoint, self._host)
+
+    def _route(self, family: Family) -> None:
+        """Set a default route if its gateway has changed. Until then, one that a program has set stays."""
+        chosen = self.gateway(family)
+        way = (chosen.endpoint.gateway_of(family), chosen.endpoint.interface) if chosen else None
+        if way == self._ways.get(family):
+            return
+        self._ways[family] = way
+        self.sandbox.set_default_route("", "", family)
+        if way is not None:
+            with contextlib.suppress(OSError):  # a program has deleted the route to the gateway
+                self.sandbox.stack.routes.add(EVERYWHERE[family], way[0] or None, way[1])
 
     async def apply(self) -> None:
         """Wait until the container's programs see all changes. Raises Failed."""

@@ -8,6 +8,7 @@ from .netcat import netcat
 from .ping import ping, traceroute
 from .resolve import getent, nslookup
 from .shell.shell import shell
+from .sysctl import sysctl
 from .table import PROGRAMS, find, perform
 from .web import wget
 
@@ -18,7 +19,7 @@ PROGRAMS.update(
         **dict.fromkeys(("sh", "ash", "bash"), shell),
         "getent": getent, "ip": ip, "nc": netcat, "nslookup": nslookup, "ping": ping,
         "ping6": ping, "traceroute": traceroute, "traceroute6": traceroute, "wget": wget,
-        "conntrack": conntrack, "nginx": web.nginx, "/whoami": web.whoami,
+        "conntrack": conntrack, "sysctl": sysctl, "nginx": web.nginx, "/whoami": web.whoami,
         "docker-entrypoint.sh": system.entrypoint, "busybox": system.entrypoint, "hello": system.hello,
         "cat": text.cat, "echo": text.echo, "grep": text.grep, "head": text.head, "ls": text.ls,
         "mkdir": text.make_directory, "rm": text.remove, "tail": text.tail, "touch": text.touch,

@@ -1,4 +1,4 @@
-"""ip: shows the interfaces, routes and neighbours of a container, and cannot change them.
+"""ip: shows the interfaces, routes and neighbours of a container, and changes its routes.
 
 conntrack: lists and deletes the connections in a host's NAT table.
 """
@@ -9,11 +9,12 @@ import itertools
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ..model.address import format_ip, parse_ip
+from ..model.address import format_ip
 from ..model.network import family_of
 from ..stack.inspect import InterfaceView, NeighborView, RouteView
 from ..stack.translation.flow import Flow
 from ..wire import ipv4
+from . import routes
 from .options import Refusal
 from .process import Process
 
@@ -23,7 +24,7 @@ _LIFETIME = "       valid_lft forever preferred_lft forever\n"
 
 
 async def ip(process: Process) -> int:
-    """ip [-4|-6] [-br] { addr | link | route | neigh } [show [dev] INTERFACE], or ip route get ADDRESS"""
+    """ip [-4|-6] [-br] { addr | link | route | neigh } [show [dev] INTERFACE]; routes.py has the rest"""
     words = list(process.arguments[1:])
     options = list(itertools.takewhile(("-br", "-4", "-6").__contains__, words))
     del words[: len(options)]
@@ -32,9 +33,10 @@ async def ip(process: Process) -> int:
     kind = next((name for name in _OBJECTS if name.startswith(wanted)), "")
     if not kind:
         raise Refusal(wanted)
-    if kind == "route" and len(words) == 2 and words[0] == "get":
-        process.stdout.write(_route_to(process, words[1]))
-        return 0
+    if kind == "route" and words and words[0]:
+        for action in routes.ACTIONS:
+            if action.startswith(words[0]):
+                return routes.act(process, action, words[1:], version)
     for word in ("show", "dev"):
         if words[:1] == [word]:
             del words[0]
@@ -111,30 +113,15 @@ def _brief(one: InterfaceView) -> str:
 
 
 def _route(route: RouteView) -> str:
+    to = route.destination.removesuffix("/32" if route.version == 4 else "/128")
     via = f" via {route.gateway}" if route.gateway else ""
     protocol = " proto kernel" if route.protocol == "kernel" else ""
     if route.version == 6:
         metric = 256 if protocol else 1024
-        return f"{route.destination}{via} dev {route.interface}{protocol} metric {metric} pref medium\n"
+        return f"{to}{via} dev {route.interface}{protocol} metric {metric} pref medium\n"
     scope = f" scope {route.scope}" if route.scope == "link" else ""
     source = f" src {route.source}" if route.source else ""
-    return f"{route.destination}{via} dev {route.interface}{protocol}{scope}{source} \n"
-
-
-def _route_to(process: Process, address: str) -> str:
-    """Return the output of `ip route get` for an address. Raises Refusal, OSError."""
-    stack = process.sandbox.stack
-    try:
-        route = stack.routes.find(parse_ip(address))
-    except ValueError:
-        raise Refusal(address) from None
-    if route is None:
-        raise OSError("RTNETLINK answers: Network is unreachable")
-    source = route.source or stack.interfaces[route.interface].source_towards(
-        route.gateway or parse_ip(address)
-    )
-    via = f" via {format_ip(route.gateway)}" if route.gateway else ""
-    return f"{address}{via} dev {route.interface}{f' src {format_ip(source)}' if source else ''} \n"
+    return f"{to}{via} dev {route.interface}{protocol}{scope}{source} \n"
 
 
 def _neighbor(neighbor: NeighborView) -> str:

@@ -24,26 +24,30 @@ LINGER_S = 10.0
 """How long to wait for the last reply."""
 PROBES = 3
 """The number of probes that traceroute sends per hop."""
+TTL = 64
 HOPS_MAX = 255
 PROBE_BYTES = 18
 """The payload of a traceroute probe; an IPv4 packet has 46 bytes with headers, as in BusyBox."""
 
 
 async def ping(process: Process) -> int:
-    """ping [-4|-6] [-q] [-c COUNT] [-i SECONDS] [-W SECONDS] [-s SIZE] HOST"""
-    options = read(process, "46qc:i:W:s:", least=1, most=1)
+    """ping [-4|-6] [-q] [-c COUNT] [-i SECONDS] [-W SECONDS] [-s SIZE] [-t TTL] HOST"""
+    options = read(process, "46qc:i:W:s:t:", least=1, most=1)
     host = options.words[0]
     size = options.whole("-s", 56, SIZE_MAX_BYTES)
     run = _Ping(process, options.whole("-c", 0), size, is_quiet="-q" in options)
     interval = max(options.number("-i", 1.0), INTERVAL_MIN_S)
     linger = options.number("-W", LINGER_S)
+    ttl = options.whole("-t", TTL, HOPS_MAX) or TTL
     address = await address_of(process, host, wanted_version(process, options))
     process.signals.on(SIGINT, run.done.set)
     process.stdout.write(f"PING {host} ({address}): {size} data bytes\n")
     socket = process.sandbox.echo_socket()
     receiving = process.start(run.receive, socket)
     try:
-        await run.send(socket, address, interval, linger)
+        await run.send(socket, address, interval, linger, ttl)
+    except OSError as error:
+        return process.fail(f"ping: sendto: {error.strerror}")
     finally:
         receiving.cancel()
         socket.close()
@@ -66,13 +70,13 @@ class _Ping:
         self._sent_at: dict[int, float] = {}
         self._errors = 0
 
-    async def send(self, socket: EchoSocket, address: str, interval: float, linger: float) -> None:
+    async def send(self, socket: EchoSocket, address: str, interval: float, linger: float, ttl: int) -> None:
         """Send requests until all are answered, or ^C. Raises OSError if nothing can be sent."""
         while not self.done.is_set():
             sequence = self._sent & 0xFFFF
             self._sent_at[sequence] = self._process.clock.now()
             self._sent += 1
-            socket.send(address, sequence, self._payload)
+            socket.send(address, sequence, self._payload, ttl)
             is_last = self._sent == self._count
             try:
                 async with asyncio.timeout(linger if is_last else interval):
@@ -116,6 +120,10 @@ async def traceroute(process: Process) -> int:
     hops = options.whole("-m", 30, HOPS_MAX)
     wait_s = options.number("-w", 3.0)
     address = await address_of(process, options.words[0], wanted_version(process, options))
+    try:
+        process.sandbox.stack.output.path_to(parse_ip(address))
+    except OSError as error:
+        return process.fail(f"traceroute: can't connect to remote host ({address}): {error.strerror}")
     out = process.stdout.write
     size = ip.header_bytes(parse_ip(address)) + icmp.HEADER_BYTES + PROBE_BYTES
     out(f"traceroute to {options.words[0]} ({address}), {hops} hops max, {size} byte packets\n")
@@ -133,7 +141,7 @@ async def traceroute(process: Process) -> int:
                 out(f"  {came.source}" * (came.source != source) + f"  {(came.at - begun) * 1000:.3f} ms")
                 source = came.source
                 if isinstance(came, EchoError) and came.kind == icmp.UNREACHABLE:
-                    out(" !H")
+                    out(" !N" if came.code == icmp.NET_UNREACHABLE else " !H")
                 is_end = is_end or isinstance(came, EchoReply) or came.kind == icmp.UNREACHABLE
             out("\n")
             if is_end:

@@ -85,6 +85,8 @@ class Userland:
     """The offset from a PID in the container to the PID on the host."""
     programs: Mapping[str, Program] = field(default_factory=dict)
     """Extra programs that this container has besides the built-in ones, by name."""
+    capabilities: tuple[str, ...] = ()
+    """Those of the container's root, without "CAP_". Stub programs ask only for NET_ADMIN."""
     tasks: dict[asyncio.Task[Any], None] = field(default_factory=dict)
     """The parts of shells that run at the same time, such as the commands of a pipeline."""
     _next_pid: int = 1
@@ -138,6 +140,11 @@ class Process:
         return self.userland.rng
 
     chance = rng  # its name up to 0.2.0
+
+    @property
+    def is_network_admin(self) -> bool:
+        """Whether the process has CAP_NET_ADMIN. Only root gets the capabilities of its container."""
+        return self.user.uid == 0 and "NET_ADMIN" in self.userland.capabilities
 
     def start(
         self,

@@ -22,7 +22,7 @@ from ..model import times
 from ..model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
 from ..model.mount import MountPoint
 from ..model.output import STDERR, STDOUT
-from ..runtime import users
+from ..runtime import capabilities, users
 from ..runtime.catalogue import Image
 from ..runtime.console import Console
 from ..runtime.runtime import Limit, NotExecutable, ProgramSpec, cannot_enter
@@ -30,7 +30,7 @@ from ..runtime.signals import SIGKILL
 from ..runtime.users import User
 from ..stack.sandbox import Sandbox
 from ..tasks import start_task
-from . import applets
+from . import applets, host_config
 from .archive import SimulatedFiles, SimulatedVolumes
 from .files import Files
 from .pausing import Pausable
@@ -41,16 +41,6 @@ from .terminal import LineDiscipline, printed
 
 BROKEN_PIPE_CODE = 141
 """128 + SIGPIPE."""
-WITHOUT_EFFECT = {
-    "ReadonlyRootfs": "--read-only",
-    "DeviceRequests": "--gpus",
-    "Devices": "--device",
-    "CapDrop": "--cap-drop",
-    "PidMode": "--pid",
-    "Sysctls": "--sysctl",
-    "Ulimits": "--ulimit",
-}
-"""HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
 
 
 @dataclass(eq=False, repr=False)
@@ -263,11 +253,12 @@ class SimulatedRuntime:
         return ""
 
     def supported(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
-        return spec, warnings(spec)
+        return spec, host_config.warnings(spec)
 
     def new_sandbox(self, name: str) -> Sandbox:
         sandbox = Sandbox(name, self._clock, self._rng, self._counters)
         sandbox.stack.tcp.sends_super_frames = self.sends_super_frames
+        sandbox.stack.forwarded_versions.add(4)  # a container inherits ip_forward from its host
         return sandbox
 
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
@@ -305,12 +296,9 @@ class SimulatedRuntime:
         except InvalidParameter as error:
             raise Failed(str(error)) from None
         if refusal := _refusal(arguments[0], files, self._programs):
-            raise NotExecutable(
-                "failed to create task for container: failed to create shim task: OCI runtime create failed: "
-                "runc create failed: unable to start container process: error during container init: "
-                f'exec: "{arguments[0]}": {refusal}',
-                exists=refusal.exists,
-            )
+            message = f'{host_config.NOT_STARTED}exec: "{arguments[0]}": {refusal}'
+            raise NotExecutable(message, exists=refusal.exists)
+        host_config.apply_sysctls(spec, program.sandbox.stack)
         userland = Userland(
             sandbox=program.sandbox,
             clock=self.clock_of(container.name),
@@ -319,6 +307,7 @@ class SimulatedRuntime:
             files=files,
             pid_base=self._rng.randrange(2_000, 4_000_000),
             programs=self._programs,
+            capabilities=capabilities.chosen(spec.host_config),
         )
         environment = _environment(program, user.home)
         process = _process(userland, arguments, environment, program.console, user, tty=spec.tty)
@@ -390,9 +379,3 @@ def _environment(program: ProgramSpec, home: str) -> dict[str, str]:
             environment[name] = value
     environment.setdefault("HOME", home)
     return environment
-
-
-def warnings(spec: ContainerSpec) -> Sequence[str]:
-    """Return one warning that lists all requested options without effect; none if there are none."""
-    idle = [option for key, option in WITHOUT_EFFECT.items() if spec.host_config.get(key)]
-    return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []

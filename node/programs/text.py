@@ -10,6 +10,7 @@ from ..model.pattern import BadPattern, compiled
 from .files import NoSpace
 from .options import Refusal, read
 from .process import Process
+from .sysctl import read_file
 
 ZEROS = bytes(65_536)
 ZEROS_S = 0.000_1
@@ -29,7 +30,7 @@ async def _chunks(process: Process, names: tuple[str, ...]) -> AsyncIterator[byt
             while data := await process.stdin.read():
                 yield data
             continue
-        content = process.userland.files.read(process.path(name))
+        content = read_file(process, name)
         if content is None:
             raise OSError(f"can't open '{name}': No such file or directory")
         yield content

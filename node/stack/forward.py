@@ -1,8 +1,8 @@
 """Forwards packets between the networks of a host (RFC 1812 section 5.2).
 
-TTL left? --> route? --> fits, or may be fragmented? --> allowed by the firewall? --> send
-    |            |                 |                         |
-time exceeded   net unreachable   fragmentation needed      dropped silently
+    route? -----> TTL left? --> fits, or may be fragmented? --> allowed by the firewall? --> send
+      |               |                   |                         |
+net unreachable  time exceeded    fragmentation needed      dropped silently
 
 NAT happens on both sides: destinations are rewritten before routing, sources after it.
 """
@@ -87,14 +87,14 @@ class Forwarder:
                 Drop.MARTIAN, packet.segments
             )  # it must stay on its link (RFC 4291 section 2.5.6)
             return
-        if packet.ttl <= 1:
-            self._counters.drop(Drop.TTL_EXCEEDED, packet.segments)
-            self._icmp.refuse(packet, icmp.TIME_EXCEEDED, icmp.TTL_EXPIRED, now)
-            return
         route = self._routes.find(packet.destination)
         if route is None:
             self._counters.drop(Drop.NO_ROUTE, packet.segments)
             self._icmp.refuse(packet, icmp.UNREACHABLE, icmp.NET_UNREACHABLE, now)
+            return
+        if packet.ttl <= 1:
+            self._counters.drop(Drop.TTL_EXCEEDED, packet.segments)
+            self._icmp.refuse(packet, icmp.TIME_EXCEEDED, icmp.TTL_EXPIRED, now)
             return
         leaving = self._interfaces[route.interface]
         if packet.dont_fragment and packet.longest > leaving.mtu:

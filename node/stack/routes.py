@@ -52,9 +52,9 @@ class RouteTable:
         next_hop = None if gateway is None else parse_ip(gateway)
         if next_hop is not None and len(next_hop) != len(network):
             raise ValueError(f"the gateway {gateway} is not of the address family of {destination}")
-        if next_hop is not None and not self._is_neighbor(next_hop, interface):
+        if next_hop is not None and not self.link_of(next_hop, interface):
             raise os_error(errno.ENETUNREACH)
-        if self._rows(network, prefix):
+        if self.to_network(network, prefix):
             raise os_error(errno.EEXIST)
         self.insert(Route(network, prefix, next_hop, interface))
 
@@ -76,7 +76,7 @@ class RouteTable:
 
     def insert(self, route: Route) -> None:
         """Add a route after others to the same destination. Raises OSError EEXIST or ENOSPC."""
-        if route in self._rows(route.destination, route.prefix):
+        if route in self.to_network(route.destination, route.prefix):
             raise os_error(errno.EEXIST)
         if self._count >= ROUTES_MAX:
             raise os_error(errno.ENOSPC)
@@ -112,22 +112,24 @@ class RouteTable:
             if route.protocol == "kernel" and route not in connected:
                 self.delete(route)
         for route in connected:
-            if route not in self._rows(route.destination, route.prefix):
+            if route not in self.to_network(route.destination, route.prefix):
                 self.insert(route)
         for route in self.of_interface(interface):
-            if route.gateway is not None and not self._is_neighbor(route.gateway, interface):
+            if route.gateway is not None and not self.link_of(route.gateway, interface):
                 self.delete(route)
 
-    def _rows(self, network: bytes, prefix: int) -> list[Route]:
+    def to_network(self, network: bytes, prefix: int) -> Sequence[Route]:
+        """The routes to exactly this network; the first one is in use."""
         return self._by_prefix.get((len(network), prefix), {}).get(int.from_bytes(network, "big"), [])
 
-    def _is_neighbor(self, address: bytes, interface: str) -> bool:
+    def link_of(self, address: bytes, interface: str = "") -> str:
+        """The interface on which an address is on-link, or "". With ``interface``, only that one counts."""
         number = int.from_bytes(address, "big")
-        return any(
-            route.gateway is None and route.interface == interface
-            for mask, table in self._masks[len(address)]
-            for route in table.get(number & mask, ())
-        )
+        for mask, table in self._masks[len(address)]:
+            for route in table.get(number & mask, ()):
+                if route.gateway is None and interface in ("", route.interface):
+                    return route.interface
+        return ""
 
     def _order(self) -> None:
         self._masks = {4: [], 16: []}

@@ -71,7 +71,9 @@ class Stack:
         self.protocols[ipv4.PROTOCOL_TCP] = self.tcp
         self.protocols[ipv4.PROTOCOL_UDP] = self.udp
         self.forwarding = False
-        """Whether IP forwarding is on; it is only for a host's stack."""
+        """Whether it is the stack of a host or a load balancer, which forwards all packets by its rules."""
+        self.forwarded_versions: set[int] = set()
+        """The IP versions that a container forwards, as its sysctls say. It has no rules."""
         self.guest: Callable[[Packet, float], bool] | None = None
         """Hook offered each local packet first; returns False if a socket here expects it. See guest.py."""
         self.rules = Rules()
@@ -107,6 +109,10 @@ class Stack:
         for _ in range(self.resolution.neighbors.forget(name)):
             self._counters.drop(Drop.NEIGHBOR_UNREACHABLE)
         del self.interfaces[name]
+
+    def forwards(self, version: int) -> bool:
+        """Whether packets of this IP version for other hosts are forwarded."""
+        return self.forwarding or version in self.forwarded_versions
 
     @property
     def wake_at(self) -> float | None:
@@ -151,7 +157,7 @@ class Stack:
         elif kind == ethernet.ARP:
             self.resolution.receive(interface, frame, now)
         elif discovery.is_link_control(frame):
-            self.resolution.receive_discovery(interface, frame, now, is_router=self.forwarding)
+            self.resolution.receive_discovery(interface, frame, now, is_router=self.forwards(6))
         elif kind == ethernet.IPV6 and interface.link_local is not None:
             data = strip(frame, ethernet.HEADER_BYTES)
             self.output.zones.learn(data[8:24], interface.name)
@@ -183,6 +189,8 @@ class Stack:
         elif not self.forwarding:
             if self.own.hold(packet.destination):
                 self._deliver(packet, now)
+            elif self.forwards(4 if len(packet.source) == 4 else 6):
+                self._forwarder.forward(ArrivedPacket(packet), interface, self.rules, now)
             else:
                 self._counters.drop(Drop.FORWARDING_OFF, packet.segments)
         else:

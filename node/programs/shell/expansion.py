@@ -6,6 +6,7 @@ import posixpath
 import re
 from dataclasses import replace
 
+from .. import sysctl
 from ..process import Process
 from ..streams import Pipe, Writer
 from .grammar import Redirection
@@ -72,7 +73,7 @@ def redirected(shell: ShellState, redirections: tuple[Redirection, ...], process
 
 def reader(process: Process, name: str) -> Pipe:
     """Open a file for reading. Raises OSError."""
-    content = b"" if name == "/dev/null" else process.userland.files.read(process.path(name))
+    content = b"" if name == "/dev/null" else sysctl.read_file(process, name)
     if content is None:
         raise OSError(f"can't open {name}: no such file")
     pipe = Pipe()
@@ -85,6 +86,13 @@ def _writer(process: Process, name: str, *, is_added: bool) -> Writer:
     files, path = process.userland.files, process.path(name)
     if path == "/dev/null":
         return Writer(lambda data: None)
+    if path in sysctl.FILES:
+        try:
+            sysctl.check_writable(process)
+        except OSError as error:
+            raise OSError(f"can't create {name}: {error.strerror}") from None
+        stack, key = process.sandbox.stack, sysctl.FILES[path]
+        return Writer(lambda data: sysctl.set_value(stack, key, data.decode(errors="replace")))
     if files.is_directory(path) or not files.is_directory(posixpath.dirname(path)):
         raise OSError(f"can't create {name}: nonexistent directory, or a directory itself")
     files.write(path, (files.read(path) or b"") if is_added else b"")

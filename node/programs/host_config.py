@@ -1,0 +1,51 @@
+"""Applies the options of `docker run` that matter to stub programs, and names those that do not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ..errors import Failed
+from ..model.container import ContainerSpec
+from ..stack.stack import Stack
+from . import sysctl
+
+NOT_STARTED = (
+    "failed to create task for container: failed to create shim task: OCI runtime create failed: "
+    "runc create failed: unable to start container process: error during container init: "
+)
+WITHOUT_EFFECT = {
+    "ReadonlyRootfs": "--read-only",
+    "DeviceRequests": "--gpus",
+    "Devices": "--device",
+    "CapDrop": "--cap-drop",
+    "PidMode": "--pid",
+    "Sysctls": "--sysctl",
+    "Ulimits": "--ulimit",
+}
+"""HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
+
+
+def warnings(spec: ContainerSpec) -> Sequence[str]:
+    """Return one warning that lists all requested options without effect; none if there are none."""
+    given = {**spec.host_config, "Sysctls": _sysctls(spec).keys() - _effective_sysctls(spec).keys()}
+    idle = [option for key, option in WITHOUT_EFFECT.items() if given.get(key)]
+    return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []
+
+
+def apply_sysctls(spec: ContainerSpec, stack: Stack) -> None:
+    """Write the values of `--sysctl`. Raises Failed."""
+    for name, value in _effective_sysctls(spec).items():
+        try:
+            sysctl.set_value(stack, name, value)
+        except OSError as error:
+            path = f"/proc/sys/{name.replace('.', '/')}"
+            raise Failed(f"{NOT_STARTED}write to {path}: {error.strerror}") from None
+
+
+def _sysctls(spec: ContainerSpec) -> dict[str, str]:
+    return {name.replace("/", "."): value for name, value in (spec.host_config.get("Sysctls") or {}).items()}
+
+
+def _effective_sysctls(spec: ContainerSpec) -> dict[str, str]:
+    known = () if spec.network_mode == "host" else sysctl.FORWARDING
+    return {name: value for name, value in _sysctls(spec).items() if name in known}
