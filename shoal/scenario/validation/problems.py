@@ -334,7 +334,7 @@ def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
         if program.files and not is_python(program):
             yield (*key, "files"), f"in a simulation only the image python reads files: {instead}"
         if program.cap_add:
-            yield (*key, "cap_add"), f"capabilities have no effect in a simulation: {instead}"
+            yield (*key, "cap_add"), f"most capabilities have no effect in a simulation: {instead}"
     for number, step in enumerate(scenario.timeline):
         if isinstance(step, model.DamageStep):
             yield (

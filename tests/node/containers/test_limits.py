@@ -279,7 +279,7 @@ def test_an_image_has_the_version_that_it_is_asked_by() -> None:
 
 def test_options_that_are_not_simulated_are_named() -> None:
     async def scenario(world: World) -> None:
-        idle = {"ReadonlyRootfs": True, "Sysctls": {"net.ipv4.ip_forward": "1"}, "CapDrop": []}
+        idle = {"ReadonlyRootfs": True, "Sysctls": {"net.core.somaxconn": "1"}, "CapDrop": []}
         shape = await ask(world, "POST", "/containers/create", {"Image": "alpine", "HostConfig": idle})
         assert shape["Warnings"] == ["Without effect in an emulated container: --read-only, --sysctl"]
 
