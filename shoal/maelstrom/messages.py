@@ -50,6 +50,11 @@ def shown(line: bytes) -> str:
     return f'"{text[:SHOWN_CHARACTERS]}{"..." if len(text) > SHOWN_CHARACTERS else ""}"'
 
 
+def fields_of(body: Body) -> Body:
+    """Return a body without the fields of the protocol: its type, and the ids that match responses."""
+    return {key: value for key, value in body.items() if key not in ("type", "msg_id", "in_reply_to")}
+
+
 def is_client(name: str) -> bool:
     """Return whether a name is that of a client."""
     return name.startswith("c")
@@ -71,6 +76,10 @@ ERRORS = {
 """The protocol's error codes. Programs can define their own, from 1000 up."""
 INDEFINITE = frozenset({0, 13})
 """After these error codes, and after custom ones, the operation may have taken effect."""
+
+
+ABOUT_DATA = {code: {"code": code} for code in (20, 21, 22)}
+"""The errors that say something about the data, each with its result in the history that a rule gets."""
 
 
 def is_definite(code: object) -> bool:
