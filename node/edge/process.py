@@ -45,7 +45,7 @@ from .grpc.control import GrpcControl, NodeService
 from .grpc.inspection import InspectionService, LogService
 from .grpc.server import RpcServer, Services
 from .held_leases import open_store
-from .http.engine_server import HttpServer
+from .http.engine_server import Application, HttpServer
 from .http.join_client import joined
 from .http.plugin_client import HttpPlugins
 from .images.content import DiskContent
@@ -86,6 +86,8 @@ class Supervision:
     """The parent process, which revokes the node's leases when it dies (held_leases.py); 0: none."""
     members: tuple[str, ...] = ()
     """The node is ready only when it has joined, and sees these members."""
+    wrap_api: Callable[[Application], Application] = lambda app: app
+    """Wraps the Engine API that the user gets. The sockets of containers get it as it is."""
 
 
 ALONE = Supervision()
@@ -208,7 +210,9 @@ async def _start(
         joins = JoinServer(config, agent.swarm, clock, agent.telemetry)
         await joins.start()
         parts.push_async_callback(joins.stop)
-    engine = HttpServer(agent.app, config.socket_path, config.engine_address, config.certificates)
+    engine = HttpServer(
+        supervision.wrap_api(agent.app), config.socket_path, config.engine_address, config.certificates
+    )
     parts.push_async_callback(engine.stop)
     await engine.start()
     await _members_seen(agent, supervision.members)

@@ -14,7 +14,7 @@ from shoal import descriptor_limit
 from shoal.cli.output import print_error
 from shoal.cli.overview import COMMANDS, EXAMPLES, SECTIONS, SUMMARY
 from shoal.cli.terminal import guard_output
-from shoal.cluster.record import ClusterError
+from shoal.cluster.record import ClusterError, NoSuchNode
 
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
@@ -109,6 +109,11 @@ def run() -> None:
     except click.Abort:
         print_error("interrupted")
         sys.exit(130)
+    except NoSuchNode as error:
+        from shoal.cli.container_for_node import explained
+
+        print_error(explained(error, sys.argv[1]))
+        sys.exit(1)
     except ClusterError as error:
         print_error(str(error))
         sys.exit(1)

@@ -11,6 +11,7 @@ import ssl
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Literal
@@ -19,6 +20,7 @@ from shoal import timeouts
 from shoal.cluster.address_blocks import claim
 from shoal.cluster.deletion import delete
 from shoal.cluster.layout import ClusterOptions, layout
+from shoal.cluster.ownership import is_held
 from shoal.cluster.processes import (
     MARKER,
     ProcessIdentity,
@@ -54,19 +56,25 @@ _supervisors: list[subprocess.Popen[bytes]] = []
 def start(options: ClusterOptions, progress: Progress) -> Cluster:
     """Start a cluster and wait until all nodes are ready. On failure, stop it and raise ClusterError."""
     remove_dead_cluster(options.name)
-    claimed = claim(options.block, name=options.name, last=options.temporary)
-    with claimed.held:
-        cluster = layout(options, claimed.block)
-        cluster.make_directory()
-        module, owner = "shoal.cluster.live.supervisor", os.getpid() if options.temporary else None
-        return supervise(cluster, module, progress, claimed.held.fileno(), owner=owner)
+    try:
+        claimed = claim(options.block, name=options.name, last=options.temporary)
+        with claimed.held:
+            cluster = layout(options, claimed.block)
+            cluster.make_directory()
+            module, owner = "shoal.cluster.live.supervisor", os.getpid() if options.temporary else None
+            return supervise(cluster, module, progress, claimed.held.fileno(), owner=owner)
+    except BaseException:
+        with suppress(OSError):
+            directory_of(options.name).rmdir()  # the empty one that has reserved a temporary name
+        raise
 
 
 def remove_dead_cluster(name: str) -> None:
     """Clean up after a dead cluster of this name. Raises ClusterError if it is still running."""
     standing = load(name)
     if standing is not None:
-        if alive(standing.supervisor) or any(entry.is_alive for entry in standing.nodes):
+        is_seen = alive(standing.supervisor) or any(entry.is_alive for entry in standing.nodes)
+        if is_seen or is_held(standing.directory):
             raise ClusterError(
                 f'cluster "{name}" is already running: see "{suggested("status", name)}", '
                 f'stop it with "{suggested("down", name)}", or start another one with --name'
@@ -243,6 +251,10 @@ def stop(name: str) -> bool:
     for child in list(_supervisors):
         if child.poll() is not None:
             _supervisors.remove(child)
+    if is_held(directory):
+        raise ClusterError(
+            f'cluster "{name}" runs in another PID namespace, such as a container: stop it there'
+        )
     delete(directory)
     return found or bool(left)
 

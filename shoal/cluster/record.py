@@ -4,6 +4,7 @@
   cluster.json        the record; every change replaces the file
   supervisor.sock     takes commands for the supervisor
   supervisor.log
+  running.lock        locked while the supervisor or a node runs
   certificates/       authority/, and a directory for each node, member of the store, and the bench
   metrics-password    the password for the metrics of the nodes
   mqtt.sock           the MQTT broker
@@ -66,6 +67,15 @@ class NewerCluster(ClusterError):
     """A newer Shoal has started the cluster. Its processes and files must stay as they are."""
 
 
+class NoSuchNode(ClusterError):
+    """The user has given a ``name`` that no node of the ``cluster`` has."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        names = ", ".join(entry.config.name for entry in cluster.nodes)
+        super().__init__(f'cluster "{cluster.name}" has no node "{name}": it has {names}')
+        self.cluster, self.name = cluster, name
+
+
 class NodeEntry(msgspec.Struct, kw_only=True):
     """A node's configuration, process and state in the cluster's record."""
 
@@ -113,8 +123,7 @@ class Cluster(msgspec.Struct, kw_only=True):
         for entry in self.nodes:
             if entry.config.name == name:
                 return entry
-        names = ", ".join(entry.config.name for entry in self.nodes)
-        raise ClusterError(f'cluster "{self.name}" has no node "{name}": it has {names}')
+        raise NoSuchNode(self, name)
 
     def local_node(self, name: str) -> NodeEntry:
         """Return a node by name that runs on this machine. Raises ClusterError."""

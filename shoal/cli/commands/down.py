@@ -30,11 +30,12 @@ def command(everything: bool, name: str) -> int:
     for each in cluster_names() if everything else [name]:
         try:
             elsewhere = _is_elsewhere(each)
-        except NewerCluster as error:
+            was_found = stop(each)
+        except ClusterError as error:
             print_error(str(error))
             code = 1
             continue
-        if not stop(each):
+        if not was_found:
             click.echo(f"Cluster {each} is not running.", err=True)
         elif elsewhere:
             click.echo(f"Disconnected from cluster {each}. It keeps running.", err=True)

@@ -21,6 +21,7 @@ import selectors
 import signal
 import sys
 import time
+from functools import partial
 from typing import TYPE_CHECKING
 
 from shoal import timeouts
@@ -34,6 +35,7 @@ from shoal.cluster.live.store_members import StoreMembers
 from shoal.cluster.live.supervisor_commands import CommandServer
 from shoal.cluster.live.swarm_stores import SwarmStores
 from shoal.cluster.log_files import bound_logs
+from shoal.cluster.ownership import hold
 from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.linux.syscalls import pidfd_open
@@ -84,6 +86,7 @@ class Supervisor:
 
     def run(self) -> int:
         """Start all processes and supervise them until a stop command or signal. Return the exit code."""
+        hold(self.cluster.directory)
         self.cluster.supervisor = identify(os.getpid())
         gc.disable()  # imports create little garbage, and collecting it takes a tenth of the startup time
         self.log_rotation = bound_logs(self.cluster.directory, self.changes.close)
@@ -132,10 +135,13 @@ class Supervisor:
 
     def _fork(self, entry: NodeEntry, members: list[NodeEntry]) -> None:
         """Fork a node's agent, with a pipe that it closes when it sees ``members`` in the swarm."""
+        from shoal.cluster.wrong_host import WithDirections
         from shoal.node.edge.process import Supervision
 
         has_store = self.store is not None and self.store.has_quorum
-        supervision = Supervision(os.getpid(), tuple(one.config.name for one in members if has_store))
+        awaited = tuple(one.config.name for one in members if has_store)
+        wrap_api = partial(WithDirections, self.cluster.name, entry.config.name)
+        supervision = Supervision(os.getpid(), awaited, wrap_api)
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         (entry.config.directory / node_processes.PAUSED).unlink(missing_ok=True)
         reader, writer = os.pipe()
@@ -155,6 +161,7 @@ class Supervisor:
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, signal.SIG_DFL)
         self._leave()
+        hold(self.cluster.directory)
         output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         os.dup2(output, 1)
         os.dup2(output, 2)

@@ -24,6 +24,7 @@ import msgspec
 from msgspec.structs import replace
 
 from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_command
+from shoal.cluster.ownership import hold
 from shoal.cluster.processes import identify
 from shoal.cluster.record import (
     RECORDING,
@@ -38,6 +39,7 @@ from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import Driver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngine
 from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, saved_names, saved_path
+from shoal.cluster.wrong_host import WithDirections
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.edge.sockets import unix_socket
 from shoal.node.edge.telemetry.event_log import LogTelemetry
@@ -60,6 +62,7 @@ class Supervisor:
         """Serve until a signal comes. Close the pipe ``ready`` when the nodes answer. Raises NodeError."""
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             asyncio.get_running_loop().add_signal_handler(number, self._stopping.set)
+        hold(self._cluster.directory)
         self._cluster.supervisor = identify(os.getpid())
         listening = unix_socket.listen(self._cluster.command_socket)
         await self._begin(self._recording)
@@ -117,7 +120,8 @@ class Supervisor:
         if agent is None:
             await self._engines[name].aclose()
         elif entry.state == "dead":
-            engine = HttpServer(SimulatedEngine(self._driver, name), config.socket_path)
+            api = WithDirections(self._cluster.name, name, SimulatedEngine(self._driver, name))
+            engine = HttpServer(api, config.socket_path)
             await engine.start()
             self._engines[name].push_async_callback(engine.stop)
         if agent is not None and not world.is_frozen(name):

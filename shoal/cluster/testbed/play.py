@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
@@ -12,6 +11,7 @@ from typing import Any
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
 from shoal.cluster.testbed.refusals import impossible, refusal
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -59,7 +59,7 @@ def play(
 
     with nullcontext(name) if name else own_cluster(scenario, progress) as cluster:
         try:
-            return asyncio.run(_play(scenario, cluster, log, beside, timeline))
+            return asyncio.run(_play(scenario, cluster, log, beside, timeline, is_new=not name))
         except asyncio.CancelledError:  # by SIGTERM or SIGHUP
             raise KeyboardInterrupt from None
 
@@ -67,7 +67,7 @@ def play(
 @contextmanager
 def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[str]:
     """Run a cluster with the settings of the scenario until the context ends; yield its name."""
-    name = _own_name()
+    name = temporary_name("play")
     loses = any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline)
     options = ClusterOptions(
         name=name,
@@ -84,16 +84,14 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         lifecycle.stop(name)
 
 
-def _own_name() -> str:
-    return f"play-{os.getpid()}"
-
-
 async def _play(
     scenario: Scenario,
     name: str,
     log: Log | None,
     beside: Beside,
     timeline: Callable[[Scenario, LiveTestbed], Timeline],
+    *,
+    is_new: bool,
 ) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
@@ -102,7 +100,7 @@ async def _play(
             # Cancel, as asyncio does for Ctrl-C: an exception from a signal handler could hit another task.
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     async with (
-        LiveTestbed(name, observes=not measures_throughput(scenario), is_new=name == _own_name()) as testbed,
+        LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
         beside(name, testbed),
     ):
         return await play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log)

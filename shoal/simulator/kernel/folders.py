@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import os
 import re
 import shutil
@@ -16,29 +17,47 @@ PREFIX = "shoal-sim-"
 PROGRAM_USER = 61_000
 """The UID and GID that programs run as when root runs the simulation. It owns no other files."""
 _NAME = re.compile(rf"{PREFIX}(\d+)-.+")
+LOCKED = "locked"
+"""A file that says that the lock alone decides. Shoal 0.3.0 and older hold none, so there the PID does."""
+_locks: dict[Path, int] = {}
+"""The file descriptor that locks each directory of this process."""
 
 
 def new_folder() -> Path:
-    """Create a directory named after this PID that only this user can write, and remove stale ones."""
+    """Create a directory that only this user can write, and remove stale ones. It is locked until `remove`.
+
+    The lock shows that it is in use, also to a process in another PID namespace.
+    """
     path = MEMORY if os.access(MEMORY, os.W_OK) else Path(tempfile.gettempdir())
     for folder in path.glob(f"{PREFIX}*"):
-        if _is_stale(folder):
-            shutil.rmtree(folder, ignore_errors=True)
-    # Pad the PID: the length of the name affects the memory addresses of programs' objects.
-    folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid():07}-", dir=path))
-    folder.chmod(0o711)  # programs run as another user, who must traverse it
-    return folder
+        with suppress(OSError):  # it is in use, another user's, or gone
+            _remove_if_stale(folder)
+    while True:
+        # Pad the PID: the length of the name affects the memory addresses of programs' objects.
+        folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid():07}-", dir=path))
+        try:
+            _locks[folder] = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+            fcntl.flock(_locks[folder], fcntl.LOCK_EX)
+            (folder / LOCKED).touch()
+        except FileNotFoundError:  # another process has taken it for stale before it was locked
+            remove(folder)
+        else:
+            folder.chmod(0o711)  # programs run as another user, who must traverse it
+            return folder
 
 
-def _is_stale(folder: Path) -> bool:
-    """Return whether a directory is this user's and its creator has exited. It may vanish concurrently."""
-    made = _NAME.fullmatch(folder.name)
-    if made is None or Path(f"/proc/{int(made[1])}").exists():
-        return False
+def _remove_if_stale(folder: Path) -> None:
+    """Remove a directory if it is this user's, and nobody uses it. Raises OSError."""
+    if (made := _NAME.fullmatch(folder.name)) is None:
+        return
+    lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
-        return folder.lstat().st_uid == os.geteuid()
-    except FileNotFoundError:
-        return False
+        if os.fstat(lock).st_uid == os.geteuid():
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if (folder / LOCKED).exists() or not Path(f"/proc/{int(made[1])}").exists():
+                shutil.rmtree(folder, ignore_errors=True)
+    finally:
+        os.close(lock)
 
 
 def give_to_programs(folder: Path) -> None:
@@ -70,3 +89,6 @@ def remove(folder: Path) -> None:
     except (OSError, RecursionError):  # a program removed permissions, or nested thousands of levels
         for command in (("chmod", "-R", "u+rwx"), ("rm", "-rf")):
             subprocess.run([*command, "--", folder], check=True)  # noqa: S603
+    finally:
+        if folder in _locks:
+            os.close(_locks.pop(folder))

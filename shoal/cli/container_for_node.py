@@ -1,0 +1,27 @@
+"""Helps a user who has named a container where a command expects a node."""
+
+from __future__ import annotations
+
+import shlex
+
+from shoal.cluster.record import NoSuchNode
+from shoal.cluster.wrong_host import hosts_of
+from shoal.suggestions import pointing_docker
+
+DOCKER_VERBS = {"logs": "logs", "kill": "kill", "pause": "pause", "resume": "unpause", "restart": "restart"}
+"""The subcommands for nodes that docker has for containers."""
+WITH_OPTION = ("capture", "chaos")
+"""The subcommands that take --container."""
+
+
+def explained(error: NoSuchNode, subcommand: str) -> str:
+    """Return the error's message. If the name is a container's, add where that is, and what to type."""
+    if not (hosts := hosts_of(error.cluster, error.name)):
+        return str(error)
+    name = shlex.quote(error.name)
+    remedy = f"write {hosts[0]} for its host"
+    if verb := DOCKER_VERBS.get(subcommand):
+        remedy = f"{pointing_docker(hosts[0], error.cluster.name)} && docker {verb} {name}"
+    elif subcommand in WITH_OPTION:
+        remedy += f", or use --container {name}"
+    return f"{error}. {error.name} is a container on {', '.join(hosts)}: {remedy}"

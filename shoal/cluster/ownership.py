@@ -1,0 +1,44 @@
+"""Shows by a lock that a cluster runs. Its PIDs mean nothing to a Shoal in another PID namespace.
+
+The supervisor and each node hold a shared lock of fcntl(2). A child does not inherit such a lock, so a helper
+process that is left over does not keep a dead cluster alive.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import itertools
+import os
+from pathlib import Path
+
+from shoal.cluster.record import directory_of, home, make_directory
+
+LOCK = "running.lock"
+
+
+def hold(directory: Path) -> None:
+    """Mark the directory of a cluster as in use, until this process ends. Raises OSError."""
+    fcntl.lockf(os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, 0o600), fcntl.LOCK_SH)
+
+
+def is_held(directory: Path) -> bool:
+    """Return whether a process holds the directory. A holder must not ask: that would release its lock."""
+    try:
+        with (directory / LOCK).open("r+b") as file:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
+def temporary_name(purpose: str) -> str:
+    """Reserve a name for a temporary cluster by making its directory: PURPOSE-PID, unless that is taken."""
+    make_directory(home())
+    name, numbers = f"{purpose}-{os.getpid()}", itertools.count(2)
+    while True:
+        try:
+            directory_of(name).mkdir(mode=0o700)
+        except FileExistsError:
+            name = f"{purpose}-{os.getpid()}-{next(numbers)}"
+        else:
+            return name

@@ -1,0 +1,67 @@
+"""Tells a user who has asked the wrong host for a container where that container is."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from dataclasses import dataclass, replace
+
+from shoal.cluster.engine_client import containers_of, name_of
+from shoal.cluster.record import Cluster, ClusterError, load
+from shoal.node.api.http import Answer, Request, Response, json_response
+from shoal.node.edge.http.engine_server import Application
+from shoal.suggestions import pointing_docker
+
+DOCKER_COMMAND = "Docker-Client/"
+"""How the User-Agent of the docker command begins. Other clients get Docker's words alone."""
+_MISSING = re.compile(r"No such container: (.+)")
+_ID = re.compile(r"[0-9a-f]{12,64}")
+
+
+def hosts_of(cluster: Cluster, term: str, besides: str = "") -> list[str]:
+    """Return the nodes that answer, and have a container of this name or id."""
+    return [
+        entry.config.name
+        for entry in cluster.nodes
+        if entry.config.name != besides
+        and any(
+            term == name_of(one) or (_ID.fullmatch(term) and one["Id"].startswith(term))
+            for one in containers_of(entry, ended=True) or ()
+        )
+    ]
+
+
+@dataclass(frozen=True, slots=True)
+class WithDirections:
+    """The Engine API of a node of a cluster. After "No such container", it names the host that has it."""
+
+    cluster: str
+    node: str
+    app: Application
+
+    def streams(self, request: Request) -> bool:
+        return self.app.streams(request)
+
+    async def handle(self, request: Request) -> Answer:
+        answer = await self.app.handle(request)
+        if (
+            isinstance(answer, Response)
+            and answer.status == 404
+            and request.headers.get("user-agent", "").startswith(DOCKER_COMMAND)
+            and answer.body.startswith(b'{"message":')
+            and (missing := _MISSING.fullmatch(json.loads(answer.body)["message"]))
+            and (directions := await asyncio.to_thread(self._directions, missing[1]))
+        ):
+            return replace(answer, body=json_response({"message": f"{missing[0]}{directions}"}).body)
+        return answer
+
+    def _directions(self, term: str) -> str:
+        try:
+            cluster = load(self.cluster)
+        except ClusterError:
+            return ""
+        if cluster is None or not (hosts := hosts_of(cluster, term, besides=self.node)):
+            return ""
+        there = pointing_docker(hosts[0], self.cluster)
+        return f". It is on {', '.join(hosts)}, and you have asked {self.node}. Go there with: {there}"

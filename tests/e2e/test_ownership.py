@@ -1,0 +1,58 @@
+"""No Shoal deletes what another one uses, also if it cannot see that one's processes."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.ownership import temporary_name
+from shoal.simulator.kernel import folders
+from tests.support.terminal import terminal
+
+ELSEWHERE = "unshare --map-current-user --pid --fork --mount-proc"
+NEW_FOLDER = """
+import pathlib, sys
+from shoal.simulator.kernel import folders
+folders.MEMORY = pathlib.Path(sys.argv[1])
+print(folders.new_folder())
+"""
+
+
+def test_only_the_folders_of_ended_simulations_are_removed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, namespaces: None
+) -> None:
+    def made_elsewhere() -> Path:
+        command = [*ELSEWHERE.split(), sys.executable, "-c", NEW_FOLDER, str(tmp_path)]
+        return Path(subprocess.check_output(command, text=True).strip())
+
+    monkeypatch.setattr(folders, "MEMORY", tmp_path)
+    ours = folders.new_folder()
+    ended = made_elsewhere()  # its PID is 1, which exists in every namespace
+    assert set(tmp_path.iterdir()) == {ours, ended}
+    (of_older_shoal := tmp_path / f"shoal-sim-{os.getpid():07}-old").mkdir()
+    (tmp_path / "shoal-sim-9999999-old").mkdir()
+    second = folders.new_folder()
+    assert set(tmp_path.iterdir()) == {ours, second, of_older_shoal}
+    for folder in (ours, second):
+        folders.remove(folder)
+
+
+@pytest.mark.parametrize("option", ["--simulated", "--no-broker"])
+@pytest.mark.long
+def test_a_cluster_of_another_pid_namespace_stays(option: str, tmp_path: Path, namespaces: None) -> None:
+    with terminal(tmp_path) as type_in:
+        type_in(f"shoal up -d --nodes 1 {option}")
+        assert "is already running" in type_in(f"! {ELSEWHERE} shoal up -d --simulated")
+        assert "runs in another PID namespace" in type_in(f"! {ELSEWHERE} shoal down")
+        assert type_in("shoal ps").startswith("No container is running.")
+
+
+def test_two_processes_with_one_pid_get_two_temporary_clusters(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
+    assert [temporary_name("play") for _ in range(2)] == [f"play-{os.getpid()}", f"play-{os.getpid()}-2"]
