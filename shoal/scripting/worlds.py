@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
@@ -13,6 +12,7 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -83,7 +83,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | Non
     ``simulated`` does.
     """
     check_no_loop()
-    scenario, started = _scenario({}, recovery), name or f"script-{os.getpid()}"
+    scenario, started = _scenario({}, recovery), name or temporary_name("script")
     if not name:
         lifecycle.start(ClusterOptions(name=started, nodes=nodes, temporary=True, broker=""), lambda _: None)
 

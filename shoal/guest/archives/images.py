@@ -20,6 +20,7 @@ from urllib.parse import quote, urlencode
 from shoal.cluster import lifecycle
 from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.ownership import temporary_name
 from shoal.cluster.record import existing
 from shoal.cluster.testbed.compose import build_images
 from shoal.guest.archives.cpio import Archive, Writer, cached, path_of
@@ -101,7 +102,7 @@ def _engine(scenario: Scenario, cluster: str) -> Iterator[Path]:
     if cluster:
         yield existing(cluster).nodes[0].config.socket_path
         return
-    name = f"images-{os.getpid()}"
+    name = temporary_name("images")
     options = ClusterOptions(name=name, nodes=1, settings=scenario.settings, temporary=True, broker="")
     started = lifecycle.start(options, lambda _: None)
     try:
