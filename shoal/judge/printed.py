@@ -78,7 +78,8 @@ def compiled(pattern: str, *, by_line: bool = False, groups_max: int | None = 1)
     try:
         regex = re2.compile(f"(?m){pattern}" if by_line else pattern, options)
     except re2.error as error:
-        raise ValueError(f'the pattern "{pattern}" is invalid: {error}') from None
+        reason = error.args[0].decode(errors="replace") if isinstance(error.args[0], bytes) else error
+        raise ValueError(f'the pattern "{pattern}" is invalid: {reason}') from None
     if groups_max is not None and regex.groups > groups_max:
         raise ValueError(f'the pattern "{pattern}" has {regex.groups} groups: write (?:...) for all but one')
     return regex

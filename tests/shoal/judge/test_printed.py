@@ -47,7 +47,7 @@ def test_what_nobody_may_print() -> None:
     assert finding.sentence == 'n1 printed "Traceback" at 3.00 s'
 
 
-@pytest.mark.parametrize(("pattern", "reason"), [("(", "is invalid"), ("(a)(b)", "has 2 groups")])
+@pytest.mark.parametrize(("pattern", "reason"), [("(", "is invalid: missing"), ("(a)(b)", "has 2 groups")])
 def test_a_wrong_pattern_is_refused(pattern: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         never(LINES, pattern)
