@@ -9,6 +9,7 @@ from urllib.parse import quote
 import msgspec
 
 from shoal.judge import Operation, jepsen
+from shoal.node.model.visible import visible
 from shoal.report.summary import failure, moment, summary
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.result import Result
@@ -27,7 +28,7 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
     ending = [f"Play it again: {again}"] if result.passed else failure(result, again)
     _write(folder / "verdict.txt", [*summary(scenario, result), *map(str, printed.gaps), "", *ending])
     verdict = msgspec.json.encode(result.as_json(), enc_hook=float)
-    (folder / "verdict.json").write_bytes(msgspec.json.format(verdict, indent=2) + b"\n")
+    _write(folder / "verdict.json", [msgspec.json.format(verdict, indent=2).decode()])
     _write(folder / "events.log", (moment(one.at, f"{one.who}: {one.what}") for one in result.story))
     if result.workloads:
         history = (
@@ -62,4 +63,4 @@ def _for_jepsen(workload: WorkloadResult) -> list[Operation]:
 
 def _write(file: Path, lines: Iterable[str]) -> None:
     with file.open("w", encoding="utf-8", errors="replace") as opened:
-        opened.writelines(f"{line}\n" for line in lines)
+        opened.writelines(f"{visible(line)}\n" for line in lines)

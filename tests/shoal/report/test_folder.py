@@ -69,3 +69,13 @@ def test_a_log_with_a_gap_says_so(tmp_path):
     (log,) = (tmp_path / "logs").iterdir()
     for file in (log, tmp_path / "verdict.txt"):
         assert "the log of ../db is incomplete: it was too long" in file.read_text()
+
+
+def test_no_kept_file_has_a_raw_control_character(tmp_path):
+    text = "\x1b]0;title\a\x9b2J"
+    lines = (Line(at=1, who="db", what=text),)
+    result = Result(title=text, world="live", seed=0, story=lines)
+    keep(tmp_path, parse(SCENARIO), result, Printed(lines=lines), text)
+    for name in ("verdict.txt", "verdict.json", "events.log", "logs/db.log"):
+        assert "\\u001b]0;title\\u0007\\u009b2J" in (tmp_path / name).read_text(), name
+    assert json.loads((tmp_path / "verdict.json").read_text())["title"] == text
