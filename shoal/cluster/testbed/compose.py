@@ -16,6 +16,7 @@ from typing import Any
 
 from shoal import timeouts
 from shoal.cluster.live import compose_binary
+from shoal.cluster.testbed.env_file import env_file_options
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
@@ -96,9 +97,15 @@ def _model(done: subprocess.CompletedProcess[str]) -> Mapping[str, Any] | None:
     return model if isinstance(model, dict) and isinstance(model.get("services"), dict) else None
 
 
+def _config(file: Path, *options: str) -> subprocess.CompletedProcess[str]:
+    """Run `docker compose config`. Raises Unsupported."""
+    with env_file_options(file) as env_file:
+        return _run(*_compose(), *env_file, "--file", str(file), "config", *options, "--format", "json")
+
+
 def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
     """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
-    done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
+    done = _config(file)
     if done.returncode:
         raise Unsupported(f"Compose cannot read {file}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
@@ -117,7 +124,7 @@ def variables_of(file: Path) -> list[str]:
 
     Reports and CI logs show them, so a value that looks secret is left as a reference.
     """
-    done = _run(*_compose(), "--file", str(file), "config", "--no-interpolate", "--format", "json")
+    done = _config(file, "--no-interpolate")
     model = _model(done)  # older ones fail with --no-interpolate
     text = done.stdout if model else decode_text(file.read_bytes(), strict=False)
     names = {"COMPOSE_PROFILES", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}

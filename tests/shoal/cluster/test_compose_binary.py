@@ -99,3 +99,20 @@ def test_output_that_is_no_project_is_refused(machine, config):
 def test_the_remedy_is_that_of_the_system(machine, monkeypatch, system, remedy):
     monkeypatch.setattr(System, "current", lambda: system)
     assert doctor.CHECKS["compose"]().text.endswith(remedy)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "cp1252"])
+def test_compose_gets_the_env_file_in_utf_8(machine, encoding):
+    install("docker-compose", NEW)
+    Path("docker-compose").write_text(
+        f"""#!/bin/sh
+        [ "$1" = version ] && echo '{NEW}' && exit
+        if [ "$1" = --env-file ]; then . "$2"; else . ./.env; fi
+        echo '{{"services": {{}}, "owner": "'$OWNER'"}}'
+        """
+    )
+    Path(".env").write_text("OWNER=Jürgen\n", encoding)
+    assert compose.read_model(Path("compose.yaml"))["owner"] == "Jürgen"
+    Path(".env").write_text("OWNER=Дмитрий\n", "cp1251")
+    with pytest.raises(Unsupported, match=r"\.env: it is neither UTF-8 nor Windows-1252"):
+        compose.read_model(Path("compose.yaml"))
