@@ -67,6 +67,7 @@ PARTS = (
     # Students install the labs without their solutions.
     Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
     Part("deploy/plugins/example.py", "shoal/cli/tour/example_plugin.py"),
+    Part("examples", "shoal/examples", ("**/*",), is_linked=False),
     Part("requirements/runtime.lock", "shoal/course/runtime.lock", is_linked=False),
 )
 

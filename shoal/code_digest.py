@@ -9,8 +9,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).parent
 SUFFIXES = (".py", ".sh", ".js", ".go")
-LEFT_OUT = ("__pycache__", "labs")
-"""Folders that are not hashed. Each job includes its lab's text, and solutions are not installed."""
+LEFT_OUT = ("__pycache__", "labs", "examples")
+"""Folders that are not hashed. Each job includes its lab's text, and a clone has its examples elsewhere."""
 
 
 @functools.cache

@@ -56,6 +56,9 @@ def differences(source: str | Path, site: Path) -> list[str]:
     found = files_in(site)
     expected = {name: data for name, data in files_in(ROOT).items() if not NOT_INSTALLED.search(name)}
     expected["shoal/course/runtime.lock"] = (ROOT / "requirements/runtime.lock").read_bytes()
+    for path in (ROOT / "examples").rglob("*"):
+        if path.is_file() and "__pycache__" not in path.parts:
+            expected[f"shoal/{path.relative_to(ROOT)}"] = path.read_bytes()
     return sorted(name for name in {*found, *expected} if found.get(name) != expected.get(name))
 
 

@@ -8,7 +8,7 @@ from typing import Literal
 
 ROOT = Path(__file__).parents[2]
 FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "README.md", "LICENSE", "Makefile", ".gitattributes")
-FOLDERS = ("shoal", "node", "kvstore", "labs", "deploy", "requirements")
+FOLDERS = ("shoal", "node", "kvstore", "labs", "deploy", "requirements", "examples")
 
 Links = Literal["kept", "text", "missing"]
 """What becomes of symbolic links. "text" is what pip makes of a zip, and Git with core.symlinks=false."""

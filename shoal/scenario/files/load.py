@@ -25,6 +25,7 @@ from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import NotText, decode_text
 from shoal.scenario.compose.project import Project
+from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain
 from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
@@ -73,7 +74,7 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
     except FileNotFoundError:
         near = get_close_matches(path.name, [file.name for file in path.parent.glob("*.y*ml")], n=1)
         meant = f': did you mean "{path.with_name(near[0])}"?' if near else ""
-        raise ScenarioError(f"{path}: there is no such file{meant}") from None
+        raise ScenarioError(f"{path}: there is no such file{meant or example_hint(path)}") from None
     except OSError as error:
         raise ScenarioError(f"{path}: it cannot be read: {error.strerror}") from None
     if len(content) > FILE_BYTES_MAX:
