@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import gc
 import signal
 import sys
@@ -14,7 +15,7 @@ from shoal import descriptor_limit
 from shoal.cli.output import print_error
 from shoal.cli.overview import COMMANDS, EXAMPLES, SECTIONS, SUMMARY
 from shoal.cli.terminal import guard_output
-from shoal.cluster.record import ClusterError, NoSuchNode
+from shoal.cluster.record import ClusterError, NoSuchNode, disk_is_full, home
 
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
@@ -116,5 +117,10 @@ def run() -> None:
         sys.exit(1)
     except ClusterError as error:
         print_error(str(error))
+        sys.exit(1)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        print_error(disk_is_full(error.filename or f"{home()}, or of a file that this command writes,"))
         sys.exit(1)
     sys.exit(code if isinstance(code, int) else 0)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import select
+import shutil
 import signal
 import socket
 import ssl
@@ -39,6 +40,7 @@ from shoal.cluster.record import (
     NewerCluster,
     NodeEntry,
     directory_of,
+    disk_is_full,
     existing,
     load,
 )
@@ -46,6 +48,8 @@ from shoal.suggestions import suggested
 
 STOP_TIMEOUT_S = 15.0
 LOG_LINES = 5
+FULL_BYTES = 1 << 20
+"""With less free space, the disk is taken for the cause of a failed start."""
 
 Progress = Callable[[Cluster], None]
 
@@ -89,16 +93,30 @@ def supervise(
 
     The cluster ends with the process ``owner``, if there is one.
     """
-    cluster.save()
-    supervisor, changes = _spawn(cluster, module, held, owner)
-    _supervisors.append(supervisor)
+    changes = None
     try:
+        cluster.save()
+        supervisor, changes = _spawn(cluster, module, held, owner)
+        _supervisors.append(supervisor)
         return _wait_ready(cluster.name, identify(supervisor.pid), changes, progress)
-    except BaseException:
+    except BaseException as error:
+        is_full = isinstance(error, Exception) and _is_full(cluster.directory)
         stop(cluster.name)
+        if is_full:
+            raise ClusterError(disk_is_full(cluster.directory.parent)) from None
         raise
     finally:
-        os.close(changes)
+        if changes is not None:
+            os.close(changes)
+
+
+def _is_full(directory: Path) -> bool:
+    """Return whether a disk is full. Its processes then cannot even log why they fail."""
+    try:
+        disk = shutil.disk_usage(directory)
+    except OSError:
+        return False
+    return disk.free < min(FULL_BYTES, disk.total)  # a disk without a size has 0 of both
 
 
 def _spawn(
@@ -197,9 +215,26 @@ def send_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **word
     return answer
 
 
+def check_restartable(cluster: Cluster) -> None:
+    """Raise ClusterError if Shoal's code has changed: a new node would mix old modules with new ones."""
+    if cluster.is_simulated or cluster.is_remote or cluster.code == "":
+        return
+    from shoal.code_digest import code_digest
+
+    if cluster.code != code_digest():
+        raise ClusterError(
+            f'another version of Shoal has started cluster "{cluster.name}", so a node might not come back. '
+            f'Nothing was stopped. "{suggested("down", cluster.name)}" deletes the cluster, '
+            f'and "{suggested("up -d", cluster.name)}" starts a new one'
+        )
+
+
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    send_command(existing(name), command="restart", node=node)
+    cluster = existing(name)
+    if cluster.node(node).is_alive:  # a dead one has nothing to lose
+        check_restartable(cluster)
+    send_command(cluster, command="restart", node=node)
     _check_started(existing(name).node(node))
 
 

@@ -117,6 +117,8 @@ class Cluster(msgspec.Struct, kw_only=True):
     broker_process: ProcessIdentity | None = None
     fast_path_process: ProcessIdentity | None = msgspec.field(name="fabric_process", default=None)
     """The fast path's process, which lets containers exchange frames in the kernel (node/edge/fast_path)."""
+    code: str | None = None
+    """The digest of the supervisor's code; "" for a temporary cluster, None if an older Shoal started it."""
 
     def node(self, name: str) -> NodeEntry:
         """Return a node by name. Raises ClusterError."""
@@ -220,6 +222,11 @@ def make_directory(path: Path) -> None:
         raise ClusterError(f"{path} belongs to another user: set SHOAL_HOME to a directory of your own")
     if stat.S_IMODE(status.st_mode) & 0o077:
         path.chmod(0o700)
+
+
+def disk_is_full(place: Path | str) -> str:
+    """Return the message for a full disk."""
+    return f"the disk of {place} is full: make room there"
 
 
 def load(name: str) -> Cluster | None:

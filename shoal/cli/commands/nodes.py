@@ -60,6 +60,8 @@ def kill(node: str, lasts: float | None, name: str) -> None:
     shoal kill node-3
     shoal kill node-3 --for 20s
     """
+    if lasts is not None:
+        lifecycle.check_restartable(existing(name))
     lifecycle.do_to_node(name, node, "kill")
     _say(f"{node} is dead{_for(lasts)}.", f"restart {node}", name)
     if lasts is not None and _stays(name, node, lambda entry: not entry.is_alive, lasts):

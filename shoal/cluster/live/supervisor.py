@@ -38,6 +38,7 @@ from shoal.cluster.log_files import bound_logs
 from shoal.cluster.ownership import hold
 from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
+from shoal.code_digest import code_digest
 from shoal.linux.syscalls import pidfd_open
 
 if TYPE_CHECKING:
@@ -102,6 +103,8 @@ class Supervisor:
                 self.changes.notify(self.cluster)
             import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
 
+            if self.cluster.code is None:
+                self.cluster.code = code_digest()  # while etcd starts
             self.cluster.fast_path_process = identify(fast_path.fork(self.cluster.directory, self._leave))
 
             if self.store is not None:
@@ -299,7 +302,7 @@ def main() -> int:
     supervisor = Supervisor(cluster, int(sys.argv[2]))
     if not sys.argv[3:]:
         return supervisor.run()
-    code = 0
+    code, cluster.code = 0, ""
     try:
         owner = pidfd_open(int(sys.argv[3]))
     except ProcessLookupError:

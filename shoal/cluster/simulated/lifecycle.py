@@ -26,7 +26,11 @@ def start(name: str, initial: recording.InitialState) -> Cluster:
         name=name, directory=directory_of(name), block=NO_BLOCK, swarm=initial.swarm, nodes=nodes
     )
     cluster.make_directory()
-    recording.begin(cluster.directory / RECORDING, initial)
+    try:
+        recording.begin(cluster.directory / RECORDING, initial)
+    except OSError:
+        lifecycle.stop(name)
+        raise
     return lifecycle.supervise(cluster, "shoal.cluster.simulated.supervisor", lambda _: None)
 
 
