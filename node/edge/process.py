@@ -210,9 +210,8 @@ async def _start(
         joins = JoinServer(config, agent.swarm, clock, agent.telemetry)
         await joins.start()
         parts.push_async_callback(joins.stop)
-    engine = HttpServer(
-        supervision.wrap_api(agent.app), config.socket_path, config.engine_address, config.certificates
-    )
+    api = supervision.wrap_api(agent.app)
+    engine = HttpServer(api, config.socket_path, config.engine_address, config.certificates)
     parts.push_async_callback(engine.stop)
     await engine.start()
     await _members_seen(agent, supervision.members)
