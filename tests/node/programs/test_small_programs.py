@@ -100,7 +100,7 @@ def test_ping_says_what_is_wrong() -> None:
         assert silent.code == 1
         assert "1 packets transmitted, 0 packets received, 100% packet loss" in silent.text
         nowhere = await run(world, "node-1", "none", "ping", "-c", "1", "10.0.0.1")
-        assert (nowhere.code, nowhere.text.splitlines()[-1]) == (1, "ping: Network is unreachable")
+        assert (nowhere.code, nowhere.text.splitlines()[-1]) == (1, "ping: sendto: Network is unreachable")
         whole = await run(world, "node-1", "mine", "ping", "-c", "1", "-s", "3000", "172.18.0.1")
         assert whole.code == 0, "too large for one packet, but it may be cut up"
 
@@ -152,7 +152,7 @@ def test_ip_shows_the_sandbox() -> None:
         assert (await shown("getent", "hosts", "localhost")).split() == ["127.0.0.1", "localhost"]
         neighbors = await shown("sh", "-c", "ping -c1 172.18.0.1 > /dev/null; ip neigh")
         assert re.fullmatch(r"172\.18\.0\.1 dev eth0 lladdr [0-9a-f:]{17} REACHABLE \n", neighbors)
-        for change in (("link", "set", "eth0", "down"), ("route", "add", "default")):
+        for change in (("link", "set", "eth0", "down"), ("route", "flush", "all")):
             assert REAL_ONES in await shown("ip", *change)
 
     play(scenario, nodes=1, swarm=False)
