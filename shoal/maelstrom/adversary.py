@@ -2,8 +2,13 @@
 
 A point is the instant right after a node has sent a message or saved a file. Its signature is the type of the
 message that the node got last, and what it has just done. The chance of a strike falls each time that a
+<<<<<<< HEAD
 signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
 They prefer a point that a save has once followed at the same instant: a crash there leaves work half done.
+=======
+signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat. They prefer
+a point that was once followed by a save at the same instant: a crash there leaves work half done.
+>>>>>>> explain
 """
 
 from __future__ import annotations
@@ -108,13 +113,13 @@ class Adversary:
             return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
         return (delay_s,)
 
-    async def strike(self, kind: str, patience_s: float) -> Strike | None:
+    async def strike(self, kind: str, rare_s: float) -> Strike | None:
         """Wait for a point, for a fault of this kind; None if none comes in time.
 
-        After ``patience_s``, any point has a good chance.
+        After ``rare_s``, any point has a good chance.
         """
         struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
-        self._waiting[kind] = struck, self._now() + patience_s
+        self._waiting[kind] = struck, self._now() + rare_s
         try:
             await asyncio.wait([struck], timeout=self.until_s - self._now())
             return struck.result() if struck.done() else None
@@ -132,11 +137,9 @@ class Adversary:
             self._last[node] = self._now(), signature
         if node in self.down or self._now() >= self.until_s:
             return True
-        for kind, (struck, patience_s) in self._waiting.items():
+        for kind, (struck, late_s) in self._waiting.items():
             is_half_done = kind == "crash-point" and signature in self._before_saves
-            chance = max(
-                1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > patience_s)
-            )
+            chance = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > late_s))
             if not struck.done() and self._rngs[kind].random() < chance:
                 struck.set_result(Strike(node, what))
                 if kind != "partition-point":

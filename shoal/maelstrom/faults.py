@@ -8,15 +8,20 @@ from __future__ import annotations
 import random
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import Literal, get_args
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, Strike
 from shoal.maelstrom.network import Link
 from shoal.scenario.schema.values import Seconds
 
-TIMED_KINDS = ("partition", "one-way", "loss", "duplicate", "crash", "pause")
-KINDS = (*TIMED_KINDS, *POINT_KINDS, *LASTING_KINDS)
+Kind = Literal[
+    "partition", "one-way", "loss", "duplicate", "crash", "pause",
+    "crash-point", "pause-point", "partition-point", "latency", "late-copy", "retry", "clock-skew",
+]  # fmt: skip
+KINDS: tuple[str, ...] = get_args(Kind)
 """All kinds of random fault."""
+TIMED_KINDS = frozenset(KINDS).difference(POINT_KINDS, LASTING_KINDS)
 BRIEF_S = 0.02
 """The shortest fault that begins at a point: messages in flight outlive it."""
 RATE = 0.2

@@ -31,11 +31,11 @@ def mark_of(lab, run, *changes, rules=""):
     ("lab", "run", "kind", "old", "new"),
     [
         (
-            11,
-            "workload: pn-counter",
+            15,
+            "nodes: 1, requests: request, rule: exactly_once",
             "crash-point",
-            'save("sums", sums)',
-            'node.after(0, lambda: save("sums", sums))',
+            'save("account", [balance, last])',
+            'node.after(0, lambda: save("account", [balance, last]))',
         ),
         (11, "workload: pn-counter", "retry", "", ""),
         (
@@ -89,7 +89,7 @@ def test_a_rule_has_three_verdicts(body, state, seen):
         (ASK.replace("judge", "jugde"), 'rules.py has no function "jugde": it has judge'),
         ("time_limit: 1s, requests: judge", "requests needs a rule"),
         (f"{ASK}, nemesis: [crash-point]", "crash-point needs a time_limit"),
-        (f"{ASK}, nemesis: [crush]", 'there is no fault "crush"'),
+        (f"{ASK}, nemesis: [crush]", 'did you mean "crash"'),
         ("script: [{do: ask, client: carol, body: {type: a}}]", "client needs a whole number as the msg_id"),
     ],
 )
