@@ -44,7 +44,7 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
     del lines[number - 1]
     found = grade(Job(load(find(name)), "", (0,), {**files, SCRIPT: b"".join(lines)}, trusts=True))
     assert not found.verdict.undecided
-    assert any(mark.state == "failed" and mark.points for mark in found.marks)
+    assert any(mark.state == "failed" and mark.points_max for mark in found.marks)
 
 
 @pytest.mark.parametrize("option", ["", pytest.param("--live", marks=pytest.mark.further)])
