@@ -49,7 +49,7 @@ def write_verdict(folder: Path, text: Iterable[str], fields: Mapping[str, Any]) 
     """Write the summary, and the fields of `--json`."""
     write_lines(folder / "verdict.txt", text)
     verdict = msgspec.json.encode(fields, enc_hook=float)
-    (folder / "verdict.json").write_bytes(msgspec.json.format(verdict, indent=2) + b"\n")
+    write_lines(folder / "verdict.json", [msgspec.json.format(verdict, indent=2).decode()])
 
 
 def write_history(folder: Path, operations: Iterable[tuple[str, OperationResult]]) -> None:
