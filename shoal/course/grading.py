@@ -17,13 +17,15 @@ from shoal.cluster.simulated.driver import Driver
 from shoal.code_digest import code_digest
 from shoal.course import cluster_checks
 from shoal.course.answer_script import AnswerScript
-from shoal.course.grade import Grade, Mark, marks, unchecked
+from shoal.course.grade import Grade, Mark, Outcome, marks, unchecked, unmet
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LabFile
 from shoal.course.program_checks import ProgramChecks
 from shoal.course.student_program import choice_of, limits_here
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, pairs_of
 from shoal.course.submissions import write_files
+from shoal.maelstrom.programs.compiled.builder import BuildError
+from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.errors import Failed
 from shoal.node.model.visible import visible
@@ -31,6 +33,7 @@ from shoal.simulator.kernel.fork_server import fork_server
 
 TIME_LIMIT_S = 60.0
 REAL_TIME = "This program runs in real time. So another run can give another grade."
+NOT_BUILT = "Your program cannot be built."
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,10 +113,29 @@ def _program(job: Job, lab: Lab) -> Grade:
     name = next((name for name in PROGRAMS if name in job.files), "")
     if not name:
         return job.refused(f"the submission has none of the files {', '.join(PROGRAMS)}")
+    answers = pairs_of(job.files.get(ANSWERS, b""))
     with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
         write_files(job.files, Path(place, "app"))
-        choice = choice_of(Path(place, "app", name))
+        Path(place, "built").mkdir()
+        try:
+            choice = choice_of(Path(place, "app", name), Path(place, "built"))
+        except BuildError as error:
+            return job.graded(lab, _not_built(lab, answers, error.lines))
+        except NoStart as error:
+            if Path(name).suffix not in COMPILERS:
+                raise
+            # Other submissions need other compilers. This one is graded again once its compiler works.
+            return msgspec.structs.replace(job.refused(str(error)), digest="")
         labs = {job.seeds[0]: lab} | {seed: job.file.lab(seed) for seed in job.seeds[1:]}
         checks = ProgramChecks(labs, choice, limits_here())
-        found = tuple(marks(lab, pairs_of(job.files.get(ANSWERS, b"")), checks.examine))
-    return job.graded(lab, found, *([] if choice.language else [REAL_TIME]), remark=checks.differs or "")
+        found = tuple(marks(lab, answers, checks.examine))
+    notes = [] if choice.language else [f"{REAL_TIME} {choice.why_real}".strip()]
+    if name == "main" and (source := next((one for one in PROGRAMS[::-1] if one in job.files), name)) != name:
+        notes.append(f'Without the file "main", Shoal would build {source}.')
+    return job.graded(lab, found, *notes, remark=checks.differs or "")
+
+
+def _not_built(lab: Lab, answers: Mapping[str, str], lines: str) -> tuple[Mark, ...]:
+    """Return the marks of a program that does not compile. Only the first shows the compiler's lines."""
+    seen = iter([lines])
+    return tuple(marks(lab, answers, lambda _: Outcome(unmet(next(seen, "")), NOT_BUILT)))

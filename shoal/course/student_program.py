@@ -6,17 +6,21 @@ import sys
 from pathlib import Path
 
 from shoal.maelstrom.programs.choose import Choice, find_interpreter
+from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.fork_server import fork_server
 
 LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 
 
-def choice_of(program: Path) -> Choice:
-    """Choose how to run a student's program, by its file extension. Raises NoStart.
+def choice_of(program: Path, place: Path | None = None) -> Choice:
+    """Choose how to run a student's program, by its file extension. Raises NoStart, BuildError.
 
-    The shebang is ignored, because a student must not choose what starts outside the jail.
+    The shebang is ignored, because a student must not choose what starts outside the jail. Source for a
+    compiler is built into the empty folder ``place``; by default, into one that lasts until exit.
     """
+    if program.suffix in COMPILERS:
+        return build(program, in_jail=limits_here() is not None, place=place)
     command = (str(program.absolute()),)
     if program.suffix == ".py":
         return Choice("python", sys.executable, command)

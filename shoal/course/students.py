@@ -12,10 +12,13 @@ SEEDS = 10**9
 ANSWERS = "answers.yaml"
 STUDENT = "student.yaml"
 SCRIPT = "answer.sh"
-LANGUAGES = ("python", "javascript")
+LANGUAGES = ("python", "javascript", "go", "java", "rust")
 """The languages that have a starter."""
-PROGRAMS = ("main.py", "main.js", "main")
-"""The accepted file names of a student's program. "main" is any executable, and runs in real time."""
+PROGRAMS = ("main.py", "main.js", "main", "main.go", "Main.java", "main.rs")
+"""The accepted file names of a student's program; the first that exists is graded.
+
+"main" is any executable, and runs in real time. It may have been built from source with other libraries.
+"""
 QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"
 """Word processors and TextEdit replace straight quotes with the others."""
 LINES_MAX, VALUE_CHARACTERS_MAX = 200, 300

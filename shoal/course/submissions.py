@@ -16,6 +16,7 @@ from shoal.course.archives import PATH_BYTES_MAX, Entry, Listing, Unreadable, re
 from shoal.course.lab import Lab
 from shoal.course.load import LABS
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, STUDENT, pairs_of
+from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.node.text import NotText, decode_text
 
 FILES_MAX = 1000
@@ -24,7 +25,7 @@ BYTES_MAX = 16 << 20
 COPIES_MAX = 10
 """How many copies of one file are compared."""
 NAMES_SHOWN = 8
-SOURCES = (".py", ".js", ".sh")
+SOURCES = (".py", ".js", ".sh", ".go", ".java", ".rs")
 STARTERS = LABS / "starters"
 
 _COPY = r"(?:[ _-]*(?:\(\d+\)|\d+|copy))*"
@@ -36,6 +37,9 @@ _SPELLINGS = {
         (STUDENT, "student", "ya?ml", r"student\.txt"),
         ("main.py", "main", "py", ""),
         ("main.js", "main", "js", ""),
+        ("main.go", "main", "go", ""),
+        ("Main.java", "main", "java", ""),
+        ("main.rs", "main", "rs", ""),
     )
 } | {"main": re.compile("main", re.IGNORECASE)}
 """What editors, browsers and students make of each name: Main.py, answers.yml, answer (1).sh.txt."""
@@ -81,8 +85,12 @@ def read_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None = None)
 
 
 def with_library(files: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return the files, and the starter's node.py or node.js if the program lacks it."""
-    needed = (one for one in STARTERS.glob("*/node.*") if f"main{one.suffix}" in files)
+    """Return the files, and the starter's library, such as node.py, if the program lacks it."""
+    suffixes = {PurePosixPath(name).suffix for name in PROGRAMS if name in files}
+    go = b"\n".join(content for name, content in files.items() if name.endswith(".go"))
+    if b"func NewNode(" in go or not re.search(rb"(?<![\w.])NewNode\(", go):
+        suffixes.discard(".go")  # Go compiles every file, so its names could clash with the program's
+    needed = (one for one in STARTERS.glob("*/[Nn]ode.*") if one.suffix in suffixes)
     folders = {PurePosixPath(path).parts[0] for path in files}
     return {**{one.name: one.read_bytes() for one in needed if one.name not in folders}, **files}
 
@@ -188,7 +196,9 @@ class _Search:
     def _guess(self, wanted: Sequence[str]) -> tuple[Entry, str] | None:
         """Return the only source file of the right language, if there is just one."""
         names = {PurePosixPath(name).suffix: name for name in wanted if "." in name}
-        found = [one for one in self.entries if one.path.suffix.lower() in names and one.path.stem != "node"]
+        found = [one for one in self.entries if one.path.suffix.lower() in names]
+        found = [one for one in found if one.path.stem != "node" and one.path.name != "Node.java"]
+        found = [one for one in found if one.path.suffix.lower() not in COMPILERS] or found
         if len(found) != 1 or not self._lab:
             return None
         name = names[found[0].path.suffix.lower()]

@@ -86,7 +86,7 @@ class Workplace:
         files = {path.name: read_text(path) for path in starters}
         if lab.facts:
             files[ANSWERS] = "\n".join(f"# {question}\n{key}: \n" for key, question in lab.facts.items())
-        if not any(self.folder.glob("main*")):
+        if not any(self.folder.glob("[Mm]ain*")):
             for name, text in files.items():
                 if not (self.folder / name).exists():
                     (self.folder / name).write_text(text, "utf-8")

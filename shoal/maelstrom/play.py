@@ -16,7 +16,7 @@ from shoal.maelstrom.programs.jails import Jails
 from shoal.maelstrom.programs.launcher import execute_plainly
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
-from shoal.maelstrom.programs.turns import TurnLauncher
+from shoal.maelstrom.programs.turns import JAVASCRIPT_SHIM, TurnLauncher
 from shoal.maelstrom.result import (
     IN_CONTAINERS,
     NEARLY_VIRTUAL,
@@ -103,11 +103,13 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
     loop = asyncio.get_running_loop()
     execute = execute_plainly if jails is None else jails.execute
     if not isinstance(loop, VirtualLoop):
-        return Place(ClockFromZero(), RealTimeLauncher(execute), choice.real_command, REAL)
+        kind = f"{REAL}. {choice.why_real}" if choice.why_real else REAL
+        return Place(ClockFromZero(), RealTimeLauncher(execute), choice.real_command, kind)
     clock = VirtualClock(loop)
     if choice.language == "python":
         assert jails is not None, "the fork server makes a jail for each of its forks"
         return Place(clock, PythonLauncher(clock, jails), choice.command, VIRTUAL)
     limits = Limits() if jails is None else jails.limits
-    launcher = TurnLauncher(clock, choice.interpreter, execute, limits.timeout_s)
+    shim = ("--require", str(JAVASCRIPT_SHIM)) if choice.language == "javascript" else ()
+    launcher = TurnLauncher(clock, (*choice.prefix, *shim), execute, limits.timeout_s)
     return Place(clock, launcher, choice.command, NEARLY_VIRTUAL if choice.language == "go" else VIRTUAL)

@@ -39,7 +39,7 @@ def command_in_container(choice: Choice) -> tuple[str, ...]:
     inside = f"{FILES_AT}/{Path(program).resolve().name}"
     if choice.language == "python":
         return ("python", inside, *arguments)
-    return (choice.interpreter, inside, *arguments) if choice.interpreter else (inside, *arguments)
+    return (*choice.prefix, inside, *arguments)
 
 
 def hosts_of(cluster: str) -> tuple[str, ...]:

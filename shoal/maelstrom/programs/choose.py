@@ -8,15 +8,17 @@ import shlex
 import shutil
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import replace
 from pathlib import Path
-from typing import Literal
 
 from shoal.maelstrom.programs import node_js
+from shoal.maelstrom.programs.choice import Choice, Language
+from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.text import NotText, check_source, decode_text
 
-Language = Literal["python", "javascript", "go", ""]
+__all__ = ["Choice", "choose", "find_interpreter"]
+
 SUFFIXES: dict[str, Language] = {
     ".py": "python",
     ".js": "javascript",
@@ -30,25 +32,8 @@ INTERPRETERS: tuple[tuple[re.Pattern[str], Language], ...] = (
 FIRST_LINE_BYTES = 256
 
 
-@dataclass(frozen=True, slots=True)
-class Choice:
-    """How to run a program: its language, interpreter and command line."""
-
-    language: Language
-    """Empty if the program can run only in real time."""
-    interpreter: str
-    """The path of python or node; "" if the program needs none, as in Go."""
-    command: tuple[str, ...]
-    """The program's file and its arguments."""
-
-    @property
-    def real_command(self) -> tuple[str, ...]:
-        """The command line that runs the program as an ordinary process, with its interpreter."""
-        return (self.interpreter, *self.command) if self.interpreter else self.command
-
-
 def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Choice:
-    """Detect how to run a program, and build it if it is Go source. Raises NoStart.
+    """Detect how to run a program, and build it if it is Go, Java or Rust source. Raises NoStart.
 
     Python starts outside the jail, so an untrusted shebang selects only the language, not the interpreter.
     """
@@ -65,10 +50,10 @@ def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Ch
         if language == "javascript":
             node_js.checked_version(str(path.absolute()))
         return Choice(language, str(path.absolute()), (str(Path(script).absolute()), *others))
-    if path.suffix == ".go":
-        from shoal.maelstrom.programs.go import build
-
-        return Choice("go", "", (str(build(path)), *arguments))
+    if path.suffix in COMPILERS:
+        # A Go program may need modules, which a jail cannot download.
+        built = build(path, in_jail=not trusts and path.suffix != ".go")
+        return replace(built, command=(*built.command, *arguments))
     command = (str(path.absolute() if trusts else path.resolve()), *arguments)
     interpreter = _first_line(path)
     language = _language_of(Path(interpreter).name) if interpreter else SUFFIXES.get(path.suffix, "")

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from shoal.maelstrom.programs import node_js
-from shoal.maelstrom.programs.choose import Choice
+from shoal.maelstrom.programs.choice import Choice
 from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import make_root, remove
@@ -82,7 +82,7 @@ class Jails:
         self, start: Start, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
     ) -> ChildProcess:
         """Start a process in its node's jail. This is an Execute function (launcher.py)."""
-        shown = [*needed, *sorted(Path("/etc").glob("java*"))]
+        shown = [*needed, *self._choice.needed, *sorted(Path("/etc").glob("java*"))]
         if self._choice.language == "javascript":
             shown += node_js.files(self._choice.interpreter)
         execution = ExecRequest(

@@ -1,8 +1,6 @@
 // Runs an unmodified JavaScript program on virtual time: node --require shim.js PROGRAM
 //
-//   simulation --[now, lines]--> the program runs until idle --[now, lines, wake, ends]--> simulation
-//
-// Each message is a line of JSON on a socket. Virtual time stands still while the program computes.
+// turns.py drives it, and describes the protocol. Virtual time stands still while the program computes.
 // This file must run on Node.js 12, which Ubuntu 22.04 ships (node_js.py).
 'use strict'
 
@@ -12,26 +10,25 @@ const { builtinModules, syncBuiltinESMExports } = require('module')
 const { performance } = require('perf_hooks')
 const { PassThrough } = require('stream')
 
-const START = JSON.parse(process.env.SHOAL_START)
+const [CHANNEL, BEGIN, EPOCH, SEED, PID] = process.env.SHOAL_START.split(' ').map(Number)
 delete process.env.SHOAL_START
 const real = { setImmediate, readSync: fs.readSync, writeSync: fs.writeSync }
 
-// How far each read of the clock advances it, in seconds, so that a busy-wait loop terminates.
-const LOOK_S = 1e-6
+// How far each read of the clock advances it, so that a busy-wait loop terminates.
+const LOOK_NS = 1000
 // Async resources that keep a program busy while no timer is due. They complete quickly in real time.
 const BUSY = /^(Immediate|TickObject|FS|FileHandle|CloseReq|GetAddrInfo|.*Request|RandomBytes|Zlib|ScryptJob|PBKDF2Job)/
 
-let now = START.now
-let written = []
+let now = BEGIN // in nanoseconds
 let partial = ''
 const timers = new Map()
 let timersSet = 0
 
 // --- time ---------------------------------------------------------------------------------------
 
-const look = () => (now += LOOK_S)
+const look = () => (now += LOOK_NS)
 const RealDate = Date
-const wall = () => Math.floor((START.epoch + look()) * 1000)
+const wall = () => Math.round(EPOCH / 1e6) + Math.floor(look() / 1e6)
 
 global.Date = class Date extends RealDate {
   constructor (...given) {
@@ -43,21 +40,21 @@ global.Date = class Date extends RealDate {
 }
 // Date() without "new" returns a string.
 global.Date = new Proxy(global.Date, { apply: () => new RealDate(wall()).toString() })
-performance.now = () => look() * 1000
+performance.now = () => look() / 1e6
 const hrtime = before => {
   const t = look()
-  const [s, ns] = [Math.floor(t), Math.floor((t % 1) * 1e9)]
+  const [s, ns] = [Math.floor(t / 1e9), t % 1e9]
   if (!before) return [s, ns]
   return ns < before[1] ? [s - before[0] - 1, ns - before[1] + 1e9] : [s - before[0], ns - before[1]]
 }
-hrtime.bigint = () => BigInt(Math.floor(look() * 1e9))
+hrtime.bigint = () => BigInt(look())
 process.hrtime = hrtime
-process.uptime = () => look() - START.now
+process.uptime = () => (look() - BEGIN) / 1e9
 
 class Timer {
   constructor (act, delay, given, repeats) {
     this.id = ++timersSet
-    this.delay = Math.max(Number(delay) || 0, 1) / 1000
+    this.delay = Math.round(Math.min(Math.max(Number(delay) || 0, 1), 2 ** 40) * 1e6)
     this.act = act
     this.given = given
     this.repeats = repeats
@@ -93,7 +90,7 @@ if (builtinModules.includes('timers/promises')) {
 
 // --- rng: mulberry32, from the seed -------------------------------------------------------------
 
-let state = crypto.createHash('sha256').update(START.seed).digest().readUInt32LE()
+let state = SEED % 2 ** 32
 const rng = () => {
   state = (state + 0x6D2B79F5) >>> 0
   let t = state
@@ -124,7 +121,7 @@ crypto.randomInt = (low, high, done) => {
 for (const web of [crypto.webcrypto, globalThis.crypto]) {
   if (web) Object.defineProperties(web, { getRandomValues: { value: fill }, randomUUID: { value: uuid } })
 }
-Object.defineProperty(process, 'pid', { value: START.pid })
+Object.defineProperty(process, 'pid', { value: PID })
 
 // --- standard input and output ------------------------------------------------------------------
 
@@ -136,7 +133,7 @@ const write = data => {
   partial += typeof data === 'string' ? data : Buffer.from(data).toString()
   const lines = partial.split('\n')
   partial = lines.pop()
-  for (const line of lines) written.push(line)
+  for (const line of lines) step('line', line)
 }
 process.stdout.write = (data, encoding, done) => {
   write(data)
@@ -156,28 +153,36 @@ const refuse = (name, file) => {
 fs.readSync = (file, ...others) => { refuse('fs.readSync', file); return real.readSync(file, ...others) }
 const readFileSync = fs.readFileSync
 fs.readFileSync = (file, ...others) => { refuse('fs.readFileSync', file); return readFileSync(file, ...others) }
+
+// --- files: a rename is a step -------------------------------------------------------------------
+
+const renameSync = fs.renameSync
+fs.renameSync = (from, to) => { renameSync(from, to); step('write') }
+fs.promises.rename = async (from, to) => fs.renameSync(from, to)
+fs.rename = (from, to, done) => { fs.promises.rename(from, to).then(() => process.nextTick(done, null), done) }
 syncBuiltinESMExports()
 
 // --- turns --------------------------------------------------------------------------------------
 
-const report = message => {
-  let rest = Buffer.from(JSON.stringify(message) + '\n')
-  while (rest.length) rest = rest.subarray(real.writeSync(START.channel, rest))
-}
 let received = Buffer.alloc(0)
 const piece = Buffer.alloc(65536)
-const hear = () => {
-  for (;;) {
-    const end = received.indexOf(10)
-    if (end >= 0) {
-      const message = JSON.parse(received.subarray(0, end).toString())
-      received = received.subarray(end + 1)
-      return message
-    }
-    const size = real.readSync(START.channel, piece, 0, piece.length, null)
-    if (!size) process.exit(0)
-    received = Buffer.concat([received, piece.subarray(0, size)])
-  }
+const receive = () => {
+  const size = real.readSync(CHANNEL, piece, 0, piece.length, null)
+  if (!size) process.reallyExit(0)
+  received = Buffer.concat([received, piece.subarray(0, size)])
+}
+// Reports a step, waits for the response, and returns the new input.
+const step = (kind, rest = '') => {
+  let unsent = Buffer.from(`${kind} ${now} ${rest}\n`)
+  while (unsent.length) unsent = unsent.subarray(real.writeSync(CHANNEL, unsent))
+  while (!received.includes(10)) receive()
+  const begin = received.indexOf(10) + 1
+  const [time, size] = received.toString('latin1', 0, begin).split(' ').map(Number)
+  while (received.length < begin + size) receive()
+  const given = received.subarray(begin)
+  received = Buffer.alloc(0)
+  now = Math.max(now, time)
+  return given
 }
 const next = () => {
   let first = null
@@ -215,16 +220,10 @@ const turn = () => {
   }
   const listens = input.listenerCount('data') + input.listenerCount('readable') > 0
   if (!listens && ![...timers.values()].some(timer => timer.isReferenced)) return // Node.js would exit here
-  const lines = written
-  written = []
-  report([now, lines, timer ? timer.at : null, false])
-  const [time, given] = hear()
-  now = Math.max(now, time)
-  for (const line of given) input.write(line)
+  const given = step('idle', timer ? timer.at : -1)
+  if (given.length) input.write(given)
   settle(turn)
 }
-process.on('exit', () => {
-  if (partial) written.push(partial)
-  report([now, written, null, true])
-})
+process.on('exit', () => { if (partial) step('line', partial) })
+step('ready')
 settle(turn)

@@ -1,7 +1,16 @@
-"""Runs JavaScript and Go programs on virtual time, through a shim inside the program's process.
+"""Runs JavaScript, Go, Java and Rust programs on virtual time, through a shim inside the program's process.
 
-A program runs in turns. A turn starts when it is sent the current time and its new input lines. It ends when
-the program is idle, and the shim reports its output lines and the time of its next timer.
+A program runs in turns. A turn starts with new input or a due timer, and ends when the program is idle. The
+shim reports each step of a turn on a socket, and the program stands still until the response comes:
+
+    SHOAL_START=CHANNEL NOW EPOCH SEED PID      in the environment; CHANNEL is the socket's file descriptor
+    ready NOW                                   the shim runs, and the program's own code has not begun
+    line NOW TEXT                               the program has written a line to stdout
+    write NOW                                   it has renamed a file
+    idle NOW WAKE                               it waits for input, or until WAKE; -1 is never
+    response: NOW SIZE                          and after this line SIZE bytes of stdin, only for "idle"
+
+Times are nanoseconds of the program's monotonic clock. Its date is EPOCH + NOW.
 """
 
 from __future__ import annotations
@@ -9,40 +18,34 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
+import re
 import socket
+import struct
 import tempfile
 import time
 from dataclasses import replace
 from pathlib import Path
-from typing import Annotated
-
-import msgspec
 
 from shoal.maelstrom.messages import LINE_BYTES_MAX
-from shoal.maelstrom.programs.launcher import Execute, Output, Program, Start, ending
+from shoal.maelstrom.programs.launcher import Execute, NoStart, Output, Program, Start, ending
 from shoal.node.interfaces import Clock, Timer
 from shoal.simulator.kernel.processes import has_ended
 
 JAVASCRIPT_SHIM = Path(__file__).with_name("shim.js")
-GO_SETTINGS = "asynctimerchan=0,randseednop=0"
-"""GODEBUG settings that put old modules' timers on virtual time, and keep rand.Seed effective."""
+GO_SETTINGS = {"GOMAXPROCS": "1", "GOGC": "off", "GOMEMLIMIT": "384MiB", "GODEBUG": "asynctimerchan=0"}
+"""One goroutine runs at a time, the shim collects garbage between turns, and old modules get new timers."""
 SHORTEST_S = 0.001
 """JavaScript's shortest timer. As the minimum sleep, it keeps a busy program from stalling the clock."""
 TURN_BYTES_MAX = 64 << 20
 """The most output that a program may write in one turn."""
 PIECE_BYTES = 1 << 18
-
-
-class Turn(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """The shim's report at the end of a turn, when the program is idle."""
-
-    now: Annotated[float, msgspec.Meta(ge=0)]
-    """The program's clock, in seconds. In JavaScript, each read advances it by a microsecond."""
-    lines: list[str]
-    wake: float | None
-    """When its next timer is due; None if it has no timer."""
-    ends: bool
-    """Whether the program is exiting."""
+READY_S_MAX = 120.0
+"""How long an interpreter or a JVM may take to reach the shim, in real seconds."""
+POLL_S = 0.25
+STEP = re.compile(rb"(ready|line|write|idle) (\d{1,18})(?: |$)")
+WAKE = re.compile(rb"-1|\d{1,19}")
+CREDENTIALS = struct.Struct("iII")
+"""struct ucred (unix(7))."""
 
 
 class Broken(Exception):
@@ -50,14 +53,14 @@ class Broken(Exception):
 
 
 class TurnLauncher:
-    """A Launcher for JavaScript and Go programs on virtual time."""
+    """A Launcher for programs with a shim, on virtual time."""
 
-    def __init__(self, clock: Clock, node: str, execute: Execute, timeout_s: float) -> None:
-        """``node`` is the path of Node.js, or "" for a Go binary, which has its shim compiled in."""
+    def __init__(self, clock: Clock, prefix: tuple[str, ...], execute: Execute, timeout_s: float) -> None:
+        """``prefix`` is the interpreter with its options; it is empty for a binary."""
         self._clock = clock
         self._execute = execute
         self._timeout_s = timeout_s
-        self._prefix = (node, "--require", str(JAVASCRIPT_SHIM)) if node else ()
+        self._prefix = prefix
 
     async def start(self, start: Start, output: Output) -> Program:
         """Start a program with its shim. ``start.command[0]`` is the program's file."""
@@ -65,8 +68,90 @@ class TurnLauncher:
         return TurnProgram(self._clock, start, output, self._execute, self._timeout_s)
 
 
+class Channel:
+    """The socket to a shim. It limits the output and the real time of each turn."""
+
+    def __init__(self, connection: socket.socket, timeout_s: float) -> None:
+        self._connection = connection
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+        connection.settimeout(POLL_S)
+        self._timeout_s = timeout_s
+        self._received = bytearray()
+        self._pid = 0
+        self._spent_s = 0.0
+        self._turn_bytes = 0
+
+    def wait_for_shim(self) -> None:
+        """Wait until the shim runs, or the process has ended. Raises NoStart on a very slow machine."""
+        self._connection.settimeout(READY_S_MAX)
+        try:
+            _, extras, _, _ = self._connection.recvmsg(
+                1, socket.CMSG_SPACE(CREDENTIALS.size), socket.MSG_PEEK
+            )
+        except TimeoutError:
+            raise NoStart(
+                f"this machine has not started the program within {READY_S_MAX:.0f} s: try when it is less busy"
+            ) from None
+        self._connection.settimeout(POLL_S)
+        for _, kind, content in extras:
+            if kind == socket.SCM_CREDENTIALS:
+                self._pid = CREDENTIALS.unpack(content)[0]
+
+    def begin_turn(self) -> None:
+        """Reset the limits."""
+        self._spent_s, self._turn_bytes = 0.0, 0
+
+    def exchange(self, response: bytes) -> bytes:
+        """Respond to the last step, and return the next. Raises Broken, or ConnectionError after an exit."""
+        unsent, searched, used_s = memoryview(response), 0, None
+        while unsent or (end := self._received.find(b"\n", searched)) < 0:
+            begun = time.monotonic()
+            try:
+                if unsent:
+                    unsent = unsent[self._connection.send(unsent, socket.MSG_NOSIGNAL) :]
+                else:
+                    searched = len(self._received)
+                    self._receive()
+                self._spent_s += min(POLL_S, time.monotonic() - begun)
+            except TimeoutError:
+                # A program that waits for a processor is not charged for that time.
+                before, used_s = used_s, _cpu_s_if_runnable(self._pid)
+                self._spent_s += POLL_S if used_s is None else used_s - (used_s if before is None else before)
+            if self._spent_s > self._timeout_s:
+                raise Broken(f"has computed for {self._timeout_s:.0f} s without waiting for anything")
+        step = bytes(self._received[:end])
+        del self._received[: end + 1]
+        return step
+
+    def _receive(self) -> None:
+        if not (piece := self._connection.recv(PIECE_BYTES)):
+            raise ConnectionError
+        self._received += piece
+        self._turn_bytes += len(piece)
+        if self._turn_bytes > TURN_BYTES_MAX:
+            raise Broken(f"has written {TURN_BYTES_MAX >> 20} MiB without waiting for anything")
+
+    def close(self) -> None:
+        """Close the socket."""
+        self._connection.close()
+
+
+def _cpu_s_if_runnable(pid: int) -> float | None:
+    """Return the CPU time of a process; None if it has no runnable thread (proc_pid_stat(5))."""
+    try:
+        whole, *threads = (
+            file.read_bytes().rpartition(b")")[2].split()
+            for file in (Path(f"/proc/{pid}/stat"), *Path(f"/proc/{pid}/task").glob("*/stat"))
+        )
+    except OSError:
+        return None
+    if all(fields[0] != b"R" for fields in threads):
+        return None
+    return (int(whole[11]) + int(whole[12])) / os.sysconf("SC_CLK_TCK")
+
+
 class TurnProgram:
-    """A Program on virtual time, which is driven turn by turn over a socket to its shim."""
+    """A Program on virtual time. It stands still after each step, whether or not it is stepped."""
 
     def __init__(
         self, clock: Clock, start: Start, output: Output, execute: Execute, timeout_s: float
@@ -74,29 +159,31 @@ class TurnProgram:
         self._timeout_s = timeout_s
         self._clock = clock
         self._output = output
-        self._connection, theirs = socket.socketpair()
-        self._connection.settimeout(timeout_s)
+        self._start = start
+        self._offset_ns = round(start.clock_offset_s * 1e9)
+        seed = hashlib.sha256(start.seed.encode()).digest()
+        ours, theirs = socket.socketpair()
+        self._channel = Channel(ours, timeout_s)
         self._errors = tempfile.TemporaryFile("a+b")  # noqa: SIM115 - closed with the program
-        identity = int.from_bytes(hashlib.sha256(start.seed.encode()).digest()[:2]) + 2
-        description = {
-            "channel": theirs.fileno(),
-            "now": clock.now(),
-            "epoch": clock.wall() - clock.now(),
-            "seed": start.seed,
-            "pid": identity,
-        }
-        environment = {"SHOAL_START": msgspec.json.encode(description).decode(), "GODEBUG": GO_SETTINGS}
+        epoch_ns = round((clock.wall() - clock.now()) * 1000) * 10**6
+        numbers = (self._now_ns(), epoch_ns, int.from_bytes(seed[:6], "little"), int.from_bytes(seed[:2]) + 2)
+        environment = {"SHOAL_START": " ".join(map(str, (theirs.fileno(), *numbers))), **GO_SETTINGS}
         with theirs, open(os.devnull, "r+b") as nothing:
             files = (nothing.fileno(), nothing.fileno(), self._errors.fileno(), theirs.fileno())
             self._process = execute(start, environment, files, (JAVASCRIPT_SHIM,))
-        self._received = bytearray()
         self._given: list[bytes] = []
         self._is_over = False
         self._is_paused = False
+        self._is_idle = False
         self._is_due = False
-        """Whether a turn is already scheduled on the event loop."""
+        """Whether the next step is scheduled, or the last one is not handled yet."""
         self._timer: Timer | None = None
         self._begins = True
+        try:
+            self._channel.wait_for_shim()
+        except BaseException:
+            self._end()
+            raise
         self._wake()
 
     # -- Program ----------------------------------------------------------------------------------
@@ -115,80 +202,72 @@ class TurnProgram:
     async def kill(self) -> None:
         self._end()
 
-    # -- turns ------------------------------------------------------------------------------------
+    # -- steps ------------------------------------------------------------------------------------
+
+    def _now_ns(self) -> int:
+        return round(self._clock.now() * 1e9) + self._offset_ns
 
     def _wake(self) -> None:
         if not (self._is_due or self._is_paused or self._is_over):
             self._is_due = True
-            asyncio.get_running_loop().call_soon(self._take_turn)
+            asyncio.get_running_loop().call_soon(self._take_step)
 
-    def _take_turn(self) -> None:
-        """Run the program until it is idle again, then schedule its output and its next wake-up."""
-        self._is_due = False
+    def _take_step(self) -> None:
+        """Run the program until its next step, and handle that at the time of the program's clock."""
         if self._is_over or self._is_paused:
+            self._is_due = False
             return
         try:
-            turn = self._exchange()
+            kind, now_ns, rest = self._exchange()
         except Broken as broken:
             self._end()
             self._output.end(str(broken))
             return
         self._pass_errors_on()
-        # The program's clock can be slightly ahead of the simulation's.
-        self._clock.call_at(max(turn.now, self._clock.now()), lambda: self._pass_on(turn))
-        if self._timer is not None:
-            self._timer.cancel()
-        if turn.wake is None:
-            self._timer = None
+        if now_ns > self._now_ns():  # each read of its clock advances it a little
+            self._clock.call_at((now_ns - self._offset_ns) / 1e9, lambda: self._handle(kind, rest))
         else:
-            soon = self._clock.now() + SHORTEST_S
-            self._timer = self._clock.call_at(max(turn.wake, soon), self._wake)
+            self._handle(kind, rest)
 
-    def _pass_on(self, turn: Turn) -> None:
-        for line in turn.lines:
-            if not self._is_over:
-                self._output.take_line(line.encode())
-        if turn.ends and not self._is_over:
-            self._output.end(self._wait_for_end())
+    def _handle(self, kind: bytes, rest: bytes) -> None:
+        if self._is_over:
+            return
+        if kind == b"line":
+            self._output.take_line(rest)
+        is_asked = self._start.is_stepped and kind in (b"line", b"write")
+        if is_asked and not self._output.goes_on("line" if kind == b"line" else "write"):
+            return  # it stays due, so nothing wakes it
+        self._is_due, self._is_idle = False, kind == b"idle"
+        if self._given or not self._is_idle:
+            self._wake()
+        elif rest != b"-1":
+            wake = (int(rest) - self._offset_ns) / 1e9
+            self._timer = self._clock.call_at(max(wake, self._clock.now() + SHORTEST_S), self._wake)
 
-    def _wait_for_end(self) -> str:
-        """Wait for the program to exit, killing it on timeout. Return a description of how it ended."""
-        by_itself = has_ended(self._process, self._timeout_s)
-        code = self._end()
-        return ending(code) if by_itself else "has closed the shim's socket, but still runs"
-
-    def _exchange(self) -> Turn:
-        """Send the program its input lines, and block until its turn ends. Raises Broken."""
+    def _exchange(self) -> tuple[bytes, int, bytes]:
+        """Let the program go on, and return the kind, time and rest of its next step. Raises Broken."""
+        given = b""
+        if self._is_idle:
+            given, self._given = b"".join(self._given), []
+            self._channel.begin_turn()
+            if self._timer is not None:
+                self._timer.cancel()
+        response = b"" if self._begins else b"%d %d\n%s" % (self._now_ns(), len(given), given)
+        self._begins = False
         try:
-            if self._begins:  # the first turn needs no request
-                self._begins = False
-            else:
-                lines, self._given = self._given, []
-                request = [self._clock.now(), [line.decode() for line in lines]]
-                self._connection.sendall(msgspec.json.encode(request) + b"\n")
-            searched, until = 0, time.monotonic() + self._timeout_s
-            while (end := self._received.find(b"\n", searched)) < 0:
-                searched = len(self._received)
-                piece = self._connection.recv(PIECE_BYTES)
-                if time.monotonic() > until:
-                    raise TimeoutError
-                if not piece:
-                    raise Broken(self._wait_for_end())
-                self._received += piece
-                if len(self._received) > TURN_BYTES_MAX:
-                    raise Broken(f"has written {TURN_BYTES_MAX >> 20} MiB without waiting for anything")
-            message = bytes(self._received[:end])
-            del self._received[: end + 1]
-            turn = msgspec.json.decode(message, type=Turn)
-        except TimeoutError:
-            raise Broken(f"has computed for {self._timeout_s:.0f} s without waiting for anything") from None
+            step = self._channel.exchange(response)
         except ConnectionError:
-            raise Broken(self._wait_for_end()) from None
-        except msgspec.DecodeError as error:
-            raise Broken(f"has written invalid data to the shim's socket: {error}") from None
-        if any(len(line) > LINE_BYTES_MAX for line in turn.lines):
+            by_itself = has_ended(self._process, self._timeout_s)
+            code = self._end()
+            raise Broken(
+                ending(code) if by_itself else "has closed the shim's socket, but still runs"
+            ) from None
+        found = STEP.match(step)
+        if found is None or (found[1] == b"idle" and not WAKE.fullmatch(step, found.end())):
+            raise Broken(f"has written invalid data to the shim's socket: {step[:40]!r}")
+        if len(step) - found.end() > LINE_BYTES_MAX:
             raise Broken(f"has written a line of more than {LINE_BYTES_MAX >> 20} MiB")
-        return turn
+        return found[1], int(found[2]), step[found.end() :]
 
     def _pass_errors_on(self) -> None:
         """Forward the program's buffered stderr to the Output, and truncate the buffer file."""
@@ -205,7 +284,7 @@ class TurnProgram:
         if self._timer is not None:
             self._timer.cancel()
         code = self._process.end()
-        self._connection.close()
+        self._channel.close()
         self._pass_errors_on()
         self._errors.close()
         return code

@@ -38,7 +38,7 @@ def test_a_program_that_never_lets_time_pass_stops_no_run(node_js: str, tmp_path
         const fs = require('fs')
         const isSocket = number => { try { return fs.fstatSync(+number).isSocket() } catch { return false } }
         const simulation = +fs.readdirSync('/proc/self/fd').find(isSocket)
-        const wakeAtOnce = '[0, [], 0, false]\\n'
+        const wakeAtOnce = 'idle 0 0\\n'
         for (;;) {
           fs.writeSync(simulation, wakeAtOnce)
           fs.readSync(simulation, Buffer.alloc(1000))

@@ -1,0 +1,37 @@
+"""Describes how to run a program. choose.py and compiled/ make these descriptions."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+
+Language = Literal["python", "javascript", "go", "java", "rust", ""]
+
+
+@dataclass(frozen=True, slots=True)
+class Choice:
+    """How to run a program: its language, interpreter and command line."""
+
+    language: Language
+    """Empty if the program can run only in real time."""
+    interpreter: str
+    """The path of python, node or java; "" if the program needs none, as in Go."""
+    command: tuple[str, ...]
+    """The program's file and its arguments."""
+    options: tuple[str, ...] = ()
+    """The interpreter's options."""
+    needed: tuple[Path, ...] = ()
+    """What a jail must mount for the interpreter."""
+    why_real: str = ""
+    """Why a program that Shoal has built cannot run on virtual time, as a sentence."""
+
+    @property
+    def prefix(self) -> tuple[str, ...]:
+        """The words before the program's file."""
+        return (self.interpreter, *self.options) if self.interpreter else ()
+
+    @property
+    def real_command(self) -> tuple[str, ...]:
+        """The command line that runs the program as an ordinary process, with its interpreter."""
+        return (*self.prefix, *self.command)

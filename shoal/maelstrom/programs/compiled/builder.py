@@ -1,0 +1,148 @@
+"""Runs a compiler on a program's folder. In a jail it has no network, and sees none of the user's files."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from shoal.maelstrom.programs.choice import Choice
+from shoal.maelstrom.programs.jails import APP, Jails
+from shoal.maelstrom.programs.launcher import NoStart, Start, ending
+from shoal.maelstrom.settings import Limits
+from shoal.simulator.kernel.folders import give_to_programs, remove
+from shoal.simulator.kernel.processes import PlainProcess, has_ended
+
+BUILD_S_MAX = 600
+LIMITS = Limits(memory_bytes=2 << 30, processes=512, cpu_s=BUILD_S_MAX)
+IN_SOURCE = ("/bin/sh", "-c", f'cd {APP} && exec "$@"', "sh")
+ERROR_LINES = 20
+ERROR_BYTES = 4000
+NOT_THE_SOURCE = re.compile(
+    r"(?im)^(?![\s\d]*\|)(?!\S+:\d+:)\S.*"
+    r"(no space left on device|resource temporarily unavailable|out of memory|signal: killed)"
+)
+"""Finds a compiler's complaint about the machine, outside the lines that quote the source."""
+
+
+class BuildError(NoStart):
+    """The compiler refuses a program's source."""
+
+    def __init__(self, lines: str) -> None:
+        super().__init__("the program cannot be built:\n  " + lines.replace("\n", "\n  "))
+        self.lines = lines
+
+
+class Builder:
+    """The folders of one build, and a way to run commands in them."""
+
+    def __init__(self, program: Path, *, in_jail: bool) -> None:
+        """Raises NoStart."""
+        self.program = program.resolve() if in_jail else program.absolute()
+        self.in_jail = in_jail
+        self._jails = Jails(Choice("", "", (str(self.program),)), LIMITS) if in_jail else None
+        self._root = self._jails.root if self._jails else Path(tempfile.mkdtemp(prefix="shoal-build-"))
+        self.work = self._root / "build" / "work"
+        """A folder that the compiler can write."""
+        self.work.mkdir(parents=True)
+        if in_jail:
+            give_to_programs(self.work)
+        self.seen_work = "/work" if in_jail else str(self.work)
+        """The same folder, as the compiler sees it."""
+        self.seen_source = APP if in_jail else str(self.program.parent)
+        """The program's folder, as the compiler sees it. Commands start there."""
+
+    def add(self, name: str, text: str) -> str:
+        """Write a file into ``work``, and return the path at which the compiler sees it."""
+        (self.work / name).write_text(text, "utf-8")
+        (self.work / name).chmod(0o644)
+        return f"{self.seen_work}/{name}"
+
+    def run(
+        self,
+        command: Sequence[str],
+        needed: Sequence[Path],
+        environment: Mapping[str, str] | None = None,
+        *,
+        is_own: bool = False,
+    ) -> None:
+        """Run a compiler, which needs these paths. Raises BuildError, or NoStart if it ``is_own`` source."""
+        environment = environment or {}
+        with tempfile.TemporaryFile("a+b") as said, open(os.devnull, "rb") as nothing:
+            files = (nothing.fileno(), said.fileno(), said.fileno())
+            if self._jails is None:
+                try:
+                    process = PlainProcess(command, self.program.parent, {**os.environ, **environment}, files)
+                except OSError as error:
+                    raise NoStart(f"{command[0]} does not start: {error.strerror}") from None
+            else:
+                start = Start((*IN_SOURCE, *command), "build", self.work.parent, "")
+                process = self._jails.execute(start, environment, files, needed)
+            try:
+                is_done = has_ended(process, BUILD_S_MAX)
+            finally:
+                code = process.end()
+            text = os.pread(said.fileno(), ERROR_BYTES, 0).decode(errors="replace")
+        name = Path(command[0]).name
+        if not is_done:
+            raise NoStart(
+                f"{name} has not finished within {BUILD_S_MAX} s: try when the machine is less busy"
+            )
+        lines = "\n".join(text.replace(self.seen_work, "").strip().splitlines()[:ERROR_LINES])
+        if code == 1 and not is_own and not NOT_THE_SOURCE.search(lines):
+            raise BuildError(lines)
+        if code:
+            raise NoStart(f"{name} does not work on this machine. It {ending(code)}:\n{lines}")
+
+    def keep(self, name: str, target: Path) -> str:
+        """Copy a binary from ``work``, and return its new path."""
+        shutil.copyfile(self.work / name, target)
+        target.chmod(0o755)
+        return str(target)
+
+    def close(self) -> None:
+        """Remove the folders."""
+        remove(self._root)
+
+
+def find(command: str) -> str | None:
+    """Return the path of a command that is on the PATH, or that pip has installed beside this Python."""
+    return shutil.which(command) or shutil.which(command, path=Path(sys.executable).parent)
+
+
+def ask(*command: str, folder: Path = Path("/"), environment: Mapping[str, str] | None = None) -> str:
+    """Return the output of a compiler's command that reads no untrusted source. Raises NoStart."""
+    try:
+        done = subprocess.run(  # noqa: S603 - the user's own compiler
+            command,
+            cwd=folder,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=BUILD_S_MAX,
+            umask=0o022,
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise NoStart(f"{command[0]} does not work: {error}") from None
+    if done.returncode:
+        lines = done.stderr.strip().splitlines()[:ERROR_LINES]
+        raise NoStart("\n  ".join((f"{command[0]} {command[1]} has failed:", *lines)))
+    return done.stdout
+
+
+def version_in(text: str) -> tuple[int, ...]:
+    """Return the first version number of a text.
+
+    >>> version_in("go1.25.5"), version_in("javac 21"), version_in("none")
+    ((1, 25, 5), (21,), ())
+    """
+    found = re.search(r"\d+(\.\d+)*", text)
+    return tuple(map(int, found[0].split("."))) if found else ()

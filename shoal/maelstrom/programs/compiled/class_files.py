@@ -1,0 +1,109 @@
+"""Reads which members a Java class file uses, and redirects calls to another class (JVMS, chapter 4)."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator
+from typing import NamedTuple
+
+UTF8, LONG, DOUBLE, CLASS, FIELD, METHOD, INTERFACE_METHOD, NAME_AND_TYPE, HANDLE = (
+    1,
+    5,
+    6,
+    7,
+    9,
+    10,
+    11,
+    12,
+    15,
+)
+SIZES = {
+    3: 4,
+    4: 4,
+    5: 8,
+    6: 8,
+    7: 2,
+    8: 2,
+    9: 4,
+    10: 4,
+    11: 4,
+    12: 4,
+    15: 3,
+    16: 2,
+    17: 4,
+    18: 4,
+    19: 2,
+    20: 2,
+}
+"""The size of each kind of constant, after its tag."""
+NEW, DUP, INVOKE_SPECIAL, INVOKE_STATIC, NOP = b"\xbb", b"\x59", b"\xb7", b"\xb8", b"\x00"
+CONSTANTS_MAX = 0xFFFF
+
+
+class Member(NamedTuple):
+    """A field or method, such as ("java/lang/System", "nanoTime", "()J")."""
+
+    owner: str
+    name: str
+    descriptor: str
+
+
+class ClassFile:
+    """A class file that javac has written."""
+
+    def __init__(self, content: bytes) -> None:
+        self._head = content[:8]
+        self._constants = [b""]
+        """Each with its tag. Index 0 is unused, as is the one after a long or a double."""
+        count, at = int.from_bytes(content[8:10]), 10
+        while len(self._constants) < count:
+            tag = content[at]
+            size = 3 + int.from_bytes(content[at + 1 : at + 3]) if tag == UTF8 else 1 + SIZES[tag]
+            self._constants += [content[at : at + size], *[b""] * (tag in (LONG, DOUBLE))]
+            at += size
+        self._rest = content[at:]
+        self.parent = self._class(int.from_bytes(self._rest[4:6]))
+        """The name of its superclass."""
+
+    def members(self) -> Iterator[tuple[int, Member]]:
+        """Yield each member that the class uses, with the index of its constant."""
+        for index, constant in enumerate(list(self._constants)):
+            if constant and constant[0] in (FIELD, METHOD, INTERFACE_METHOD):
+                owner, both = struct.unpack(">xHH", constant)
+                name, descriptor = struct.unpack(">xHH", self._constants[both])
+                yield index, Member(self._class(owner), self._text(name), self._text(descriptor))
+
+    def redirect(self, index: int, target: Member) -> None:
+        """Replace a static method with another of the same descriptor. Raises OverflowError."""
+        self._constants[index] = self._method(target)
+
+    def redirect_new(self, index: int, factory: Member) -> bool:
+        """Replace each `new X()` with a static method. Return False if the constructor has other uses."""
+        reference = index.to_bytes(2)
+        call = NEW + self._constants[index][1:3] + DUP + INVOKE_SPECIAL + reference
+        self._rest = self._rest.replace(call, INVOKE_STATIC + self._add(self._method(factory)) + NOP * 4)
+        is_handle = any(one[:1] == bytes([HANDLE]) and one[2:] == reference for one in self._constants)
+        return not is_handle and self.parent != self._class(int.from_bytes(call[1:3]))
+
+    def content(self) -> bytes:
+        """Return the bytes of the file."""
+        return b"".join((self._head, len(self._constants).to_bytes(2), *self._constants, self._rest))
+
+    def _text(self, index: int) -> str:
+        return self._constants[index][3:].decode(errors="replace")
+
+    def _class(self, index: int) -> str:
+        return self._text(int.from_bytes(self._constants[index][1:]))
+
+    def _add(self, constant: bytes) -> bytes:
+        if len(self._constants) >= CONSTANTS_MAX:
+            raise OverflowError
+        self._constants.append(constant)
+        return (len(self._constants) - 1).to_bytes(2)
+
+    def _method(self, member: Member) -> bytes:
+        owner, name, descriptor = (
+            self._add(struct.pack(">BH", UTF8, len(one)) + one.encode()) for one in member
+        )
+        both = self._add(bytes([NAME_AND_TYPE]) + name + descriptor)
+        return bytes([METHOD]) + self._add(bytes([CLASS]) + owner) + both

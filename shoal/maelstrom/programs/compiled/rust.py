@@ -1,0 +1,78 @@
+"""Builds Rust programs so that they can run on virtual time.
+
+shim.rs defines the C library's functions for time, stdin, stdout, renames and random numbers, and the linker
+prefers those. That is exact only for one thread. A binary that imports other ways to wait runs in real time.
+"""
+
+from __future__ import annotations
+
+import shutil
+import struct
+from pathlib import Path
+
+from shoal.maelstrom.programs.choice import Choice
+from shoal.maelstrom.programs.compiled.builder import Builder, ask, find, version_in
+from shoal.maelstrom.programs.jails import ENVIRONMENT
+from shoal.maelstrom.programs.launcher import NoStart
+from shoal.packages import install_command
+
+SHIM = Path(__file__).with_name("shim.rs")
+VERSION_MIN = (1, 63)
+"""That of Debian 12."""
+OPTIONS = (
+    "--edition=2021",
+    "--cap-lints=allow",
+    "-Copt-level=1",
+    "-Coverflow-checks=on",
+    "-Ccodegen-units=1",
+)
+REAL_TIME_ONLY = {
+    "threads": ("pthread_create",),
+    "other processes": ("fork", "posix_spawnp", "execvp"),
+    "its own event loop": ("epoll_wait", "epoll_pwait", "select", "ppoll", "socket", "timerfd_create"),
+}
+"""What a program uses if it imports these functions. The linker drops the imports of unused code."""
+SECTION, SYMBOL, DYNAMIC_SYMBOLS = struct.Struct("<4xI16xQQI20x"), struct.Struct("<I20x"), 11
+"""Of Elf64_Shdr the type, offset, size and link; of Elf64_Sym the name; SHT_DYNSYM."""
+
+
+def toolchain() -> tuple[Path, str]:
+    """Return the sysroot and the version of rustc. Raises NoStart."""
+    if (rustc := find("rustc")) is None:
+        raise NoStart(f"Rust source needs rustc, which is not installed: {install_command('rustc')}")
+    version = ask(rustc, "--version").strip()
+    if version_in(version) < VERSION_MIN:
+        raise NoStart(f"Rust source needs rustc 1.63 or newer, and this is {version}: see https://rustup.rs")
+    if shutil.which("cc", path=ENVIRONMENT["PATH"]) is None:
+        raise NoStart(f"rustc needs the linker cc, which is not installed: {install_command('gcc')}")
+    return Path(ask(rustc, "--print", "sysroot").strip()), version
+
+
+def build(builder: Builder, place: Path) -> Choice:
+    """Build the crate whose root is a Rust file, with only the standard library. Raises NoStart."""
+    root, program, work = toolchain()[0], builder.program, builder.seen_work
+    rustc, needed = [str(root / "bin/rustc"), *OPTIONS], [] if root.is_relative_to("/usr") else [root]
+    shim = builder.add(SHIM.name, SHIM.read_text())
+    builder.run([*rustc, "--crate-type=lib", "--emit=obj", "-o", f"{work}/shim.o", shim], needed, is_own=True)
+    rustc += ["--crate-name=main", "-Cstrip=symbols", "-o", f"{work}/built", f"./{program.name}"]
+    builder.run([*rustc, f"-Clink-arg={work}/shim.o"], needed)
+    binary = (builder.work / "built").read_bytes()
+    imported = set(_imports(binary))
+    obstacle = next((what for what, names in REAL_TIME_ONLY.items() if imported.intersection(names)), "")
+    why_real = obstacle and f"It uses {obstacle}, for which Rust has no virtual time."
+    return Choice(
+        "" if obstacle else "rust", "", (builder.keep("built", place / program.stem),), why_real=why_real
+    )
+
+
+def _imports(binary: bytes) -> list[str]:
+    """Return the names of the dynamic symbols of a little-endian 64-bit binary (elf(5))."""
+    (table,), (count,) = struct.unpack_from("<Q", binary, 0x28), struct.unpack_from("<H", binary, 0x3C)
+    sections = list(SECTION.iter_unpack(binary[table : table + count * SECTION.size]))
+    names = []
+    for kind, begin, size, link in sections:
+        if kind == DYNAMIC_SYMBOLS:
+            for (name,) in SYMBOL.iter_unpack(binary[begin : begin + size]):
+                at = sections[link][1] + name
+                names.append(binary[at : binary.index(0, at)].decode(errors="replace"))
+    return names
