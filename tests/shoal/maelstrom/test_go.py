@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import os
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,14 +12,14 @@ from shoal.maelstrom.programs.launcher import NoStart
 from shoal.maelstrom.result import NEARLY_VIRTUAL, REAL
 from shoal.maelstrom.settings import Limits
 from tests.shoal.maelstrom.runs import PROGRAMS, run
-from tests.support.compilers import go_program
+from tests.support.compilers import compiler_for
 
 
 @pytest.fixture
-def go(monkeypatch: pytest.MonkeyPatch) -> None:
+def go() -> Iterator[None]:
     """Go is on the path."""
-    monkeypatch.setenv("PATH", f"{go_program().parent}{os.pathsep}{os.environ['PATH']}")
-    monkeypatch.setenv("GOTOOLCHAIN", "local")
+    with compiler_for("main.go"):
+        yield
 
 
 @pytest.mark.slow
@@ -34,6 +34,18 @@ def test_a_go_program_runs_on_virtual_time_and_on_real_time(go: None) -> None:
     assert [mistake.kind for mistake in wrong.mistakes] == ["doubled id"]
     real = run("unique-ids", "go/ids.go", time_limit_s=1.0, is_real_time=True)
     assert (real.passed, real.clock) == (True, REAL)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("helper", ["", "var count int"], ids=["alone", "helper of the other"])
+def test_a_go_program_builds_beside_another_main(helper: str, go: None, tmp_path: Path) -> None:
+    for file in (PROGRAMS / "go").iterdir():
+        (tmp_path / file.name).write_bytes(file.read_bytes())
+    (tmp_path / "other.go").write_text("package main\n\nfunc main() {}\n")
+    (tmp_path / "helper.go").write_text(f"package main\n{helper}\n")
+    assert run("unique-ids", str(tmp_path / "ids.go"), time_limit_s=1.0).passed
 
 
 def test_without_go_a_program_says_how_to_get_it(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -1,0 +1,194 @@
+"""JavaScript, Go, Java and Rust with their starters: seeds, clocks, steps, and what runs in real time."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from shoal.course.submissions import STARTERS
+from shoal.maelstrom.play import _place, play
+from shoal.maelstrom.programs.choose import Choice, choose
+from shoal.maelstrom.programs.launcher import Start
+from shoal.maelstrom.result import REAL, VIRTUAL
+from shoal.maelstrom.settings import Limits, Settings
+from shoal.maelstrom.workloads.workload import Options
+from shoal.simulator.loop import EPOCH_S
+from shoal.simulator.loop import run as run_on_virtual_time
+from tests.shoal.maelstrom.runs import PROGRAMS, run
+from tests.support.compilers import compiler_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]  # Go's first build takes a minute
+
+COMPILED = [pytest.param(name, marks=pytest.mark.exhaustive) for name in ("main.go", "Main.java", "main.rs")]
+ECHO = {"text": 'a "\\ \n\t é \U0001f41f', "more": [None, True, -1.5, 2**53 - 1, {}, [[]]], "long": "x" * 300_000}
+REQUESTS = (
+    {"type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]},
+    {"type": "echo", "msg_id": 2, "echo": ECHO},
+)
+
+
+@pytest.fixture(scope="module", params=["main.js", *COMPILED])
+def probe(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Choice]:
+    """The program of programs/probes in one language, with its starter."""
+    (starter,) = STARTERS.glob(f"*/{request.param}")
+    folder = shutil.copytree(starter.parent, tmp_path_factory.mktemp("probe") / "app")
+    shutil.copy(PROGRAMS / "probes" / request.param, folder)
+    with compiler_for(request.param):
+        yield choose(str(folder / request.param), [])
+
+
+@dataclass
+class Observer:
+    """An Output that records a program's messages, and stops it at the step with the number ``last``."""
+
+    last: int = 0
+    messages: list[tuple[float, dict[str, Any]]] = field(default_factory=list)
+    steps: list[str] = field(default_factory=list)
+    errors: str = ""
+
+    def take_line(self, line: bytes) -> None:
+        self.messages.append((asyncio.get_running_loop().time(), json.loads(line)["body"]))
+
+    def goes_on(self, moment: str) -> bool:
+        self.steps.append(moment)
+        return len(self.steps) != self.last
+
+    def take_errors(self, text: bytes) -> None:
+        self.errors += text.decode()
+
+    def end(self, how: str) -> None:
+        self.errors += how
+
+    def body(self, kind: str) -> dict[str, Any]:
+        return next(body for _, body in self.messages if body["type"] == kind)
+
+
+def observe(choice: Choice, folder: Path, seed: str = "1", last: int = 0, **more: Any) -> Observer:
+    """Run a probe for two virtual seconds, in a new folder."""
+
+    async def main() -> None:
+        place = _place(choice, None)
+        program = await place.launcher.start(Start(place.command, "n1", folder, seed, **more), observer)
+        for body in REQUESTS:
+            program.give(json.dumps({"src": "c1", "dest": "n1", "body": body}).encode() + b"\n")
+            await place.clock.sleep(1)
+        await program.kill()
+
+    observer = Observer(last)
+    folder.mkdir()
+    run_on_virtual_time(main())
+    assert observer.errors == ""
+    return observer
+
+
+def test_random_numbers_and_orders_follow_the_seed(probe: Choice, tmp_path: Path) -> None:
+    first, *again = (observe(probe, tmp_path / name) for name in "abc")
+    assert [one.messages for one in again] == [first.messages] * 2
+    other = observe(probe, tmp_path / "other", seed="2")
+    pairs = zip(first.body("drawn")["values"], other.body("drawn")["values"], strict=True)
+    assert [one for one, theirs in pairs if one == theirs] == []
+
+
+@pytest.mark.parametrize("offset_s", [0.0, 86_400.5])
+def test_the_clock_is_virtual_from_the_start_and_can_be_ahead(
+    offset_s: float, probe: Choice, tmp_path: Path
+) -> None:
+    found = observe(probe, tmp_path / "node", clock_offset_s=offset_s)
+    at, clock = found.messages[2]
+    assert at == pytest.approx(0.25, abs=0.002)
+    assert clock["begun"] == (EPOCH_S + offset_s) * 1000
+    assert clock["now"] - clock["begun"] == pytest.approx(250, abs=2)
+
+
+def test_a_starter_keeps_any_json(probe: Choice, tmp_path: Path) -> None:
+    assert observe(probe, tmp_path / "node").body("echo_ok")["echo"] == ECHO
+
+
+def test_steps_change_no_message_and_no_time(probe: Choice, tmp_path: Path) -> None:
+    plain, stepped = observe(probe, tmp_path / "plain"), observe(probe, tmp_path / "stepped", is_stepped=True)
+    assert (plain.steps, stepped.steps) == ([], ["line", "write", "line", "line", "write", "line"])
+    assert stepped.messages == plain.messages
+
+
+@pytest.mark.parametrize(("last", "messages", "saved"), [(1, 1, []), (2, 1, ["1"]), (4, 3, ["1"]), (5, 3, ["2"])])
+def test_a_program_does_nothing_after_its_last_step(
+    last: int, messages: int, saved: list[str], probe: Choice, tmp_path: Path
+) -> None:
+    found = observe(probe, tmp_path / "node", last=last, is_stepped=True)
+    assert len(found.messages) == messages
+    assert [file.read_text() for file in (tmp_path / "node").iterdir()] == saved
+
+
+@pytest.mark.long
+def test_a_starter_works_in_real_time_too(probe: Choice) -> None:
+    settings = Settings("echo", Options(("n1",), 1, "line"), time_limit_s=0.6, rate=20, is_real_time=True)
+    result = play(settings, probe, 0)
+    assert (result.passed, result.clock) == (True, REAL), result
+
+
+ECHOES = {
+    "Main.java": """
+        public class Main {
+            static String answer(String line) {
+                return line.replace("src", "to").replace("dest", "src").replace("\\"to", "\\"dest")
+                    .replace("msg_id", "in_reply_to").replaceAll("(\\"type\\": ?\\"\\\\w+)", "$1_ok");
+            }
+            static void serve() {
+                new java.util.Scanner(System.in).useDelimiter("\\n").forEachRemaining(line -> System.out.println(answer(line)));
+            }
+            public static void main(String[] arguments) throws Exception { Thread.sleep(20); START }
+        }
+    """,
+    "main.rs": """
+        fn serve() {
+            for line in std::io::stdin().lines() {
+                let line = line.unwrap().replace("src", "to").replace("dest", "src").replace("\\"to", "\\"dest");
+                let line = line.replace("msg_id", "in_reply_to").replace(":\\"init", ":\\"init_ok");
+                println!("{}", line.replace("type\\":\\"echo", "type\\":\\"echo_ok"));
+            }
+        }
+        fn main() { START }
+    """,
+}
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("name", "start", "uses"),
+    [
+        ("Main.java", "serve();", ""),
+        ("Main.java", "new Thread(Main::serve).start();", "java.lang.Thread"),
+        ("Main.java", "java.util.concurrent.CompletableFuture.runAsync(Main::serve).join();", "runAsync"),
+        ("Main.java", "java.util.stream.Stream.generate(java.util.Random::new); serve();", "java.util.Random"),
+        ("main.rs", "serve()", ""),
+        ("main.rs", "std::thread::spawn(serve).join().unwrap()", "threads"),
+    ],
+)
+def test_a_program_without_starter_passes_and_threads_mean_real_time(
+    name: str, start: str, uses: str, tmp_path: Path, jails: None
+) -> None:
+    (tmp_path / name).write_text(ECHOES[name].replace("START", start))
+    with compiler_for(name):
+        result = run("echo", str(tmp_path / name), nodes=1, time_limit_s=0.5, jail=Limits())
+    assert result.passed, result
+    if uses:
+        assert result.clock.startswith(f"{REAL}. It uses ")
+        assert uses in result.clock
+    else:
+        assert result.clock == VIRTUAL
+
+
+@pytest.mark.exhaustive
+def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Path) -> None:
+    (tmp_path / "Main.java").write_text(ECHOES["Main.java"].replace("START", 'Integer.parseInt("x");'))
+    with compiler_for("Main.java"):
+        (finding,) = run("echo", str(tmp_path / "Main.java"), nodes=1).mistakes
+    assert "NumberFormatException" in finding.sentence
+    assert finding.sentence.endswith("at Main.main(Main.java:10)")
