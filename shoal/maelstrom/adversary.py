@@ -2,8 +2,18 @@
 
 A point is the instant right after a node has sent a message or saved a file. Its signature is the type of the
 message that the node got last, and what it has just done. The chance of a strike falls each time that a
+<<<<<<< HEAD
 signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
 They prefer a point that a save has once followed at the same instant: a crash there leaves work half done.
+=======
+<<<<<<< HEAD
+signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
+They prefer a point that a save has once followed at the same instant: a crash there leaves work half done.
+=======
+signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat. They prefer
+a point that was once followed by a save at the same instant: a crash there leaves work half done.
+>>>>>>> explain
+>>>>>>> net
 """
 
 from __future__ import annotations
@@ -108,6 +118,7 @@ class Adversary:
             return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
         return (delay_s,)
 
+<<<<<<< HEAD
     async def strike(self, kind: str, late_s: float) -> Strike | None:
         """Wait for a point, for a fault of this kind; None if none comes in time.
 
@@ -115,6 +126,15 @@ class Adversary:
         """
         struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
         self._waiting[kind] = struck, self._now() + late_s
+=======
+    async def strike(self, kind: str, rare_s: float) -> Strike | None:
+        """Wait for a point, for a fault of this kind; None if none comes in time.
+
+        After ``rare_s``, any point has a good chance.
+        """
+        struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
+        self._waiting[kind] = struck, self._now() + rare_s
+>>>>>>> net
         try:
             await asyncio.wait([struck], timeout=self.until_s - self._now())
             return struck.result() if struck.done() else None

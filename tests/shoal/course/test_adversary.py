@@ -33,7 +33,11 @@ def mark_of(lab, run, *changes, rules=""):
         (
             15,
             "nodes: 1, requests: request, rule: exactly_once",
+<<<<<<< HEAD
             "crash-point, retry",
+=======
+            "crash-point",
+>>>>>>> net
             'save("account", [balance, last])',
             'node.after(0, lambda: save("account", [balance, last]))',
         ),
