@@ -1,9 +1,8 @@
-"""The requests and rules of the runs with an adversary. The list of a post's node says what happened before it."""
+"""The requests and rules of the random runs. The list of a post's node says what happened before it."""
 
 import random
 
-from shoal.judge import Outcome
-from shoal.judge.verdict import Undecided
+from shoal.judge import Outcome, Undecided
 
 
 def post_or_read(rng, history):

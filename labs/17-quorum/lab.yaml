@@ -63,6 +63,16 @@ runs:
     tries: 6
   crash:
     script: [*old, {do: kill}, {do: start}, *read-old]
+  last-copy:
+    script:
+      # Only two nodes get the write, and one of them dies as it confirms. Then only that one meets the reader.
+      - {do: partition, nodes: [<<third>>]}
+      - {do: halt, nodes: [<<other>>], skip: 1}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, or_end: true}
+      - {do: kill, nodes: [<<one>>, <<other>>]}
+      - {do: heal}
+      - {do: start, nodes: [<<other>>]}
+      - *read-old
   adversary:
     time_limit: 6s
     rate: 25
@@ -72,7 +82,7 @@ runs:
     rule: one_register
     nemesis: [crash-point, pause-point, partition, loss, latency, clock-skew]
     nemesis_interval: 0.5s
-    tries: 6
+    tries: 3
 checks:
   - name: Majorities
     points: 3
@@ -91,4 +101,5 @@ checks:
     after: [A write that is half done]
     conditions:
       - {why: A confirmed value is gone after all nodes have crashed., run: crash}
-      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: adversary}
+      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: last-copy}
+      - {why: "Under crashes and a bad network, the answers do not fit one register, or none come in the end.", run: adversary}

@@ -1,7 +1,6 @@
 """The requests and the rule of the runs with an adversary."""
 
-from shoal.judge import Outcome
-from shoal.judge.verdict import Undecided
+from shoal.judge import Outcome, Undecided
 
 FINAL = ("committed", "aborted")
 

@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Meta
 
 from shoal.judge.verdict import MaelstromKind
-from shoal.maelstrom import steps
+from shoal.maelstrom import faults, steps
 from shoal.maelstrom.settings import NODES_MAX
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.model import AnyStep, Scenario
@@ -48,7 +48,7 @@ class Run(Struct, frozen=True, kw_only=True):
     rate: Annotated[float, Meta(gt=0, le=1000)] = 5.0
     latency: Seconds = seconds(0.01)
     topology: Literal["grid", "line", "total", "tree2", "tree3", "tree4"] = "grid"
-    nemesis: tuple[str, ...] = ()
+    nemesis: tuple[faults.Kind, ...] = ()
     nemesis_interval: Seconds = seconds(3.0)
     tries: Annotated[int, Meta(ge=1, le=1000)] = 1
     """How often a check plays the run. Each further try has another seed, and other faults of `nemesis`."""
@@ -103,7 +103,7 @@ class Check(Struct, frozen=True, kw_only=True):
     needs: tuple[str, ...] = ()
     """Earlier checks that must pass; otherwise this one is skipped."""
     after: tuple[str, ...] = ()
-    """Earlier checks to mend first. This one runs and gives its points also if they fail."""
+    """Earlier checks to correct first. This one runs and gives its points also if they fail."""
     conditions: Annotated[tuple[Condition, ...], Meta(min_length=1)]
 
 

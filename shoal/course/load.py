@@ -19,7 +19,7 @@ from msgspec.structs import asdict, replace
 
 from shoal.course.lab import Condition, Lab, LabError, Run, RunWithRules
 from shoal.course.rules import RULES, functions_of
-from shoal.maelstrom import faults, steps
+from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import NotText, decode_text
@@ -34,6 +34,8 @@ from shoal.suggestions import suggested
 
 LABS = Path(__file__).parents[1] / "labs"
 FILE = "lab.yaml"
+ORDER = (1, 2, 3, 4, 19, 5, 20, 6, 7, 8, 9, 15, 10, 16, 11, 12, 17, 13, 18, 14)
+"""The numbers of Shoal's labs, so that each builds on those before it. A lab keeps its number for ever."""
 _PLACEHOLDER = re.compile(r"<< ?(\w+) ?>>")
 _RANGE = re.compile(r"(\d{1,9})-(\d{1,9})")
 
@@ -82,7 +84,7 @@ class LabFile:
 
 
 def built_in() -> list[Path]:
-    """Return the folders of the labs that come with Shoal, in their order."""
+    """Return the folders of the labs that come with Shoal, by their numbers."""
     return sorted(file.parent for file in LABS.glob(f"[0-9]*/{FILE}"))
 
 
@@ -230,9 +232,7 @@ def _run_problems(run: Run) -> Iterator[Problem]:
     if run.nemesis and run.nemesis_interval <= 0:
         yield ("nemesis_interval",), "nemesis_interval must be more than 0s"
     for kind in run.nemesis:
-        if kind not in faults.KINDS:
-            yield ("nemesis",), f'there is no fault "{kind}": write one of {", ".join(faults.KINDS)}'
-        elif kind in POINT_KINDS and not run.time_limit:
+        if kind in POINT_KINDS and not run.time_limit:
             yield ("nemesis",), f"{kind} needs a time_limit"
     known = {f"n{number}" for number in range(1, run.nodes + 1)}
     for number, step in enumerate(run.script):

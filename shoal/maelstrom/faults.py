@@ -8,15 +8,20 @@ from __future__ import annotations
 import random
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import Literal, get_args
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, Strike
 from shoal.maelstrom.network import Link
 from shoal.scenario.schema.values import Seconds
 
-TIMED_KINDS = ("partition", "one-way", "loss", "duplicate", "crash", "pause")
-KINDS = (*TIMED_KINDS, *POINT_KINDS, *LASTING_KINDS)
+Kind = Literal[
+    "partition", "one-way", "loss", "duplicate", "crash", "pause",
+    "crash-point", "pause-point", "partition-point", "latency", "late-copy", "retry", "clock-skew",
+]  # fmt: skip
+KINDS: tuple[str, ...] = get_args(Kind)
 """All kinds of random fault."""
+TIMED_KINDS = frozenset(KINDS).difference(POINT_KINDS, LASTING_KINDS)
 BRIEF_S = 0.02
 """The shortest fault that begins at a point: messages in flight outlive it."""
 RATE = 0.2
@@ -57,7 +62,7 @@ class RandomFaults:
         """Yield the steps of a fault that hits the node at its point, and at times others with it."""
         others = [name for name in self._nodes if name != strike.node and name not in self._down]
         count = self._rng.choice(
-            (0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
+            (0, 0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
         )
         victims = (strike.node, *sorted(self._rng.sample(others, count)))
         wait = self._wait() if self._rng.random() < 0.6 else steps.Wait(lasts=Seconds(BRIEF_S))

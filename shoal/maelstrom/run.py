@@ -38,7 +38,7 @@ from shoal.maelstrom.result import (
 from shoal.maelstrom.script import Script
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
-from shoal.maelstrom.steps import Repeat
+from shoal.maelstrom.steps import Halt, Repeat
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.own import OwnWorkload
 from shoal.maelstrom.workloads.workload import Judgement
@@ -58,6 +58,8 @@ class Watch:
     """Whether to fill in ``Result.run_log`` even if the run does not fail."""
     history: bool = False
     """Whether to fill in ``Result.operations``."""
+    begins: Callable[[Clock], None] = lambda clock: None
+    """Called first, with the clock that gives findings and faults their times."""
 
 
 QUIET = Watch()
@@ -91,6 +93,7 @@ class Run:
         self._watch = watch
         self._place = place
         self._clock = clock = place.clock
+        watch.begins(clock)
         self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
         """The first fatal finding, which aborts the run."""
         self._changes: list[Change] = []
@@ -215,6 +218,7 @@ class Run:
         return []
 
     def _start_of(self, root: Path, node: str, number: int) -> Start:
+        halts = any(isinstance(step, Halt) for step in self._settings.script)
         (root / node).mkdir(parents=True, exist_ok=True)
         return Start(
             self._place.command,
@@ -222,7 +226,7 @@ class Run:
             root / node,
             f"{self._seed}/{node}/{number}",
             self._adversary.clock_offset_s(node),
-            is_stepped="crash-point" in self._settings.faults,
+            is_stepped=halts or "crash-point" in self._settings.faults,
         )
 
     def _whole_history(self) -> list[Operation]:

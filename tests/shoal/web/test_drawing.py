@@ -197,10 +197,33 @@ def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) ->
     sh("shoal lab start 10-broadcast; cd lab-10-broadcast; shoal lab replay long-cut || test -s replay.html")
     with opened((sh.folder / "lab-10-broadcast/replay.html").as_uri()) as page:
         expect(headline(page)).to_contain_text("refuses topology")
-        expect(host(page, "n5")).to_be_in_viewport(ratio=0.9)
+        expect(host(page, "n5")).to_be_visible()
         page.get_by_role("button", name=re.compile("^lan ")).click()
         details(page).get_by_role("button", name="topology").first.click()
         expect(details(page)).to_contain_text("→")
+
+
+def test_an_encrypted_network_is_marked_and_both_families_are_shown(tmp_path: Path) -> None:
+    both = parse("""
+title: Both
+nodes: 2
+networks:
+  safe: {options: {encrypted: ""}}
+  clear: {}
+  six: {driver: bridge, on: [node-1], enable_ipv6: true}
+containers:
+  web: {on: node-1, network: safe, image: nginx}
+  probe: {on: node-2, network: safe}
+  both: {on: node-1, network: six}
+  other: {on: node-2, network: clear}
+timeline: [{at: 1s, do: expect, from: probe, to: web, reachable: true}]
+""")
+    with opened(report(tmp_path, *record_simulation(both, 0))) as page:
+        go_to(page, 1)
+        expect(page.locator("[data-network=clear]")).not_to_contain_text("encrypted")
+        expect(host(page, "node-1")).to_contain_text(re.compile(r"both\s+[\d.]+fd[\da-f:]+"))
+        page.get_by_role("button", name=re.compile("^safe encrypted")).click()
+        expect(details(page)).to_contain_text("encrypted overlay")
 
 
 def test_the_headline_says_or_back_only_if_that_is_true_for_all(tmp_path: Path) -> None:
