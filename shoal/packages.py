@@ -13,16 +13,19 @@ from typing import Literal
 
 ON_FEDORA: Mapping[str, str] = {
     "busybox-static": "busybox",
+    "default-jdk-headless": "java-latest-openjdk-devel",
     "etcd-client": "etcd",
     "etcd-server": "etcd",
     "iproute2": "iproute",
     "nginx-common": "nginx",
     "redis-tools": "valkey-compat-redis",
+    "rustc": "rust",
     "uidmap": "shadow-utils",
 }
 """Debian package -> Fedora package, where the names differ."""
 PROGRAMS: Mapping[str, str] = {
     "busybox-static": "busybox",
+    "default-jdk-headless": "javac",
     "docker-cli": "docker",
     "etcd-client": "etcdctl",
     "etcd-server": "etcd",

@@ -20,6 +20,7 @@ from shoal.cluster.record import ClusterError, home, make_directory
 from shoal.guest.kernel.build import place_of, why_no_build
 from shoal.guest.kernel.source import Source
 from shoal.maelstrom.programs import node_js
+from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
 from shoal.node.edge.keeper.disk.requests import why_unavailable
@@ -122,6 +123,15 @@ def _node_js() -> Finding:
     return Finding("ok", f"{dotted(version)} at {path}")
 
 
+def _compiler(toolchain: Callable[[], tuple[Path, str]]) -> Finding:
+    """Check a compiler. Only source in its language needs it, so a problem is a warning."""
+    try:
+        root, version = toolchain()
+    except NoStart as error:
+        return Finding("warning", str(error))
+    return Finding("ok", f"{version} at {root}")
+
+
 def _jails() -> Finding:
     try:
         with redirect_stderr(io.StringIO()), closing(ForkServer(preloaded=())) as server:  # hide its warning
@@ -220,6 +230,9 @@ CHECKS: Mapping[str, Callable[[], Finding]] = {
     "real programs": _real_programs,
     "jails": _jails,
     "node.js": _node_js,
+    "go": lambda: _compiler(go.toolchain),
+    "java": lambda: _compiler(java.toolchain),
+    "rust": lambda: _compiler(rust.toolchain),
     "traffic": _direct_traffic,
     "images": _images,
     "limits": _limits,

@@ -33,7 +33,7 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
     """Write the zip file. ``options`` are those of `shoal grade`. Raises OSError."""
     lock = next((one for one in LOCKS if one.is_file()), LOCKS[0])
     texts = {
-        "setup.sh": SETUP.read_text(),
+        "setup.sh": SETUP.read_text().replace("=ANSWER", "=commands" if file.lab(0).cluster else "=program"),
         "run_autograder": RUN.format(
             words=shlex.join(["grade", f"lab/{file.name}", "..", "--out", "grades", *options])
         ),

@@ -69,6 +69,18 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
     assert re.search(r"^pip install .*--require-hashes --requirement requirements.txt$", said, re.M)
 
 
+@pytest.mark.parametrize(
+    ("lab", "installed"), [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})]
+)
+def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path: Path) -> None:
+    write_autograder(load(find(lab)), (), tmp_path / "grader.zip")
+    with zipfile.ZipFile(tmp_path / "grader.zip") as archive:
+        script = archive.read("setup.sh").decode()
+    code, said = set_up(re.sub(r"\b[0-9a-f]{64}\b", hashlib.sha256(DOWNLOAD).hexdigest(), script), tmp_path)
+    assert code == 0, said
+    assert {one for one in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt") if one in said} == installed
+
+
 def test_a_download_with_another_checksum_is_not_unpacked(files: dict[str, str], tmp_path: Path) -> None:
     code, said = set_up(files["setup.sh"], tmp_path)
     assert (code, "has a wrong checksum" in said, "\ntar " in said) == (1, True, False)

@@ -15,8 +15,8 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from shoal.maelstrom.programs.choice import Choice
 from shoal.maelstrom.programs.compiled.builder import Builder, BuildError, ask, find, version_in
@@ -87,8 +87,7 @@ func shoalPid() int
 """
 
 
-@dataclass(frozen=True, slots=True)
-class Toolchain:
+class Toolchain(NamedTuple):
     """An installation of Go."""
 
     root: Path
@@ -122,7 +121,7 @@ def build(builder: Builder, place: Path) -> Choice:
     command = [go.command, "build", *_options(go, patched, builder.add), "-o", f"{builder.seen_work}/built"]
     environment, needed = {}, [go.root]
     if builder.in_jail:
-        shared = _shared_cache(go, patched)
+        shared = shared_cache(go)
         _link_entries(shared, builder.work / "cache")
         environment = {**OFFLINE, "GOROOT": str(go.root), "GOCACHE": f"{builder.seen_work}/cache"}
         environment |= {"GOPATH": f"{builder.seen_work}/path", "GOMAXPROCS": "4"}  # a jail has few threads
@@ -177,8 +176,9 @@ def _linked_from(root: Path) -> list[Path]:
     return [entry.resolve() for entry in root.iterdir() if not entry.resolve().is_relative_to(root.resolve())]
 
 
-def _shared_cache(go: Toolchain, patched: Mapping[str, str]) -> Path:
+def shared_cache(go: Toolchain) -> Path:
     """Return a build cache with the patched standard library. No untrusted build can write to it."""
+    patched = _patched(go)
     digest = hashlib.sha256(repr((go, patched, USUAL_PACKAGES)).encode()).hexdigest()[:16]
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal", "go", digest)
     try:

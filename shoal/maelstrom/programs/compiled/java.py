@@ -23,6 +23,8 @@ VERSION_MIN = (17,)
 INTERNALS = "java.base/jdk.internal.misc"
 SMALL_JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xms8m", "-Xmx256m")
 """It starts fast, has few threads, and fits the memory limit of a lab."""
+INTERPRETED = ("quiet", *(f"exclude,java.util.ImmutableCollections${kind}*::*" for kind in ("Set", "Map")))
+"""The shim seeds the order of Set.of and Map.of. Code that is compiled before that would keep the old one."""
 OPTIONS = (*SMALL_JVM, "-Xlog:disable", "-XX:+DisplayVMOutputToStderr", "-Dfile.encoding=UTF-8", "-jar")
 JAVAC = ("-proc:none", "-encoding", "UTF-8", "-nowarn", "-XDstringConcat=inline")
 """The last one saves each start the bootstrap of invokedynamic."""
@@ -104,7 +106,7 @@ def build(builder: Builder, place: Path) -> Choice:
             archive.writestr(name, content)
     jar.chmod(0o644)
     why_real = obstacle and f"It uses {obstacle}, which has no virtual time."
-    options = (f"-Dshoal.main={main}", *OPTIONS)
+    options = (f"-Dshoal.main={main}", *(f"-XX:CompileCommand={one}" for one in INTERPRETED), *OPTIONS)
     return Choice("" if obstacle else "java", str(home / "bin/java"), (str(jar),), options, needed, why_real)
 
 
