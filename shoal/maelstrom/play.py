@@ -95,7 +95,10 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
             place = Place(ClockFromZero(), launcher, launcher.command, IN_CONTAINERS, launcher.faults)
             result = await Run(settings, seed, place, watch).play(root)
             return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
-        return await Run(settings, seed, _place(choice, jails), watch).play(root)
+        result = await Run(settings, seed, _place(choice, jails), watch).play(root)
+        if choice.why_real:
+            return msgspec.structs.replace(result, figures={**result.figures, "why real time": choice.why_real})
+        return result
 
 
 def _place(choice: Choice, jails: Jails | None) -> Place:
@@ -103,8 +106,7 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
     loop = asyncio.get_running_loop()
     execute = execute_plainly if jails is None else jails.execute
     if not isinstance(loop, VirtualLoop):
-        kind = f"{REAL}. {choice.why_real}" if choice.why_real else REAL
-        return Place(ClockFromZero(), RealTimeLauncher(execute), choice.real_command, kind)
+        return Place(ClockFromZero(), RealTimeLauncher(execute), choice.real_command, REAL)
     clock = VirtualClock(loop)
     if choice.language == "python":
         assert jails is not None, "the fork server makes a jail for each of its forks"

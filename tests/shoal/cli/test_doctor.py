@@ -69,6 +69,8 @@ def machine(tmp_path, monkeypatch):
         ("node.js", None, "warning", "not installed: sudo apt install nodejs"),
         ("node.js", "v10.19.0", "warning", "version 10.19.0, and Shoal needs 12.22"),
         ("node.js", "v12.22.9", "warning", "runs JavaScript, but not its operators ??"),
+        ("java", None, "warning", "not installed: sudo apt install default-jdk-headless"),
+        ("rust", None, "warning", "not installed: sudo apt install rustc"),
         ("node.js", "v18.19.1", "ok", "18.19.1 at /"),
     ],
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import shutil
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -133,6 +134,22 @@ def test_a_starter_works_in_real_time_too(probe: Choice) -> None:
     assert (result.passed, result.clock) == (True, REAL), result
 
 
+@pytest.mark.further
+@pytest.mark.exhaustive
+def test_a_program_that_starts_slowly_in_real_time_is_not_broken(tmp_path: Path) -> None:
+    (tmp_path / "slow").write_text(f"#!/bin/sh\nsleep 11\nexec {sys.executable} {PROGRAMS / 'echo.py'}\n")
+    (tmp_path / "slow").chmod(0o755)
+    assert run("echo", str(tmp_path / "slow"), nodes=1, time_limit_s=0.5).passed
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("text", ["for (;;) {}", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"])
+def test_a_turn_that_never_ends_is_a_broken_program(text: str, node_js: str, tmp_path: Path, jails: None) -> None:
+    (tmp_path / "main.js").write_text(text)
+    (finding,) = run("echo", str(tmp_path / "main.js"), nodes=1, jail=Limits(timeout_s=1.0)).mistakes
+    assert "has computed for 1 s without waiting" in finding.sentence
+
+
 ECHOES = {
     "Main.java": """
         public class Main {
@@ -178,11 +195,8 @@ def test_a_program_without_starter_passes_and_threads_mean_real_time(
     with compiler_for(name):
         result = run("echo", str(tmp_path / name), nodes=1, time_limit_s=0.5, jail=Limits())
     assert result.passed, result
-    if uses:
-        assert result.clock.startswith(f"{REAL}. It uses ")
-        assert uses in result.clock
-    else:
-        assert result.clock == VIRTUAL
+    assert result.clock == (REAL if uses else VIRTUAL)
+    assert uses in result.figures.get("why real time", "")
 
 
 @pytest.mark.exhaustive
