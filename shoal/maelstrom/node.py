@@ -5,6 +5,7 @@ After a crash, a node can restart as a new process in the same working directory
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections import deque
 from collections.abc import Callable
@@ -15,9 +16,12 @@ from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import SHOWN_CHARACTERS, Body, Malformed, Message, parse, shown, written
 from shoal.maelstrom.network import Network
 from shoal.maelstrom.programs.launcher import Launcher, Program, Start
+from shoal.simulator.loop import VirtualLoop
 
 SET_UP_S_MAX = 10.0
 """How long a program has to answer ``init``, and the preparation of a workload."""
+REAL_SET_UP_S_MAX = 60.0
+"""The same in real time, where it includes the start of a JVM on a busy machine."""
 ERROR_LINES = 8
 """How many trailing lines of a program's stderr a report shows."""
 ERROR_LINE_CHARACTERS = 300
@@ -64,10 +68,11 @@ class Node:
 
     async def set_up(self, client: Client, body: Body) -> Body:
         """Send a request without which the node cannot take part, and return the response. Raises Failure."""
+        limit_s = SET_UP_S_MAX if isinstance(asyncio.get_running_loop(), VirtualLoop) else REAL_SET_UP_S_MAX
         try:
-            return await client.ask(self.name, body, SET_UP_S_MAX)
+            return await client.ask(self.name, body, limit_s)
         except Unanswered:
-            reason = f"has not answered {body['type']} within {SET_UP_S_MAX:.0f} s"
+            reason = f"has not answered {body['type']} within {limit_s:.0f} s"
         except Refused as refused:
             reason = f"refuses {body['type']}: {refused}"
         raise Failure(self._with_errors(f"{self.name} {reason}"))
