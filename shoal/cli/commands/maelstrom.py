@@ -154,7 +154,7 @@ OURS = (
     seed_option("Seed of all random choices."),
     click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP),
     click.option("--clock", type=click.Choice(("virtual", "real")),
-                 help="Clock of the programs.  [default: virtual for Python, JavaScript and Go]"),
+                 help="Clock of the programs.  [default: virtual, if the program can run on it]"),
     click.option("--in-containers", is_flag=True,
                  help="Run each node in a container of a live cluster (shoal up -d)."),
     click.option("--jail", is_flag=True,
@@ -205,7 +205,8 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
         choice = choose(options["program"], arguments, trusts=not options["jail"])
         if options["clock"] == "virtual" and not choice.language:
             raise NoStart(
-                f"{options['program']} cannot run on virtual time: only Python, JavaScript and Go files can"
+                f"{options['program']} cannot run on virtual time. "
+                + (choice.why_real or "Only Python, JavaScript, Go, Java and Rust files can.")
             )
         settings = _settings(options)
         if "clock-skew" in settings.faults and (
