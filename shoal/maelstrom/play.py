@@ -97,7 +97,9 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
             return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
         result = await Run(settings, seed, _place(choice, jails), watch).play(root)
         if choice.why_real:
-            return msgspec.structs.replace(result, figures={**result.figures, "why real time": choice.why_real})
+            return msgspec.structs.replace(
+                result, figures={**result.figures, "why real time": choice.why_real}
+            )
         return result
 
 

@@ -90,7 +90,7 @@ class Channel:
             )
         except TimeoutError:
             raise NoStart(
-                f"this machine has not started the program within {READY_S_MAX:.0f} s: try when it is less busy"
+                f"the program has not started within {READY_S_MAX:.0f} s: try when the machine is less busy"
             ) from None
         self._connection.settimeout(POLL_S)
         for _, kind, content in extras:

@@ -78,7 +78,9 @@ def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path:
         script = archive.read("setup.sh").decode()
     code, said = set_up(re.sub(r"\b[0-9a-f]{64}\b", hashlib.sha256(DOWNLOAD).hexdigest(), script), tmp_path)
     assert code == 0, said
-    assert {one for one in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt") if one in said} == installed
+    assert {
+        one for one in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt") if one in said
+    } == installed
 
 
 def test_a_download_with_another_checksum_is_not_unpacked(files: dict[str, str], tmp_path: Path) -> None:

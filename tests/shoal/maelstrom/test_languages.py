@@ -28,7 +28,11 @@ from tests.support.compilers import compiler_for
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]  # Go's first build takes a minute
 
 COMPILED = [pytest.param(name, marks=pytest.mark.exhaustive) for name in ("main.go", "Main.java", "main.rs")]
-ECHO = {"text": 'a "\\ \n\t é \U0001f41f', "more": [None, True, -1.5, 2**53 - 1, {}, [[]]], "long": "x" * 300_000}
+ECHO = {
+    "text": 'a "\\ \n\t é \U0001f41f',
+    "more": [None, True, -1.5, 2**53 - 1, {}, [[]]],
+    "long": "x" * 300_000,
+}
 REQUESTS = (
     {"type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]},
     {"type": "echo", "msg_id": 2, "echo": ECHO},
@@ -118,7 +122,9 @@ def test_steps_change_no_message_and_no_time(probe: Choice, tmp_path: Path) -> N
     assert stepped.messages == plain.messages
 
 
-@pytest.mark.parametrize(("last", "messages", "saved"), [(1, 1, []), (2, 1, ["1"]), (4, 3, ["1"]), (5, 3, ["2"])])
+@pytest.mark.parametrize(
+    ("last", "messages", "saved"), [(1, 1, []), (2, 1, ["1"]), (4, 3, ["1"]), (5, 3, ["2"])]
+)
 def test_a_program_does_nothing_after_its_last_step(
     last: int, messages: int, saved: list[str], probe: Choice, tmp_path: Path
 ) -> None:
@@ -143,8 +149,12 @@ def test_a_program_that_starts_slowly_in_real_time_is_not_broken(tmp_path: Path)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("text", ["for (;;) {}", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"])
-def test_a_turn_that_never_ends_is_a_broken_program(text: str, node_js: str, tmp_path: Path, jails: None) -> None:
+@pytest.mark.parametrize(
+    "text", ["for (;;) {}", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"]
+)
+def test_a_turn_that_never_ends_is_a_broken_program(
+    text: str, node_js: str, tmp_path: Path, jails: None
+) -> None:
     (tmp_path / "main.js").write_text(text)
     (finding,) = run("echo", str(tmp_path / "main.js"), nodes=1, jail=Limits(timeout_s=1.0)).mistakes
     assert "has computed for 1 s without waiting" in finding.sentence
@@ -158,7 +168,8 @@ ECHOES = {
                     .replace("msg_id", "in_reply_to").replaceAll("(\\"type\\": ?\\"\\\\w+)", "$1_ok");
             }
             static void serve() {
-                new java.util.Scanner(System.in).useDelimiter("\\n").forEachRemaining(line -> System.out.println(answer(line)));
+                var lines = new java.util.Scanner(System.in).useDelimiter("\\n");
+                lines.forEachRemaining(line -> System.out.println(answer(line)));
             }
             public static void main(String[] arguments) throws Exception { Thread.sleep(20); START }
         }
@@ -166,7 +177,8 @@ ECHOES = {
     "main.rs": """
         fn serve() {
             for line in std::io::stdin().lines() {
-                let line = line.unwrap().replace("src", "to").replace("dest", "src").replace("\\"to", "\\"dest");
+                let line = line.unwrap().replace("src", "to").replace("dest", "src");
+                let line = line.replace("\\"to", "\\"dest");
                 let line = line.replace("msg_id", "in_reply_to").replace(":\\"init", ":\\"init_ok");
                 println!("{}", line.replace("type\\":\\"echo", "type\\":\\"echo_ok"));
             }
@@ -183,7 +195,11 @@ ECHOES = {
         ("Main.java", "serve();", ""),
         ("Main.java", "new Thread(Main::serve).start();", "java.lang.Thread"),
         ("Main.java", "java.util.concurrent.CompletableFuture.runAsync(Main::serve).join();", "runAsync"),
-        ("Main.java", "java.util.stream.Stream.generate(java.util.Random::new); serve();", "java.util.Random"),
+        (
+            "Main.java",
+            "java.util.stream.Stream.generate(java.util.Random::new); serve();",
+            "java.util.Random",
+        ),
         ("main.rs", "serve()", ""),
         ("main.rs", "std::thread::spawn(serve).join().unwrap()", "threads"),
     ],
@@ -205,4 +221,4 @@ def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Pa
     with compiler_for("Main.java"):
         (finding,) = run("echo", str(tmp_path / "Main.java"), nodes=1).mistakes
     assert "NumberFormatException" in finding.sentence
-    assert finding.sentence.endswith("at Main.main(Main.java:10)")
+    assert finding.sentence.endswith("at Main.main(Main.java:11)")
