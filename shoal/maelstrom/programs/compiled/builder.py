@@ -16,7 +16,7 @@ from shoal.maelstrom.programs.jails import APP, Jails
 from shoal.maelstrom.programs.launcher import NoStart, Start, ending
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import give_to_programs, remove
-from shoal.simulator.kernel.processes import PlainProcess, has_ended
+from shoal.simulator.kernel.processes import ChildProcess, PlainProcess, has_ended
 
 BUILD_S_MAX = 600
 LIMITS = Limits(memory_bytes=2 << 30, processes=512, cpu_s=BUILD_S_MAX)
@@ -73,6 +73,7 @@ class Builder:
     ) -> None:
         """Run a compiler, which needs these paths. Raises BuildError, or NoStart if it ``is_own`` source."""
         environment = environment or {}
+        process: ChildProcess
         with tempfile.TemporaryFile("a+b") as said, open(os.devnull, "rb") as nothing:
             files = (nothing.fileno(), said.fileno(), said.fileno())
             if self._jails is None:
