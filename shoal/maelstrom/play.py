@@ -16,7 +16,7 @@ from shoal.maelstrom.programs.jails import Jails
 from shoal.maelstrom.programs.launcher import execute_plainly
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
-from shoal.maelstrom.programs.turns import TurnLauncher
+from shoal.maelstrom.programs.turns import JAVASCRIPT_SHIM, TurnLauncher
 from shoal.maelstrom.result import (
     IN_CONTAINERS,
     NEARLY_VIRTUAL,
@@ -95,7 +95,12 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
             place = Place(ClockFromZero(), launcher, launcher.command, IN_CONTAINERS, launcher.faults)
             result = await Run(settings, seed, place, watch).play(root)
             return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
-        return await Run(settings, seed, _place(choice, jails), watch).play(root)
+        result = await Run(settings, seed, _place(choice, jails), watch).play(root)
+        if choice.why_real:
+            return msgspec.structs.replace(
+                result, figures={**result.figures, "why real time": choice.why_real}
+            )
+        return result
 
 
 def _place(choice: Choice, jails: Jails | None) -> Place:
@@ -109,5 +114,6 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
         assert jails is not None, "the fork server makes a jail for each of its forks"
         return Place(clock, PythonLauncher(clock, jails), choice.command, VIRTUAL)
     limits = Limits() if jails is None else jails.limits
-    launcher = TurnLauncher(clock, choice.interpreter, execute, limits.timeout_s)
+    shim = ("--require", str(JAVASCRIPT_SHIM)) if choice.language == "javascript" else ()
+    launcher = TurnLauncher(clock, (*choice.prefix, *shim), execute, limits.timeout_s)
     return Place(clock, launcher, choice.command, NEARLY_VIRTUAL if choice.language == "go" else VIRTUAL)
