@@ -13,6 +13,7 @@ from importlib.metadata import version
 from pathlib import Path
 
 from shoal.course.load import FILE, LabFile
+from shoal.course.rules import RULES
 from shoal.course.submissions import STARTERS
 
 SHOAL = Path(__file__).parents[1]
@@ -41,6 +42,8 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
         "shoal.dist-info/METADATA": f"Metadata-Version: 2.1\nName: shoal\nVersion: {version('shoal')}\n",
         f"lab/{file.name}/{FILE}": file.text,
     }
+    if file.rules:
+        texts[f"lab/{file.name}/{RULES}"] = file.rules
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
         for name, text in texts.items():
             member = zipfile.ZipInfo(name)

@@ -83,6 +83,13 @@ def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path:
     } == installed
 
 
+def test_a_lab_takes_its_rules_along(tmp_path: Path) -> None:
+    write_autograder(load(find("18")), (), tmp_path / "grader.zip")
+    with zipfile.ZipFile(tmp_path / "grader.zip") as archive:
+        archive.extractall(tmp_path, [name for name in archive.namelist() if name.startswith("lab/")])
+    assert load(tmp_path / "lab/18-commit").lab(0) == load(find("18")).lab(0)
+
+
 def test_a_download_with_another_checksum_is_not_unpacked(files: dict[str, str], tmp_path: Path) -> None:
     code, said = set_up(files["setup.sh"], tmp_path)
     assert (code, "has a wrong checksum" in said, "\ntar " in said) == (1, True, False)

@@ -156,7 +156,7 @@ def test_a_misspelt_kind_of_mistake_gives_no_free_points() -> None:
         LabFile("mine", text).lab(0)
 
 
-@pytest.mark.parametrize("name", NAMES[:8])
+@pytest.mark.parametrize("name", [*NAMES[:8], *NAMES[18:]])
 def test_no_check_gives_points_for_facts_that_all_students_share(name: str) -> None:
     labs = [load(find(name)).lab(seed) for seed in SEEDS]
     for check in labs[0].checks:

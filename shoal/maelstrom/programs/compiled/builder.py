@@ -27,7 +27,7 @@ NOT_THE_SOURCE = re.compile(
     r"(?im)^(?![\s\d]*\|)(?!\S+:\d+:)\S.*"
     r"(no space left on device|resource temporarily unavailable|out of memory|signal: killed)"
 )
-"""Finds a compiler's complaint about the machine, outside the lines that quote the source."""
+"""Finds a compiler's error about the machine, outside the lines that quote the source."""
 
 
 class BuildError(NoStart):

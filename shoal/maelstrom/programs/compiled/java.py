@@ -97,17 +97,17 @@ def build(builder: Builder, place: Path) -> Choice:
     if not main:
         raise BuildError(f"{program.name} has no class {program.stem}")
     main = main.removesuffix(".class").replace("/", ".")
-    redirected, obstacle = _redirected(classes)
+    redirected, real_only = _redirected(classes)
     jar = place / f"{program.stem}.jar"
     with zipfile.ZipFile(jar, "w") as archive:
-        first = main if obstacle else SHIM_CLASS.replace("/", ".")
+        first = main if real_only else SHIM_CLASS.replace("/", ".")
         archive.writestr("META-INF/MANIFEST.MF", f"Main-Class: {first}\nAdd-Exports: {INTERNALS}\n")
-        for name, content in (classes if obstacle else redirected).items():
+        for name, content in (classes if real_only else redirected).items():
             archive.writestr(name, content)
     jar.chmod(0o644)
-    why_real = obstacle and f"It uses {obstacle}, which has no virtual time."
+    why_real = real_only and f"It uses {real_only}, which has no virtual time."
     options = (f"-Dshoal.main={main}", *(f"-XX:CompileCommand={one}" for one in INTERPRETED), *OPTIONS)
-    return Choice("" if obstacle else "java", str(home / "bin/java"), (str(jar),), options, needed, why_real)
+    return Choice("" if real_only else "java", str(home / "bin/java"), (str(jar),), options, needed, why_real)
 
 
 def _redirected(classes: dict[str, bytes]) -> tuple[dict[str, bytes], str]:

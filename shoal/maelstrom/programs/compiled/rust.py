@@ -58,10 +58,10 @@ def build(builder: Builder, place: Path) -> Choice:
     builder.run([*rustc, f"-Clink-arg={work}/shim.o"], needed)
     binary = (builder.work / "built").read_bytes()
     imported = set(_imports(binary))
-    obstacle = next((what for what, names in REAL_TIME_ONLY.items() if imported.intersection(names)), "")
-    why_real = obstacle and f"It uses {obstacle}, for which Rust has no virtual time."
+    real_only = next((what for what, names in REAL_TIME_ONLY.items() if imported.intersection(names)), "")
+    why_real = real_only and f"It uses {real_only}, for which Rust has no virtual time."
     return Choice(
-        "" if obstacle else "rust", "", (builder.keep("built", place / program.stem),), why_real=why_real
+        "" if real_only else "rust", "", (builder.keep("built", place / program.stem),), why_real=why_real
     )
 
 
