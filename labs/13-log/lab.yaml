@@ -82,6 +82,13 @@ runs:
       - *low
       - {do: wait, for: 2s}
       - *listed
+  commit-that-loses:
+    services: true
+    script:
+      - *sent
+      - {do: ask, nodes: [<<other>>], body: {type: commit_offsets, offsets: {<<key>>: <<low>>}}, background: true}
+      - *commit
+      - *listed
   commit-two-keys:
     services: true
     script:
@@ -116,6 +123,7 @@ checks:
       - {why: A committed offset does not show on all nodes after a crash., run: commit}
       - {why: A committed offset goes backwards. A late commit must not undo a newer one., run: late-commit}
       - {why: "Of two commits at the same moment, the lower one wins. Another node can write between your read and your write.", run: commits-together}
+      - {why: "Of two commits at the same moment, the higher one is confirmed and not kept. A cas that fails has written nothing.", run: commit-that-loses}
       - {why: "Each key needs a committed offset of its own, and a request can name several keys.", run: commit-two-keys}
   - name: No holes
     points: 1

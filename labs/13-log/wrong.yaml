@@ -55,6 +55,10 @@ commits by read and write:
     - ["to=new,", "to=new, value=new,"]
   loses: [Committed offsets]
   says: the lower one wins
+a commit that loses is confirmed:
+  replace: [['if reply["type"] == "error":', 'if reply["type"] == "error" and name != "committed":']]
+  loses: [Committed offsets]
+  says: has written nothing
 a commit forgets the other keys:
   replace: [["return old | {", "return {"]]
   loses: [Committed offsets]

@@ -73,6 +73,50 @@ runs:
       - {do: heal}
       - {do: start, nodes: [<<other>>]}
       - *read-old
+  same-version:
+    rule: one_register
+    script:
+      # A node dies as it hands out a version, and writes again without the node that got it. Answers differ in the
+      # number of messages before that point, so there are several rounds.
+      - &apart {do: partition, nodes: [<<third>>]}
+      - {do: halt, nodes: [<<one>>], skip: 3}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 3}, background: true}
+      - {do: wait, for: 0.2s}
+      - &die {do: kill, nodes: [<<one>>]}
+      - {do: heal}
+      - &away {do: partition, nodes: [<<other>>]}
+      - &back {do: start, nodes: [<<one>>]}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 13}}
+      - {do: heal}
+      - *apart
+      - &two {do: ask, nodes: [<<other>>, <<one>>], body: *get, times: 2}
+      - {do: heal}
+      - *apart
+      - {do: halt, nodes: [<<one>>], skip: 5}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 5}, background: true}
+      - {do: wait, for: 0.2s}
+      - *die
+      - {do: heal}
+      - *away
+      - *back
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 15}}
+      - {do: heal}
+      - *apart
+      - *two
+      - {do: heal}
+      - *apart
+      - {do: halt, nodes: [<<one>>], skip: 6}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 6}, background: true}
+      - {do: wait, for: 0.2s}
+      - *die
+      - {do: heal}
+      - *away
+      - *back
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 16}}
+      - {do: heal}
+      - *apart
+      - *two
+      - {do: heal}
   adversary:
     time_limit: 6s
     rate: 25
@@ -102,4 +146,5 @@ checks:
     conditions:
       - {why: A confirmed value is gone after all nodes have crashed., run: crash}
       - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: last-copy}
+      - {why: A node crashes in a write. Its next write must not get the same version., run: same-version}
       - {why: "Under crashes and a bad network, the answers do not fit one register, or none come in the end.", run: adversary}

@@ -44,8 +44,9 @@ class UniqueIds(Workload):
         if not twice:
             return Judgement((), unjudged(operations, "generate"), figures)
         first, second = twice[0]
+        many = f"{len(twice):,} ids are" if len(twice) > 1 else "1 id is"
         reason = (
-            f"{len(twice):,} ids are given more than once: the first is {short(first.result)}, from "
+            f"{many} given more than once: the first is {short(first.result)}, from "
             f"{first.server} at {moment(first.end)} and from {second.server} at {moment(second.end)}"
         )
         return Judgement((Finding("doubled id", reason, second.end, (first, second)),), figures=figures)
