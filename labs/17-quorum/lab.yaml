@@ -80,39 +80,39 @@ runs:
       # number of messages before that point, so there are several rounds.
       - &apart {do: partition, nodes: [<<third>>]}
       - {do: halt, nodes: [<<one>>], skip: 3}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 3}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>3}, background: true}
       - {do: wait, for: 0.2s}
       - &die {do: kill, nodes: [<<one>>]}
       - {do: heal}
       - &away {do: partition, nodes: [<<other>>]}
       - &back {do: start, nodes: [<<one>>]}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 13}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>13}}
       - {do: heal}
       - *apart
       - &two {do: ask, nodes: [<<other>>, <<one>>], body: *get, times: 2}
       - {do: heal}
       - *apart
       - {do: halt, nodes: [<<one>>], skip: 5}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 5}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>5}, background: true}
       - {do: wait, for: 0.2s}
       - *die
       - {do: heal}
       - *away
       - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 15}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>15}}
       - {do: heal}
       - *apart
       - *two
       - {do: heal}
       - *apart
       - {do: halt, nodes: [<<one>>], skip: 6}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 6}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>6}, background: true}
       - {do: wait, for: 0.2s}
       - *die
       - {do: heal}
       - *away
       - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: 16}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>16}}
       - {do: heal}
       - *apart
       - *two

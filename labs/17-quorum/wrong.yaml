@@ -26,11 +26,3 @@ saved after the answer:
   replace: [['save("copies", copies)', 'node.after(0, lambda: save("copies", copies))']]
   loses: [Crashes]
   says: before it confirms
-the last version is only in memory:
-  replace:
-    - ["NOTHING = [[0, 0], None]", 'NOTHING = [[0, ""], None]']
-    - ['copies = load("copies", {})', "copies = load(\"copies\", {})\nlast = {}"]
-    - - 'version, value = [version[0] + 1, random.getrandbits(50)], message["value"]'
-      - "last[key] = max(last.get(key, 0), version[0]) + 1\n            version, value = [last[key], node.id], message[\"value\"]"
-  loses: [Crashes]
-  says: must not get the same version

@@ -23,6 +23,7 @@ runs:
   own-veto:
     script: [{do: ask, nodes: [<<one>>], body: *veto}, *aborts, *nowhere]
   no-vote:
+    rule: is_answered
     script:
       - {do: partition, nodes: [<<third>>]}
       - {do: duplicate, rate: 1}

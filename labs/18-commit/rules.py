@@ -35,6 +35,14 @@ def says(one):
     return f"{one.server} answers {one.function} with {one.result or 'ok'} at {one.end:.2f} s"
 
 
+def is_answered(history):
+    commits = [one for one in history if one.function == "commit"]
+    assert any(one.outcome is Outcome.OK for one in commits), (
+        "commit gets no answer",
+        *commits,
+    )
+
+
 def atomic(history):
     answers = [one for one in history if one.client != "nemesis" and one.outcome is Outcome.OK]
     begun = {one.argument["txn"]: one.begin for one in history if one.function == "commit"}

@@ -6,6 +6,10 @@ the coordinator does not vote:
   replace: [["node.ids", "node.others"]]
   loses: [All or none]
   says: its own veto
+the timeout does not answer:
+  replace: [['node.after(3, lambda: decide("aborted"))', 'node.after(3, lambda: undecided.discard(txn) or enter(txn, "aborted"))']]
+  loses: [A bad network]
+  says: within 4 s
 no timeout:
   replace: [["node.after(3,", "node.after(300,"]]
   loses: [A bad network]

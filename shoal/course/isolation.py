@@ -36,6 +36,8 @@ STOP_S = 2.0
 """How long to wait for ``stop`` after a judge dies: a signal to the whole grader may reach it first."""
 TIME_LIMITS = 5
 """A judge's timeout for each seed, as a multiple of the job's time limit."""
+SLOW_FILES, SLOW_FACTOR = {"main", "main.go", "Main.java", "main.rs"}, 4
+"""Programs that need a build or may run in real time, and how many times longer their timeout is."""
 JUDGE_FAILED = "the judge has failed"
 
 
@@ -48,6 +50,8 @@ def grade_in_subprocess(job: Job, processor: int | None = None, stop: Event | No
     context = _fork_server()
     ours, theirs = context.Pipe(duplex=False)
     limit_s = TIME_LIMITS * job.time_limit_s * len(job.seeds)
+    if job.files.keys() & SLOW_FILES:
+        limit_s *= SLOW_FACTOR
     with ours, tempfile.TemporaryDirectory(prefix="shoal-") as place:
         with theirs:
             judge = context.Process(target=_judge, args=(job, theirs, place, processor), daemon=True)

@@ -12,7 +12,7 @@ import msgspec
 
 from shoal.course.grade import Outcome, unmet
 from shoal.course.lab import Condition, Lab, LabError, Run
-from shoal.course.rules import requests_of, rule_of
+from shoal.course.rules import RuleError, requests_of, rule_of
 from shoal.judge.values import key_of
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
@@ -29,6 +29,8 @@ from shoal.maelstrom.workloads.workload import Options
 from shoal.report.difference import first_difference
 from shoal.scenario.schema.values import Seconds
 
+STARTS_MAX = 2
+"""A program that breaks this many runs before their first request, and has played no other, cannot start."""
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
     "requests": "clients could send {:.0f} requests",
@@ -158,14 +160,25 @@ class ProgramChecks:
         for number in range(1, lab.runs[condition.run].tries + 1):
             (run, its_seed), key = tried(lab.runs[condition.run], seed, number), (condition.run, seed, number)
             if key not in self._results:
-                self._results[key] = play_run(run, self._choice, its_seed, self._jail)
+                try:
+                    self._results[key] = self._play(run, its_seed)
+                except LabError as error:  # from rules.py, which may fail on this student's answers alone
+                    return Outcome(Verdict(undecided=(str(error),)))
             verdict = _verdict(condition, run, self._results[key])
             replay = f"lab replay {condition.run} --seed {seed}" + f" --try {number}" * (number > 1)
             if verdict.findings:
                 self._play_again(run, self._results[key])
                 return Outcome(verdict, _why(lab, condition, verdict.findings[0]), replay)
             outcomes.append(Outcome(verdict, replay=replay if verdict.undecided else ""))
-        return next((one for one in outcomes if one.verdict), outcomes[0])
+        faulty = [one for one in outcomes if any(isinstance(why, RuleError) for why in one.verdict.undecided)]
+        return [*faulty, *(one for one in outcomes if one.verdict), *outcomes][0]
+
+    def _play(self, run: Run, seed: int) -> Result:
+        """Play a run, unless the program has never got as far as a request. Each hang costs real seconds."""
+        played = list(self._results.values())
+        if len(played) >= STARTS_MAX and all(map(_has_not_started, played)):
+            return played[-1]
+        return play_run(run, self._choice, seed, self._jail)
 
     def _play_again(self, run: Run, result: Result) -> None:
         """Replay the first failed run, to detect a grade that is nondeterministic."""
@@ -173,6 +186,10 @@ class ProgramChecks:
         if self.differs is None and result.run_log and is_cheap:
             again = play_run(run, self._choice, result.seed, self._jail, Watch(run_log=True))
             self.differs = first_difference(result.run_log, again.run_log)
+
+
+def _has_not_started(result: Result) -> bool:
+    return not result.has_requests and any(one.kind == BROKEN for one in result.mistakes)
 
 
 def _by_place(lab: Lab) -> dict[tuple[str, int], Condition]:

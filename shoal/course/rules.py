@@ -19,6 +19,12 @@ from shoal.maelstrom.workloads.own import OwnRequests, Rule
 RULES = "rules.py"
 
 
+class RuleError(str):
+    """The reason for an undecided verdict that is a mistake in the rule. No other try makes up for it."""
+
+    __slots__ = ()
+
+
 def functions_of(source: str, lab: str) -> list[str]:
     """Return the names of the functions that rules.py defines, without running it. Raises LabError."""
     try:
@@ -38,10 +44,11 @@ def rule_of(run: Run) -> Rule | None:
         except Undecided as reason:
             return Verdict(undecided=(str(reason),))
         except Exception as error:  # noqa: BLE001 - it is reported
-            return Verdict(undecided=(_crash(run.rule, error),))
+            return Verdict(undecided=(RuleError(_crash(run.rule, error)),))
         if found is None or isinstance(found, Verdict):
             return Verdict() if found is None else found
-        return Verdict(undecided=(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict",))
+        reason = RuleError(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict")
+        return Verdict(undecided=(reason,))
 
     return judge if run.rule else None
 

@@ -51,6 +51,7 @@ class Clients:
         self._free: list[Seat] = []
         self._freed = asyncio.Event()
         self._seats: list[Seat] = []
+        self._nodes: tuple[str, ...] = ()
 
     def new(self, name: str = "") -> Client:
         """Return a new client. The default names are c0, c1 ..."""
@@ -60,7 +61,7 @@ class Clients:
     def connect(self, nodes: tuple[str, ...], concurrency: int) -> None:
         """Create ``concurrency`` clients, and assign them to the nodes round-robin."""
         self._seats = [Seat(nodes[at % len(nodes)], self.new()) for at in range(concurrency)]
-        self._free = list(self._seats)
+        self._free, self._nodes = list(self._seats), nodes
 
     async def ask(self, workload: Workload, rate: float, until_s: float, scope: TaskScope) -> None:
         """Send ``rate`` requests a second until ``until_s``, then wait for those in flight."""
@@ -86,6 +87,7 @@ class Clients:
     async def ask_last(self, workload: Workload) -> list[str]:
         """Send the final requests, from one client per node. Return the nodes that did not respond."""
         first = {seat.node: seat for seat in reversed(self._seats)}
+        first |= {node: Seat(node, self.new()) for node in self._nodes if node not in first}
         answered = await asyncio.gather(*(self._finish(workload, seat) for seat in first.values()))
         return sorted(node for node, is_answered in zip(first, answered, strict=True) if not is_answered)
 

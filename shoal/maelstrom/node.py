@@ -13,7 +13,16 @@ from dataclasses import dataclass
 
 from shoal.maelstrom.adversary import SAVED
 from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.messages import SHOWN_CHARACTERS, Body, Malformed, Message, parse, shown, written
+from shoal.maelstrom.messages import (
+    SHOWN_CHARACTERS,
+    Body,
+    Malformed,
+    Message,
+    is_client,
+    parse,
+    shown,
+    written,
+)
 from shoal.maelstrom.network import Network
 from shoal.maelstrom.programs.launcher import Launcher, Program, Start
 from shoal.simulator.loop import VirtualLoop
@@ -111,7 +120,9 @@ class Node:
         return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
 
     def _receive(self, message: Message) -> None:
-        if self._held is not None and _type_of(message) != "init":
+        # Services are heard at once: a program may ask them before it answers init.
+        can_wait = message.src in self._network.nodes or is_client(message.src)
+        if self._held is not None and can_wait and _type_of(message) != "init":
             self._held.append(message)
         elif self._program is not None:
             self._received = _type_of(message)

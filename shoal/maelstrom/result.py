@@ -47,6 +47,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The operations and findings of a failed run on virtual time, kept to compare with a replay."""
     replay_differs: str = ""
     """The first difference between a failed run and its replay; "" if there is none."""
+    has_requests: bool = True
+    """Whether the nodes were set up, and a client or the script has sent them a request."""
     operations: tuple[Operation, ...] = ()
     """The history of the workload's clients, if ``Watch.history`` asks for it."""
 
@@ -75,7 +77,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         plain = msgspec.to_builtins(
             msgspec.structs.replace(self, verdict=Verdict(), run_log=(), operations=())
         )
-        del plain["run_log"], plain["operations"]
+        del plain["run_log"], plain["operations"], plain["has_requests"]
         mistakes = [{"kind": one.kind, "sentence": one.sentence, "at_s": one.at} for one in self.mistakes]
         return {**plain, **self.verdict.as_json(), "mistakes": mistakes}
 

@@ -160,6 +160,7 @@ class Run:
                 **judgement.figures,
             },
             faults=tuple(self._changes),
+            has_requests=bool([*self._history, *self._scripted]),
             operations=tuple(self._history) if self._watch.history else (),
             measures={
                 **measures_of(tuple(self._history), self._network.sent_between_nodes),

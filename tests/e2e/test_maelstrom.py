@@ -21,7 +21,7 @@ PROGRAMS = Path(__file__).parents[1] / "shoal/maelstrom/programs"
 def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(
     cluster: Cluster, real: Docker, tshark: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("shoal.maelstrom.play.REST_S", 2.0)
+    monkeypatch.setattr("shoal.maelstrom.run.REST_S", 2.0)
     path = tmp_path / "gossip.pcapng"
     capture = Shoal(cluster.name).capture(path, "all", "udp", "port", "7000")
     line = f"-w broadcast --bin {PROGRAMS}/gossip.py --node-count 3 --time-limit 5 --rate 20 --in-containers"

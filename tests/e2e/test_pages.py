@@ -71,7 +71,7 @@ SEEN = {
         "0 of 1 submissions have all 4 points",
         "Upload autograder.zip",
         "get their grades with 2 of 2 seeds",
-        '"A web server" is ready',
+        '"The largest number" is ready',
     ),
     "docs/tutorial.md": (
         "Address: 10.0.1.2",

@@ -181,7 +181,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     shoal maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10
     shoal maelstrom test -w broadcast --bin ./gossip.js --nemesis partition
     shoal maelstrom test -w unique-ids --bin ./ids.py --nemesis crash --seeds 100
-    shoal maelstrom test -w lin-kv --bin ./kv.py --nemesis crash --shrink --report run.html
+    shoal maelstrom test -w lin-kv --bin ./kv.py --shrink --report run.html
     shoal maelstrom test -w lin-kv --bin ./raft -- --fast
     shoal maelstrom test -w broadcast --bin ./gossip.py --in-containers
 

@@ -18,10 +18,11 @@ from tests.shoal.maelstrom.runs import PROGRAMS
 
 SCENARIO = Path(__file__).parents[3] / "examples" / "partition.yaml"
 MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
+PLAYS_SEEDS = "shoal.cli.maelstrom_runs.Test._worst"
 WITH_SEED = {
     f"sim {SCENARIO}": "shoal.cli.engines.explore",
     "incident run stale-dns": "shoal.simulator.explore.explore",
-    MAELSTROM: "shoal.maelstrom.play.play_many",
+    MAELSTROM: PLAYS_SEEDS,
 }
 """The commands that also have --seed, each with the function that gets its seeds."""
 
@@ -96,8 +97,8 @@ def test_a_bad_range_is_a_usage_error(command: str) -> None:
 
 
 def test_maelstrom_takes_them_as_test_count_and_plays_a_range_of_one() -> None:
-    assert arguments_of("shoal.maelstrom.play.play_many", f"{MAELSTROM} --test-count 4-5")[2] == range(4, 6)
-    assert arguments_of("shoal.maelstrom.play.play", f"{MAELSTROM} --seeds 4-4")[2] == 4
+    assert arguments_of(PLAYS_SEEDS, f"{MAELSTROM} --test-count 4-5")[0] == range(4, 6)
+    assert arguments_of("shoal.cli.maelstrom_runs.play", f"{MAELSTROM} --seeds 4-4")[2] == 4
 
 
 def test_lab_verify_counts_from_0() -> None:

@@ -81,6 +81,45 @@ def test_a_rule_has_three_verdicts(body, state, seen):
     assert (mark.state, seen in mark.seen) == (state, True)
 
 
+OWN = "time_limit: 1s, clients: 1, requests: request, last_requests: last, rule: judge, tries: 2"
+REQUESTS = (
+    "def request(rng, history): return {'type': 'largest'}\ndef last(history): return [request(0, 0)]\n"
+)
+
+
+def test_a_try_that_passes_does_not_hide_a_mistake_in_the_rule():
+    rules = f"{REQUESTS}left = [1]\ndef judge(history): left.pop()"
+    assert mark_of(TEMPLATE, OWN, rules=rules).state == "not checked"
+
+
+def test_a_mistake_in_the_requests_leaves_one_check_undecided():
+    mark = mark_of(
+        TEMPLATE, OWN, rules=REQUESTS.replace("[request(0, 0)]", "[][0]") + "def judge(history): 0"
+    )
+    assert (mark.state, "last in the lab's rules.py has raised IndexError" in mark.seen) == (
+        "not checked",
+        True,
+    )
+
+
+def test_the_last_requests_reach_nodes_without_a_client():
+    rules = f"{REQUESTS}def judge(history): assert len({{one.server for one in history}}) == 3"
+    assert mark_of(TEMPLATE, OWN, rules=rules).state == "passed"
+
+
+def test_a_program_can_ask_a_service_before_it_answers_init():
+    asks = """import json
+init = json.loads(input())
+me, body = init["dest"], {"type": "read", "key": 1, "msg_id": 1}
+print(json.dumps({"src": me, "dest": "lin-kv", "body": body}), flush=True)
+input()
+body = {"type": "init_ok", "in_reply_to": init["body"]["msg_id"]}
+print(json.dumps({"src": me, "dest": init["src"], "body": body}), flush=True)
+from node import"""
+    run = "services: true, script: [{do: wait, for: 1s}]"
+    assert mark_of(TEMPLATE, run, ("from node import", asks)).state == "passed"
+
+
 @pytest.mark.parametrize(
     ("run", "error"),
     [

@@ -71,7 +71,8 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
         {"ada": files | {"main.py": files["main.py"].replace(b'message["echo"]', by_heart.encode())}},
     )
     assert grade(tmp_path, "9")["grades"]["ada"]["points"] == 5
-    assert grade(tmp_path, "9", "--seed", "1", "--seed", "2")["grades"]["ada"]["points"] == 0
+    marks = grade(tmp_path, "9", "--seed", "1", "--seed", "2")["grades"]["ada"]["marks"]
+    assert [mark["name"] for mark in marks if mark["state"] != "passed"] == ["Echo"]
 
 
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])

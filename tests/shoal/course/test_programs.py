@@ -95,7 +95,7 @@ def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
                 nodes = sorted(node for node in getattr(step, "nodes", ()) if node[1:].isdigit())
                 chosen = [nodes] if nodes else []
                 fields = getattr(step, "body", {}) | getattr(step, "answer", {})
-                chosen += [fields[key] for key in data & fields.keys()]
+                chosen += [fields[key] for key in data & fields.keys() if fields[key] is not None]
                 found |= {f"{name}, step {number + 1}: {one}" for one in chosen}
         return found
 

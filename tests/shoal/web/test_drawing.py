@@ -197,7 +197,7 @@ def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) ->
     sh("shoal lab start 10-broadcast; cd lab-10-broadcast; shoal lab replay long-cut || test -s replay.html")
     with opened((sh.folder / "lab-10-broadcast/replay.html").as_uri()) as page:
         expect(headline(page)).to_contain_text("refuses topology")
-        expect(host(page, "n5")).to_be_visible()
+        expect(host(page, "n3")).to_be_visible()
         page.get_by_role("button", name=re.compile("^lan ")).click()
         details(page).get_by_role("button", name="topology").first.click()
         expect(details(page)).to_contain_text("→")

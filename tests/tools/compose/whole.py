@@ -106,7 +106,7 @@ def lacks_nothing(project: Project) -> str:
     """The doctor misses only what needs systemd, FUSE or a compiler. Containers have several users."""
     said = inside(project, "shoal doctor")
     troubles = [line for line in said.splitlines() if re.search(r"\b(warning|missing)\b", line)]
-    known = re.compile(r"limits|fuse|guest kernel .* needs more tools")
+    known = re.compile(r"limits|fuse|guest kernel .* needs more tools|(Go|Java|Rust) source needs")
     project.expect(all(map(known.search, troubles)), "the doctor is content", said)
     shows(project, inside(project, "docker run --rm --user 999 alpine id -u"), r"\A999\n\Z")
     version = re.findall(r"etcd Version: (\d+)\.(\d+)\.(\d+)", inside(project, "etcd --version"))[0]

@@ -9,7 +9,7 @@ public class Main {
 
     public static void main(String[] arguments) {
         node.on("init", message -> {
-            List<Integer> numbers = IntStream.range(0, 200).boxed().collect(Collectors.toList());
+            List<Integer> numbers = IntStream.range(0, 200).map(n -> 2 * n).boxed().collect(Collectors.toList());
             Set<Integer> set = Set.copyOf(numbers);
             Collections.shuffle(numbers);
             node.send("c1", "drawn", "values", List.of(
