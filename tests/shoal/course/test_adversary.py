@@ -82,9 +82,7 @@ def test_a_rule_has_three_verdicts(body, state, seen):
 
 
 OWN = "time_limit: 1s, clients: 1, requests: request, last_requests: last, rule: judge, tries: 2"
-REQUESTS = (
-    "def request(rng, history): return {'type': 'largest'}\ndef last(history): return [request(0, 0)]\n"
-)
+REQUESTS = "def request(*_): return {'type': 'largest'}\ndef last(history): return [request()]\n"
 
 
 def test_a_try_that_passes_does_not_hide_a_mistake_in_the_rule():
@@ -93,13 +91,9 @@ def test_a_try_that_passes_does_not_hide_a_mistake_in_the_rule():
 
 
 def test_a_mistake_in_the_requests_leaves_one_check_undecided():
-    mark = mark_of(
-        TEMPLATE, OWN, rules=REQUESTS.replace("[request(0, 0)]", "[][0]") + "def judge(history): 0"
-    )
-    assert (mark.state, "last in the lab's rules.py has raised IndexError" in mark.seen) == (
-        "not checked",
-        True,
-    )
+    mark = mark_of(TEMPLATE, OWN, rules=REQUESTS.replace("[request()]", "[][0]") + "def judge(history): 0")
+    assert mark.state == "not checked"
+    assert "last in the lab's rules.py has raised IndexError" in mark.seen
 
 
 def test_the_last_requests_reach_nodes_without_a_client():
