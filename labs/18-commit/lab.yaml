@@ -75,7 +75,7 @@ checks:
     points: 3
     after: [All or none]
     conditions:
-      - {why: A coordinator lacks a vote and does not abort within 4 s. Each node's vote counts once., run: no-vote}
+      - {why: A coordinator lacks a vote and does not abort within 4 s. It must tell its client. Each node's vote counts once., run: no-vote}
       - {why: "With lost and late messages, nodes differ or stay prepared. A decision must be sent again, and is final.", run: network}
       - {why: Nodes differ after a long partition. A prepared node must never decide by itself., run: long-cuts}
   - name: Crashes

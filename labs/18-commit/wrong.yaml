@@ -9,7 +9,7 @@ the coordinator does not vote:
 the timeout does not answer:
   replace: [['node.after(3, lambda: decide("aborted"))', 'node.after(3, lambda: undecided.discard(txn) or enter(txn, "aborted"))']]
   loses: [A bad network]
-  says: within 4 s
+  says: must tell its client
 no timeout:
   replace: [["node.after(3,", "node.after(300,"]]
   loses: [A bad network]

@@ -47,8 +47,8 @@ def rule_of(run: Run) -> Rule | None:
             return Verdict(undecided=(RuleError(_crash(run.rule, error)),))
         if found is None or isinstance(found, Verdict):
             return Verdict() if found is None else found
-        reason = RuleError(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict")
-        return Verdict(undecided=(reason,))
+        misuse = RuleError(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict")
+        return Verdict(undecided=(misuse,))
 
     return judge if run.rule else None
 
