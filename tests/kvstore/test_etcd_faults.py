@@ -130,7 +130,10 @@ async def test_a_change_that_was_sent_and_not_answered_is_unknown(
         await store.renew(lease)
     resume(etcd)
     # Nobody may rely on what became of them, only on the store being whole.
-    item = await store.get("a")
+    try:
+        item = await store.get("a")
+    except StoreUnavailable:  # the pause has outlasted a keepalive ping, which closes the old connection
+        item = await store.get("a")
     assert item is None or item.value == b"late"
 
 
