@@ -21,6 +21,7 @@ from typing import NotRequired, TypedDict
 from shoal.linux import syscalls
 
 from . import interfaces as devices
+from . import offloads
 from .mirrors import DeviceSpec, Mirrors
 from .nftables import Nftables
 
@@ -193,6 +194,8 @@ class Networks:
                     devices.ip(gone, "-force")
             if lines:
                 devices.ip(lines)
+            for each in new:
+                offloads.turn_off_unreadable(each)
             # The outer ends are still down, so no interface has made itself a link-local address yet.
             devices.apply_settings(
                 {f"ipv6/conf/{each}/disable_ipv6": "1" for each in new if each not in with_ipv6}

@@ -16,6 +16,7 @@ from scapy.layers.l2 import Ether
 from scapy.packet import Packet
 
 from shoal.node.datapath.drops import Drop
+from shoal.node.edge.keeper.offloads import unreadable
 from shoal.node.edge.veth.wire import Wires
 from shoal.node.wire.super_frame import cut
 from tests.support.veth import Container, Containers, outer_end
@@ -36,8 +37,8 @@ while piece := connection.recv(65_536):
 print(data == {DATA})
 """
 SEND = f"""
-import socket
-with socket.create_connection(("{TWO}", 80)) as connection:
+import socket, sys
+with socket.create_connection((sys.argv[1], 80)) as connection:
     connection.sendall({DATA})
 """
 SEND_DATAGRAMS = f"""
@@ -119,12 +120,12 @@ def rebuilt(frame: bytes) -> bytes:
     return bytes(packet)
 
 
-async def carry_a_stream(pair: Pair) -> None:
+async def carry_a_stream(pair: Pair, address: str = TWO) -> None:
     """Send a megabyte from the first container to the second."""
     receiver = pair.two.start(sys.executable, "-c", RECEIVE)
     assert receiver.stdout is not None
     assert await asyncio.to_thread(receiver.stdout.readline) == "ready\n"
-    assert await output(pair.one, sys.executable, "-c", SEND) == ""
+    assert await output(pair.one, sys.executable, "-c", SEND, address) == ""
     assert await asyncio.to_thread(receiver.communicate) == ("True\n", None)
 
 
@@ -166,6 +167,24 @@ async def test_datagrams_that_a_program_sends_together_are_frames_of_their_own(p
     assert [len(Ether(frame)[UDP].payload) for frame in datagrams] == [1000, 1000, 500]
     assert b"".join(bytes(Ether(frame)[UDP].payload) for frame in datagrams) == bytes(range(250)) * 10
     assert all(frame == rebuilt(frame) for frame in datagrams)
+
+
+async def test_a_stream_arrives_through_a_tunnel_of_the_containers(pair: Pair) -> None:
+    for container, other, inner in ((pair.one, TWO, "10.77.0.2"), (pair.two, ONE, "10.77.0.3")):
+        tunnel = f"ip link add vx type vxlan id 7 remote {other} dstport 8472 dev eth0"
+        script = f"{tunnel}; ip address add {inner}/24 dev vx; ip link set vx up"
+        assert await output(container, "sh", "-ec", script) == ""
+    stream = asyncio.create_task(carry_a_stream(pair, "10.77.0.3"))
+    await until(lambda: stream.done() or pair.drops)
+    assert not pair.drops
+    await stream
+
+
+@pytest.mark.parametrize(
+    ("release", "is_off"), [("5.15.0-91", True), ("6.1.0-37-amd64", True), ("6.12.9", False)]
+)
+def test_old_kernels_segment_udp_themselves(release: str, is_off: bool) -> None:
+    assert ("tx-udp-segmentation" in unreadable(release)) == is_off
 
 
 async def test_what_an_interface_refuses_is_counted_and_goes_to_nobody_else(pair: Pair) -> None:
