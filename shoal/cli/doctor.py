@@ -177,10 +177,13 @@ def _direct_traffic() -> Finding:
         reason = fast_path.try_out(Path(folder))
     if not reason:
         return Finding("ok", "containers use the kernel fast path, except during captures and faults")
+    reason = reason.strip().partition("\n")[0]  # nft goes on with the rule, and marks a place in it
     if "libnftables" in reason:
         reason = f"nftables is not installed: {install_command('nftables')}"
     elif System.current().is_wsl:
         reason = f"Microsoft's kernel for WSL 2 lacks CONFIG_NFT_FWD_NETDEV ({reason})"
+    elif "Could not process rule" in reason:
+        reason = f"it needs a kernel with CONFIG_NF_TABLES_NETDEV and CONFIG_NFT_FWD_NETDEV ({reason})"
     return Finding(
         "warning", f"there is no kernel fast path, so traffic between containers is slower: {reason}"
     )

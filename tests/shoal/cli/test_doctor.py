@@ -92,7 +92,8 @@ def test_the_remedy_is_that_of_the_distribution(machine, monkeypatch):
     [
         ("libnftables.so.1: cannot open shared object file", True, "sudo apt install nftables"),
         ("Error: Could not process rule", True, "WSL 2 lacks CONFIG_NFT_FWD_NETDEV (Error: Could not"),
-        ("Error: Could not process rule", False, "slower: Error: Could not process rule"),
+        ("Error: Could not process rule", False, "CONFIG_NF_TABLES_NETDEV and CONFIG_NFT_FWD_NETDEV (Err"),
+        ("Error: Could not process rule: no\ntable netdev a {\n      ^^^^^^\n", False, "process rule: no)"),
     ],
 )
 def test_it_says_why_traffic_is_slow(monkeypatch, reason, is_wsl, words):
