@@ -23,7 +23,14 @@ from .shapes import CONFIG, HOST_CONFIG, Shape, kept
 RESTART_POLICIES = ("no", "always", "on-failure", "unless-stopped")
 PORTS_MAX = SIZE_MAX = 65_535
 
-KEPT_WHEN_EMPTY = {"MemorySwap": -1, "CpuShares": -1, "ShmSize": -1, "MaskedPaths": [], "ReadonlyPaths": []}
+KEPT_WHEN_EMPTY = {
+    "MemorySwap": -1,
+    "CpuShares": -1,
+    "ShmSize": -1,
+    "PidsLimit": -1,
+    "MaskedPaths": [],
+    "ReadonlyPaths": [],
+}
 """HostConfig values that are in UNSET but meaningful for their field, so they are kept."""
 PROTOCOLS = ("tcp", "udp", "sctp")
 

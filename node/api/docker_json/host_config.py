@@ -118,6 +118,7 @@ def host_config(container: ContainerRecord) -> dict[str, Any]:
     return {
         **HOST_CONFIG_DEFAULTS,
         **spec.host_config,
+        **({"PidsLimit": None} if spec.host_config.get("PidsLimit", 0) < 0 else {}),
         "Runtime": spec.host_config.get("Runtime") or container.runtime,
         "NetworkMode": main_network(container),
         "Links": [f"/{link.name}:/{container.name}/{link.alias}" for link in container.links] or None,

@@ -69,15 +69,21 @@ def group_limits(host_config: Mapping[str, Any], machine: Machine) -> dict[str, 
         cpu |= {"period": CPU_PERIOD_US, "quota": cpus * CPU_PERIOD_US // 10**9}
     limits = {"memory": given(limit="Memory", swap="MemorySwap", reservation="MemoryReservation"), "cpu": cpu}
     if "pids" in machine.controllers:
-        limits["pids"] = {"limit": host_config.get("PidsLimit") or PROCESSES_MAX}
+        limits["pids"] = {"limit": _processes_max(host_config)}
     return {kind: numbers for kind, numbers in limits.items() if numbers}
+
+
+def _processes_max(host_config: Mapping[str, Any]) -> int:
+    """Return how many processes a container may have; -1 for no limit, which `docker update` stores as 0."""
+    limit: int = host_config.get("PidsLimit", PROCESSES_MAX)
+    return limit if limit > 0 else -1
 
 
 def process_limit(host_config: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
     """Return a hook that enforces `--pids-limit` by pid_max, if there is no pids cgroup controller."""
-    if "pids" in machine.controllers or "pids" not in machine.limits:
+    if "pids" in machine.controllers or "pids" not in machine.limits or _processes_max(host_config) < 0:
         return {}
-    highest = RESERVED_PIDS + (host_config.get("PidsLimit") or PROCESSES_MAX)
+    highest = RESERVED_PIDS + _processes_max(host_config)
     command = f"read -r state; echo {highest} >{SETTINGS}/kernel/pid_max"  # hooks get the state on stdin
     return {"createContainer": [{"path": "/bin/sh", "args": ["sh", "-c", command]}]}
 

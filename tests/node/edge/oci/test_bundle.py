@@ -7,6 +7,8 @@ from typing import Any
 
 import pytest
 
+from shoal.node.api.fields import Fields
+from shoal.node.api.parse_container import container_spec
 from shoal.node.edge.oci.confinement import allowed, confinement
 from shoal.node.edge.oci.machine import Machine
 from shoal.node.edge.oci.settings import (
@@ -138,6 +140,16 @@ def test_control_groups_limit_what_they_can() -> None:
         "pids": {"limit": 7},
     }
     assert process_limit(left.host_config, machine) == {}
+
+
+def test_pids_limit_minus_one_lifts_the_default_limit() -> None:
+    machine = Machine(controllers=("pids",))
+    created = container_spec(Fields({"Image": "alpine", "HostConfig": {"PidsLimit": -1}}))
+    assert group_limits({}, machine) == {"pids": {"limit": 2048}}
+    for host_config in (created.host_config, {"PidsLimit": 0}):  # `docker update` stores 0
+        assert group_limits(host_config, machine) == {"pids": {"limit": -1}}
+        assert process_limit(host_config, USERS) == {}
+    assert supported(created, OLD)[1] == []
 
 
 def test_processes_are_limited_by_their_numbers_or_for_all_containers_together() -> None:
