@@ -49,6 +49,8 @@ class ContainerInstance:
     """Callbacks that run when the health status changes."""
     private_files: Sequence[PrivateFile] = ()
     """Secrets and configs of its service, while the program needs them."""
+    cpu_s: float = 0.0
+    """The most CPU time that `docker stats` has shown for this run."""
     stdin_closed: bool = False
     """A client closed the input before the program started."""
 

@@ -131,10 +131,14 @@ class Programs:
             for one in interfaces
             if one.link != "loopback"
         )
-        rows = await instance.task.processes()
+        task, ended_s = instance.task, instance.task.ended_cpu_s
+        rows = await task.processes()
+        if instance.task is task:  # the sum can fall: a parent that ignores SIGCHLD inherits no CPU time
+            cpu_s = ended_s + sum(row.cpu_s + row.children_cpu_s for row in rows)
+            instance.cpu_s = max(instance.cpu_s, cpu_s)
         return Usage(
             processes=len(rows),
             traffic=traffic,
-            cpu_s=sum(row.cpu_s + row.children_cpu_s for row in rows),
+            cpu_s=instance.cpu_s,
             memory_bytes=sum(row.resident_bytes - row.shared_bytes for row in rows),
         )

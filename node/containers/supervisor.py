@@ -14,9 +14,11 @@ node that restarts knows the state of its containers (moby: daemon/start.go, mon
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from ..errors import NodeError, Unavailable
 from ..interfaces import Clock
@@ -115,8 +117,21 @@ class ContainerSupervisor:
             sandbox=running.sandbox,
             console=instance.console,
             pid_namespace_of=self._instances.joined_task(container),
+            on_oom_kill=partial(self._note_oom_kill, container, instance),
         )
         return await self._instances.runtimes.of(container).start(program)
+
+    def _note_oom_kill(self, container: ContainerRecord, instance: ContainerInstance) -> None:
+        """Report that the OOM killer has killed a process of a container that runs on."""
+
+        async def note() -> None:
+            async with instance.lock:
+                if instance.running:
+                    with contextlib.suppress(Unavailable):  # the exit records it again
+                        await self._records.change_state(container.id, out_of_memory=True)
+                    self.emit(self._records.find(container.id), "oom")
+
+        self._tasks.start(note(), f"OOM kill in {container.name}")
 
     async def _undo_start(
         self, container: ContainerRecord, instance: ContainerInstance, error: Exception
@@ -178,13 +193,14 @@ class ContainerSupervisor:
         """Handle the program's exit: remove the sandbox, record the exit, and apply the restart policy."""
         instance.task = None
         instance.starting.clear()
-        instance.stdin_closed = False
+        instance.stdin_closed, instance.cpu_s = False, 0.0
         running, instance.running_sandbox = instance.running_sandbox, None
         if running is not None:
             await self._sandboxes.remove(running)
         current = self._records.get(container.id)
         if current is None:
             return
+        is_new_oom = out_of_memory and not current.state.out_of_memory
         again = should_restart(current, exit_code) and not self._shutting_down
         current = await self._exit_records.write(
             current,
@@ -199,7 +215,7 @@ class ContainerSupervisor:
         if ran_s >= BACKOFF_RESET_S:
             instance.restarts_in_a_row = 0
         self._volumes.emit(current, "unmount")
-        if out_of_memory:
+        if is_new_oom:
             self.emit(current, "oom")
         self.emit(current, "die", execDuration=str(int(ran_s)), exitCode=str(exit_code))
         instance.console.end()

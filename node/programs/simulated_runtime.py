@@ -48,6 +48,7 @@ class SimulatedTask:
     """Controls one running program. ``bug`` receives exceptions that the program should not raise."""
 
     out_of_memory = False
+    ended_cpu_s = 0.0
 
     userland: Userland
     process: Process

@@ -136,6 +136,8 @@ class ProgramSpec:
     files: ContainerFiles
     sandbox: Sandbox
     console: Console
+    on_oom_kill: Callable[[], None] = lambda: None
+    """Called when the OOM killer has killed a process, and the main program runs on."""
     pid_namespace_of: Task | None
     """The task of another container whose PID namespace it joins; None for a namespace of its own."""
 
@@ -158,6 +160,10 @@ class Task(Protocol):
     @property
     def out_of_memory(self) -> bool:
         """Whether the OOM killer killed a process of the container; valid after ``wait``."""
+
+    @property
+    def ended_cpu_s(self) -> float:
+        """The CPU time of the programs that ``exec`` has started, and that have ended."""
 
     async def wait(self) -> int:
         """Wait until the program exits, and return its exit code."""

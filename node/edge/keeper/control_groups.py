@@ -21,6 +21,8 @@ PLACE = "/sys/fs/cgroup"
 UNIT = "shoal-keeper-"
 STARTER_S = 1.0
 """How long to wait for crun, which started the keeper, to leave the cgroup: it blocks the controllers."""
+OOM_POLL_S = 0.5
+"""How often the keeper looks for OOM kills in running containers."""
 CONTROLLERS = ("cpu", "cpuset", "io", "memory", "pids")
 
 
@@ -58,10 +60,10 @@ def available() -> list[str]:
     return _read(f"{PLACE}/cgroup.subtree_control").split()
 
 
-def was_full(name: str) -> bool:
-    """Whether the OOM killer has killed a process of this container."""
+def oom_kills(name: str) -> int:
+    """Return how many processes of this container the OOM killer has killed."""
     counts = dict(line.split() for line in _read(f"{PLACE}/{name}/memory.events").splitlines())
-    return counts.get("oom_kill", "0") != "0"
+    return int(counts.get("oom_kill", 0))
 
 
 def remove(name: str) -> bool:

@@ -12,12 +12,13 @@ import os
 import select
 import signal
 import socket
+import time
 from collections.abc import Sequence
 from typing import Any
 
 from shoal.linux import syscalls
 
-from . import files, messages, namespaces
+from . import control_groups, files, messages, namespaces
 from .disk.requests import DiskRequests
 from .layer_requests import LayerRequests
 from .mounts import MountRequests
@@ -62,8 +63,13 @@ class Keeper:
         poll = select.poll()
         poll.register(self._connection, select.POLLIN)
         poll.register(woken, select.POLLIN)
+        has_memory, next_look = "memory" in control_groups.available(), 0.0
         while True:
-            for ready, _ in poll.poll():
+            if has_memory and time.monotonic() >= next_look:
+                self._programs.reap()  # a main program that was killed is reported by its end
+                self._programs.report_oom_kills()
+                next_look = time.monotonic() + control_groups.OOM_POLL_S
+            for ready, _ in poll.poll(control_groups.OOM_POLL_S * 1000 if has_memory else None):
                 if ready == woken:
                     if signal.SIGCONT in os.read(woken, 4096):
                         self._programs.wake()

@@ -55,8 +55,9 @@ class Programs:
         self._starting: dict[int, Start] = {}
         self._running: dict[int, str] = {}
         self._working: dict[int, tuple[int, Reply[Any]]] = {}
-        self._ended: dict[int, int] = {}
-        """Exit codes of processes that exited before crun had reported their PID."""
+        self._ended: dict[int, tuple[int, float]] = {}
+        """Exit codes and CPU times of processes that exited before crun had reported their PID."""
+        self._oom_kills: dict[str, int] = {}
         self._paused: set[int] = set()
         self._left_groups: set[str] = set()
         """Cgroups of exited containers, still to be removed: their last processes may take a moment."""
@@ -121,7 +122,7 @@ class Programs:
     def _reap(self) -> None:
         while True:
             try:
-                process, status = os.waitpid(-1, os.WNOHANG)
+                process, status, used = os.wait4(-1, os.WNOHANG)
             except ChildProcessError:
                 return
             if not process:
@@ -137,9 +138,9 @@ class Programs:
             elif (start := self._starting.pop(process, None)) is not None:
                 self._started(start, code)
             elif (name := self._running.pop(process, None)) is not None:
-                self._notify_end(name, code)
+                self._notify_end(name, code, used.ru_utime + used.ru_stime)
             else:
-                self._ended[process] = code
+                self._ended[process] = code, used.ru_utime + used.ru_stime
                 while len(self._ended) > UNKNOWN_EXITS_MAX:
                     del self._ended[next(iter(self._ended))]
 
@@ -172,13 +173,26 @@ class Programs:
         os.unlink(f"{base}.pid")
         start.reply.send(process, terminal)
         if process in self._ended:
-            self._notify_end(start.name, self._ended.pop(process))
+            self._notify_end(start.name, *self._ended.pop(process))
         else:
             self._running[process] = start.name
 
-    def _notify_end(self, name: str, code: int) -> None:
-        full = control_groups.was_full(name)
-        self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full})
+    def _notify_end(self, name: str, code: int, cpu_s: float) -> None:
+        if name in self._oom_kills:  # the end itself reports only a container's first kill
+            self._report_oom_kill(name)
+            del self._oom_kills[name]
+        full = control_groups.oom_kills(name) > 0
+        self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full, "cpu_s": cpu_s})
+
+    def report_oom_kills(self) -> None:
+        """Send the event "oom" for each running container in which the OOM killer has struck anew."""
+        for name in self._running.values():
+            self._report_oom_kill(name)
+
+    def _report_oom_kill(self, name: str) -> None:
+        if (kills := control_groups.oom_kills(name)) > self._oom_kills.get(name, 0):
+            self._oom_kills[name] = kills
+            self._notify({"event": "oom", "name": name})
 
     def limit(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
         """Change the limits of a running container; ``resources`` are as in its config.json."""
@@ -317,6 +331,17 @@ def described(process: int) -> dict[str, Any] | None:
         "shared_bytes": shared * page,
         "command": command or f"[{name}]",
     }
+
+
+def listed(process: int) -> list[dict[str, Any]]:
+    """Return the rows of a container's processes. A zombie's CPU time counts among its parent's children."""
+    rows = {each: row for each in members(process) if (row := described(each)) is not None}
+    for each in processes():
+        # A zombie has no namespaces any more, so it is no member.
+        is_zombie = each not in rows and not os.path.exists(f"/proc/{each}/ns/mnt")
+        if is_zombie and (row := described(each)) is not None and row["parent"] in rows:
+            rows[row["parent"]]["children_cpu_s"] += row["cpu_s"] + row["children_cpu_s"]
+    return list(rows.values())
 
 
 def handles(process: int, number: int) -> bool:

@@ -17,7 +17,7 @@ from .interfaces import open_packet_sockets
 from .messages import Reply
 from .mirrors import DeviceSpec
 from .networks import InterfaceSpec, Networks
-from .programs import Programs, described, end_left, handles, members
+from .programs import Programs, end_left, handles, listed
 
 
 class NetworkRequests:
@@ -209,5 +209,4 @@ class ProgramRequests:
 
     def processes(self, reply: Reply[list[dict[str, Any]]], pid: int) -> None:
         """List the processes of a container."""
-        rows = [described(each) for each in members(pid)]
-        reply.send([row for row in rows if row is not None])
+        reply.send(listed(pid))

@@ -45,6 +45,7 @@ class End(NamedTuple):
     code: int
     out_of_memory: bool = False
     """Whether the OOM killer has killed a process of its container."""
+    cpu_s: float = 0.0
 
 
 class KeeperClient:
@@ -53,6 +54,8 @@ class KeeperClient:
     def __init__(self, connection: socket.socket, remedy: str) -> None:
         self.remedy = remedy
         """The command that would give containers more users than root; "" if they have them."""
+        self.oom_listeners: dict[str, Callable[[], None]] = {}
+        """By container: called after an OOM kill that it survives."""
         self.crash_listeners: list[Callable[[], None]] = []
         """Called if the keeper exits without a call of ``close``."""
         self.wires: Wires | None = None
@@ -161,10 +164,13 @@ class KeeperClient:
             for listener in self.crash_listeners:
                 listener()
             return
+        if message.get("event") == "oom":
+            self.oom_listeners.get(message["name"], lambda: None)()
+            return
         if "event" in message:
             future = self._ended.get(message["name"])
             if future is not None and not future.done():
-                future.set_result(End(message["code"], message["out_of_memory"]))
+                future.set_result(End(message["code"], message["out_of_memory"], message["cpu_s"]))
             return
         waiting = self._waiting.get(message.pop("number"))
         if waiting is not None and not waiting.done():

@@ -188,6 +188,7 @@ class CrunRuntime:
 
         def clean_up(_: object = None) -> None:
             files.process = 0
+            keeper.oom_listeners.pop(name, None)
             if self.host_files is not None:
                 self.host_files.close(directory)
             with contextlib.suppress(KeeperError):  # then there is nothing left to clean up
@@ -204,6 +205,7 @@ class CrunRuntime:
             raise
         task = KernelTask(keeper, name, directory, config["process"], prepared.user)
         task.ended.add_done_callback(clean_up)
+        keeper.oom_listeners[name] = program.on_oom_kill
         await task.run(
             ProgramRequests.run,
             program.console,

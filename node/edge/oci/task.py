@@ -29,7 +29,7 @@ from ...runtime.users import User
 from ...tasks import start_task
 from ..keeper.messages import P, Reply, Request
 from ..keeper.requests import FileRequests, ProgramRequests
-from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
+from ..keeper_client.connection import ANSWER_S, End, KeeperClient, KeeperError
 from .bundle import capability_sets, merged, user_ids
 from .confinement import allowed
 from .machine import Machine
@@ -56,6 +56,7 @@ class KernelTask:
         self.user = user
         self.paused = False
         self.out_of_memory = False
+        self.ended_cpu_s = 0.0
         self.pid = 0
         self._keeper = keeper
         self._name = name
@@ -121,7 +122,7 @@ class KernelTask:
         self._copying = [start_task(copy_output(*output), "output of a container") for output in outputs]
 
     async def wait(self) -> int:
-        code, self.out_of_memory = await asyncio.shield(self.ended)
+        code, self.out_of_memory, _ = await asyncio.shield(self.ended)
         if self._copying:
             await timeouts.wait(self._copying, OUTPUT_S)
             for copying in self._copying:
@@ -206,6 +207,11 @@ class KernelTask:
             )
         finally:
             os.close(described)
+
+        def count(ended: asyncio.Future[End]) -> None:
+            self.ended_cpu_s += 0.0 if ended.cancelled() else ended.result().cpu_s
+
+        task.ended.add_done_callback(count)
         return task
 
     async def processes(self) -> list[ProcessRow]:

@@ -11,6 +11,7 @@ from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.output import LogSpec
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
+from shoal.node.runtime.runtime import ProgramSpec
 from shoal.simulator.world import World
 from tests.node.containers.test_names_and_ends import told
 from tests.node.containers.test_run_options import ask, created, read, running
@@ -88,6 +89,29 @@ def test_inspect_and_events_say_that_memory_was_full(monkeypatch: pytest.MonkeyP
         assert len(told(world, "oom")) == 1
         await ask(world, "POST", "/containers/c1/start")
         assert not (await ask(world, "GET", "/containers/c1/json"))["State"]["OOMKilled"]
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_an_oom_kill_shows_while_the_container_runs_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    started: list[ProgramSpec] = []
+    start = SimulatedRuntime.start
+
+    async def remember(runtime: SimulatedRuntime, program: ProgramSpec) -> SimulatedTask:
+        started.append(program)
+        return await start(runtime, program)
+
+    monkeypatch.setattr(SimulatedRuntime, "start", remember)
+
+    async def scenario(world: World) -> None:
+        await running(world, "c1")
+        started[0].on_oom_kill()
+        await world.clock.sleep(1)
+        state = (await ask(world, "GET", "/containers/c1/json"))["State"]
+        assert (state["Status"], state["OOMKilled"], len(told(world, "oom"))) == ("running", True, 1)
+        monkeypatch.setattr(SimulatedTask, "out_of_memory", True)
+        await ask(world, "POST", "/containers/c1/kill")
+        assert len(told(world, "oom")) == 1, "the exit does not report the same kill again"
 
     play(scenario, nodes=1, swarm=False)
 

@@ -3,18 +3,34 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from shoal.node.edge.keeper import control_groups
+from shoal.node.edge.keeper import control_groups, programs
 
 
 def test_a_program_killed_for_memory_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(control_groups, "PLACE", str(tmp_path))
     events = tmp_path / "web" / "memory.events"
     events.parent.mkdir()
-    assert not control_groups.was_full("web"), "memory has no limit here"
+    assert not control_groups.oom_kills("web"), "memory has no limit here"
     events.write_text("low 0\nhigh 0\nmax 31\noom 1\noom_kill 0\noom_group_kill 0\n")
-    assert not control_groups.was_full("web"), "a program got no more memory, and went on"
+    assert not control_groups.oom_kills("web"), "a program got no more memory, and went on"
     events.write_text("low 0\nhigh 0\nmax 31\noom 1\noom_kill 1\noom_group_kill 0\n")
-    assert control_groups.was_full("web")
+    assert control_groups.oom_kills("web") == 1
+
+
+def test_each_kill_in_a_running_container_is_reported_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(control_groups, "PLACE", str(tmp_path))
+    events = tmp_path / "web" / "memory.events"
+    events.parent.mkdir()
+    sent: list[dict[str, Any]] = []
+    keeper = programs.Programs(sent.append)
+    monkeypatch.setattr(keeper, "_running", {7: "web"})
+    for kills, reported in ((0, 0), (1, 1), (1, 1), (2, 2)):
+        events.write_text(f"oom_kill {kills}\n")
+        keeper.report_oom_kills()
+        assert sent == [{"event": "oom", "name": "web"}] * reported
