@@ -23,8 +23,8 @@ HEAD = """\
 
 This page defines every key and step; other keys are errors. [Scenarios](scenarios.md) shows how to use them.
 
-A *time* is a number with its unit: `250ms`, `10s`, `2m`, `1h`. A *map* has names of your choice as its keys.
-An optional key without a default is empty or unset.
+A *time* is a number with its unit: `500us`, `250ms`, `10s`, `2m`, `1h`.
+A *map* has names of your choice as its keys. An optional key without a default is empty or unset.
 
 ## Top level
 """

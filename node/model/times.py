@@ -11,12 +11,12 @@ NANOSECONDS = 1_000_000_000
 """Nanoseconds in a second."""
 NEVER = "0001-01-01T00:00:00Z"
 """How the engine writes a time that is not set."""
-DURATION_PATTERN = r"(-?\d+(?:\.\d+)?)(ms|s|m|h)"
+DURATION_PATTERN = r"(-?\d+(?:\.\d+)?)(us|ms|s|m|h)"
 """For JSON schemas: what parse_duration accepts by default."""
 
 _UNITS_NS = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 _GO_PART = re.compile(rf"(\d{{1,12}}(?:\.\d{{1,12}})?)({'|'.join(_UNITS_NS)})")
-_UNITS_S = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86_400.0}
+_UNITS_S = {"us": 1e-6, "ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86_400.0}
 _DURATION = re.compile(r"(-?\d+(?:\.\d+)?)([a-z]*)")
 
 
@@ -54,7 +54,7 @@ def parse_go_duration(text: str) -> int | None:
     return round(sum(float(number) * _UNITS_NS[unit] for number, unit in _GO_PART.findall(text)))
 
 
-def parse_duration(value: object, units: Collection[str] = ("ms", "s", "m", "h")) -> float:
+def parse_duration(value: object, units: Collection[str] = ("us", "ms", "s", "m", "h")) -> float:
     """Return a number with one unit, such as "250ms" or "-1.5h", in seconds. Raises ValueError.
 
     ``units`` may also contain "d" for days, and "" for a bare number of seconds.

@@ -39,7 +39,7 @@ class Amount(click.ParamType[float]):
 
 
 def _seconds(text: str) -> float:
-    value = parse_duration(text, ("", "ms", "s", "m", "h"))
+    value = parse_duration(text, ("", "us", "ms", "s", "m", "h"))
     if value < 0:
         raise ValueError
     return value

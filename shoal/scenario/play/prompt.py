@@ -52,7 +52,7 @@ class Prompt:
 
     async def _sleep(self, arguments: list[str]) -> str:
         try:
-            seconds = parse_duration(arguments[0], ("", "ms", "s", "m", "h"))
+            seconds = parse_duration(arguments[0], ("", "us", "ms", "s", "m", "h"))
         except (IndexError, ValueError):
             seconds = math.nan
         if not 0 <= seconds < math.inf:

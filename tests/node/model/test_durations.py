@@ -16,13 +16,15 @@ def test_go_durations(text: str, nanoseconds: int | None) -> None:
     assert parse_go_duration(text) == nanoseconds
 
 
-@pytest.mark.parametrize(("text", "seconds"), [("250ms", 0.25), ("0.1m", 6), ("-1.5h", -5400), ("7s", 7)])
+@pytest.mark.parametrize(
+    ("text", "seconds"), [("250us", 0.00025), ("250ms", 0.25), ("0.1m", 6), ("-1.5h", -5400), ("7s", 7)]
+)
 def test_own_durations(text: str, seconds: float) -> None:
     assert parse_duration(text) == seconds
     assert re.fullmatch(DURATION_PATTERN, text)
 
 
-@pytest.mark.parametrize("value", ["5", 5, "1d", "1m30s", "1us", ".5s", ""])
+@pytest.mark.parametrize("value", ["5", 5, "1d", "1m30s", "1ns", ".5s", ""])
 def test_the_parser_and_the_schema_refuse_the_same(value: object) -> None:
     with pytest.raises(ValueError, match="write a number and a unit"):
         parse_duration(value)
