@@ -5,15 +5,20 @@ from __future__ import annotations
 from .. import errors
 from ..drivers.options import parse_bool
 from ..model.address import parse_cidr
+from ..model.facts import API_VERSION
 from ..model.network import EndpointSpec, NetworkSpec, Subnet
 from .fields import Fields
 
+ENABLE_IPV4_SINCE = (1, 48)
+"""In requests of older clients, the engine ignores the field EnableIPv4."""
 
-def network_spec(body: Fields) -> NetworkSpec:
+
+def network_spec(body: Fields, version: tuple[int, int] = API_VERSION) -> NetworkSpec:
     """Read the body of POST /networks/create. Raises InvalidParameter."""
     ipam = body.object("IPAM")
     options = body.mapping("Options")
-    enable_ipv4 = _enabled(body, "EnableIPv4", options, "com.docker.network.enable_ipv4", default=True)
+    newer = body if version >= ENABLE_IPV4_SINCE else Fields({})
+    enable_ipv4 = _enabled(newer, "EnableIPv4", options, "com.docker.network.enable_ipv4", default=True)
     enable_ipv6 = _enabled(body, "EnableIPv6", options, "com.docker.network.enable_ipv6", default=False)
     subnets = [_subnet(fields) for fields in ipam.objects("Config")]
     return NetworkSpec(

@@ -248,6 +248,7 @@ class Containers:
         """Stop a container if it runs, and start it."""
         container, instance = self._instances.find(term)
         instance.restarts_asked += 1
+        instance.restart_over.clear()
         try:
             with contextlib.suppress(NotModified):
                 await self.stop(container.id, timeout_s=timeout_s, signal=signal)
@@ -259,6 +260,7 @@ class Containers:
             raise kind(f"Cannot restart container {term}: {error}") from None
         finally:
             instance.restarts_asked -= 1
+            instance.restart_over.set()
         self._supervisor.emit(container, "restart")
 
     async def update(

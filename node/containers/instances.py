@@ -36,6 +36,8 @@ class ContainerInstance:
     restarts_in_a_row: int = 0
     restart: asyncio.Task[None] | None = None
     """The pending restart under its restart policy, which is waiting out the back-off."""
+    resuming: asyncio.Task[None] | None = None
+    """The first attempt to start it with its node."""
     waiting: dict[asyncio.Future[Ended], WaitCondition] = field(default_factory=dict)
     starting: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when a start has succeeded or failed: clients that attached before the start wait for it."""
@@ -43,6 +45,8 @@ class ContainerInstance:
     """Whether a removal is in progress; other changes are then refused."""
     restarts_asked: int = 0
     """How many `docker restart` are in progress. An exit then does not remove a `--rm` container."""
+    restart_over: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set when one of them has succeeded or failed."""
     health: Health | None = None
     """The result of its health check; None without one."""
     health_listeners: list[Callable[[], None]] = field(default_factory=list)

@@ -66,6 +66,7 @@ async def restore_containers(
         if starts_with_node(current):
             current = await records.change_state(current.id, status="restarting")
             supervisor.restart_later(current, instance, with_node=True)
+            instance.resuming = instance.restart
         elif current.spec.auto_remove and current.state.status != "created":
             await supervisor.remove(current, instance)
     instances.restored.set()

@@ -68,6 +68,22 @@ class Programs:
             instance.notify(Ended(container.state.exit_code, container.state.error), "not-running")
         return future
 
+    async def restarted(self, term: str) -> ContainerRecord:
+        """Find a container. Between the exit and the start of a `docker restart`, wait for the start.
+
+        Compose inspects a container at the event "die", to tell a restart from an end. Also wait for a
+        start with the node: an engine answers no request before that.
+        """
+        container, instance = self._instances.find(term)
+        if instance.resuming is not None and not instance.resuming.done():
+            await asyncio.wait([instance.resuming])
+            container = self._instances.find(container.id)[0]
+        if instance.restarts_asked:
+            if not instance.running:
+                await instance.restart_over.wait()
+            container, _ = await self._instances.find_settled(container.id)
+        return container
+
     def attach(self, term: str, spec: AttachSpec) -> Terminal:
         """Attach a client to a container's main program, which need not have started yet."""
         container, instance = self._instances.find(term)

@@ -28,6 +28,8 @@ LIMITS = {
     "PidsLimit": "pids",
 }
 """The GET /info fields that report support for a resource limit, and the limit for each."""
+FIREWALL, FIREWALL_SINCE = {"FirewallBackend": {"Driver": "iptables"}}, (1, 49)
+"""The backend whose rules node/drivers/firewall.py emulates, and the first API version that shows it."""
 PLATFORM = "Shoal (simulated Docker host)"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 """Maps the kernel's architecture names to Go's (GOARCH)."""

@@ -8,6 +8,8 @@ from ... import errors
 from ...errors import Conflict, InvalidParameter, NotFound, NotModified
 from ...interfaces import Clock
 from ...model import times
+from ...model.ids import short
+from ...model.network import PREDEFINED_NAMES
 from ...runtime.signals import number_of
 from .. import filters as by
 from .. import select, select_containers
@@ -22,6 +24,8 @@ from ..select_containers import CONTAINER_FILTERS, ListOptions
 from ..shapes import RESOURCES, kept
 from .networks import prune_until
 
+DNS_NAMES_APART_SINCE = (1, 45)
+"""Older clients find a container's short id and hostname among its aliases."""
 PORTS_STAY_INSIDE = "ports that a container publishes are open to emulated hosts and containers alone"
 
 
@@ -62,11 +66,17 @@ class ContainerRoutes:
         raise errors.NotImplemented(NO_BUILDKIT)
 
     @route("GET", "/containers/{name}/json")
-    async def inspect(self, _request: Request, name: str) -> Answer:
+    async def inspect(self, request: Request, name: str) -> Answer:
         """Return all data of one container."""
-        shown = self._inspector.of(self._containers.find(name))
+        shown = self._inspector.of(await self._backend.programs.restarted(name))
         execs = self._backend.execs.unfinished(shown.container.id) if shown.running else ()
-        return json_response(container_json.inspected(shown, execs))
+        shape = container_json.inspected(shown, execs)
+        if request.version < DNS_NAMES_APART_SINCE:
+            for network, settings in shape["NetworkSettings"]["Networks"].items():
+                if network not in PREDEFINED_NAMES:
+                    own = short(shown.container.id), shape["Config"]["Hostname"]
+                    settings["Aliases"] = list(dict.fromkeys((*(settings["Aliases"] or ()), *own)))
+        return json_response(shape)
 
     @route("POST", "/containers/create")
     async def create(self, request: Request) -> Answer:

@@ -54,7 +54,7 @@ class NetworkRoutes:
     @route("POST", "/networks/create")
     async def create(self, request: Request) -> Answer:
         """Create a network. Return its id and a warning."""
-        spec = network_spec(request.fields())
+        spec = network_spec(request.fields(), request.version)
         identity, warning = await self._networks.create(spec)
         return json_response({"Id": identity, "Warning": warning}, 201)
 

@@ -50,7 +50,7 @@ class SystemRoutes:
         return json_response(system_json.version(self._backend.system.facts()))
 
     @route("GET", "/info")
-    async def info(self, _request: Request) -> Answer:
+    async def info(self, request: Request) -> Answer:
         """Return the data of `docker info`."""
         backend = self._backend
         changing = {
@@ -58,6 +58,7 @@ class SystemRoutes:
             "NEventsListener": backend.events.listeners,
             "SystemTime": rfc3339(self._clock.wall()),
             "Swarm": swarm_json.swarm_of_info(backend.swarm.facts()),
+            **(system_json.FIREWALL if request.version >= system_json.FIREWALL_SINCE else {}),
         }
         return json_response(system_json.info(backend.system.facts(), backend.containers.list(), changing))
 

@@ -255,6 +255,9 @@ class MemoryPrograms:
             future.add_done_callback(lambda done: life.waiting.pop(done, None))
         return future
 
+    async def restarted(self, term: str) -> ContainerRecord:
+        return self._find(term)[0]
+
     def attach(self, term: str, spec: AttachSpec) -> MemoryTerminal:
         container, life = self._find(term)
         self._node.emit(container, "attach")

@@ -24,6 +24,7 @@ NEWER = {
     "GwPriority": "1.48",
     "DNSNames": "1.44",
     "CDISpecDirs": "1.46",
+    "FirewallBackend": "1.49",
     "Metadata": "an image's, not recorded",
 }
 """Keys that engines of API 1.41 did not have, with the version that brought them."""

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 
 import pytest
 
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec, Ended, RestartPolicy
+from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
+from shoal.node.runtime.runtime import ProgramSpec
 from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, start
+from tests.node.containers.test_run_options import ask, running
+from tests.shoal.simulator.play import overlay, play, run, start
 
 BACKOFF_S = 0.1
 
@@ -40,6 +44,57 @@ def test_who_waits_hears_of_the_first_end_though_the_container_starts_again() ->
         assert shown(world, "loop") == [("restarting", 0, 1)]
         await world.clock.sleep(2 * BACKOFF_S)
         assert shown(world, "loop") == [("running", 0, 1)]
+
+    play(scenario, nodes=1, swarm=False)
+
+
+@pytest.mark.parametrize("start_fails", [False, True])
+def test_inspect_at_the_exit_of_a_restart_waits_for_the_start(
+    start_fails: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Compose takes "exited" for the end of its service."""
+
+    async def scenario(world: World) -> None:
+        start = SimulatedRuntime.start
+
+        async def slowly(runtime: SimulatedRuntime, program: ProgramSpec) -> SimulatedTask:
+            await world.clock.sleep(5)
+            if start_fails:
+                raise Failed("no start")
+            return await start(runtime, program)
+
+        await runs(world, "app", "sleep", "1000", policy="no")
+        monkeypatch.setattr(SimulatedRuntime, "start", slowly)
+        restart = asyncio.ensure_future(world.request("node-1", "POST", "/containers/app/restart?t=0"))
+        await world.agent("node-1").programs.wait("app", "next-exit")
+        answer = await world.request("node-1", "GET", "/containers/app/json")
+        assert json.loads(answer.body)["State"]["Running"] is not start_fails
+        assert (await restart).status == (500 if start_fails else 204)
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_ports_and_mac_addresses_return_with_the_node() -> None:
+    async def scenario(world: World) -> None:
+        mac, named = "02:42:ac:11:00:42", {"com.docker.network.bridge.name": "mine"}
+        await ask(world, "POST", "/networks/create", {"Name": "mine", "Options": named})
+        endpoints = {"EndpointsConfig": {"mine": {"MacAddress": mac}}}
+        await running(world, "fixed", HostConfig={"NetworkMode": "mine"}, NetworkingConfig=endpoints)
+        await ask(world, "POST", "/containers/fixed/stop?t=0")
+        host = {"PortBindings": {"80/tcp": []}, "RestartPolicy": {"Name": "unless-stopped"}}
+        await running(world, "web", "nginx", HostConfig=host)
+        await world.stop("node-1")
+        await world.start("node-1")
+        await ask(world, "POST", "/containers/fixed/start")
+        fixed, web = [
+            (await ask(world, "GET", f"/containers/{name}/json"))["NetworkSettings"]
+            for name in ("fixed", "web")
+        ]
+        assert fixed["Networks"]["mine"]["MacAddress"] == mac
+        ipv4, _ = web["Ports"]["80/tcp"]
+        assert (
+            await run(world, "node-1", "bridge", "wget", "-qO-", f"172.17.0.1:{ipv4['HostPort']}")
+        ).code == 0
 
     play(scenario, nodes=1, swarm=False)
 
