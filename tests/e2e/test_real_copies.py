@@ -85,3 +85,23 @@ def test_archive_mode_gives_the_files_to_the_user_of_the_container(real: Docker)
     assert real("node-1", "cp", "-a", __file__, "own:/tmp/f").code == 0
     expected = real("node-1", "run", "--rm", "--user", "nobody", "alpine", "id", "-u").out
     assert real("node-1", "start", "-a", "own").out == expected
+
+
+def test_folders_that_an_archive_does_not_list_get_mode_755(real: Docker) -> None:
+    entry = tarfile.TarInfo("new/dir/key")
+    entry.mode = 0o666
+    real(
+        "node-1",
+        "create",
+        "--name",
+        "parents",
+        "alpine",
+        "stat",
+        "-c",
+        "%a",
+        "/new",
+        "/new/dir",
+        "/new/dir/key",
+    )
+    assert real("node-1", "cp", "-", "parents:/", stdin=entry.tobuf() + bytes(1024)).code == 0
+    assert real("node-1", "start", "-a", "parents").out.split() == ["755", "755", "666"]
