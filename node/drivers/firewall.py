@@ -43,7 +43,7 @@ class BridgeRules:
     snat_address: bytes | None = None
     """Source address for masqueraded traffic; None means the host's own address."""
     trusted: tuple[str, ...] = ()
-    """Host interfaces from which containers may be reached directly."""
+    """Host interfaces from which published ports may be reached at the container's own address."""
 
 
 class Firewall:
@@ -69,7 +69,7 @@ class Firewall:
         self._for_containers: dict[tuple[int, int], None] = {}
         """Published ports that the host's own containers reach by DNAT instead of through docker-proxy."""
         self._direct: Counter[tuple[int, End]] = Counter()
-        """Container ports that are reachable directly, without NAT, and how often each is published."""
+        """How often each container port is published. Routed and trusted packets reach it without NAT."""
         self._port_failpoint = port_failpoint
         self._tracking_failpoint = tracking_failpoint
         self.translator = Translator(self._find_published, self._is_taken)
@@ -100,6 +100,8 @@ class Firewall:
         """
         key = PROTOCOLS[protocol], host[1]
         self._published.setdefault(key, {})[host[0]] = serving
+        if len(host[0]) == len(serving[0]):
+            self.let_through(protocol, serving)
         if for_containers:
             self._for_containers[key] = None
 
@@ -110,6 +112,8 @@ class Firewall:
         """
         key = PROTOCOLS[protocol], host[1]
         serving = self._published[key].pop(host[0])
+        if len(host[0]) == len(serving[0]):
+            self.stop_letting_through(protocol, serving)
         if len(host[0]) == 4:  # services have no IPv6
             self._for_containers.pop(key, None)
         if not self._published[key]:
@@ -118,12 +122,15 @@ class Firewall:
             self.translator.forget(serving[0])
 
     def let_through(self, protocol: str, serving: End) -> None:
-        """Allow packets from outside to this port of a container (gateway mode routed)."""
+        """Allow packets from outside to this port of a container, if its bridge is routed or trusts them."""
         self._direct[PROTOCOLS[protocol], serving] += 1
 
     def stop_letting_through(self, protocol: str, serving: End) -> None:
         """Undo let_through."""
-        self._direct -= Counter([(PROTOCOLS[protocol], serving)])
+        key = PROTOCOLS[protocol], serving
+        self._direct[key] -= 1
+        if self._direct[key] <= 0:
+            del self._direct[key]
 
     def admit(self, packet: Packet, now: float) -> Rejection | None:
         """Return why an incoming packet is rejected, or None to accept it.
@@ -171,7 +178,10 @@ class Firewall:
             return None if is_open else Drop.ISOLATED_NETWORKS
         if (inside is not None and inside.internal) or (outside is not None and outside.internal):
             return Drop.INTERNAL_NETWORK
-        if outside is None or crossing.is_published or crossing.in_interface in outside.trusted:
+        if outside is None or crossing.is_published:
+            return None
+        is_icmp = crossing.packet.protocol == ipv4.PROTOCOL_ICMP
+        if crossing.in_interface in outside.trusted and not is_icmp and self._serves(crossing):
             return None
         if outside.mode == NAT_UNPROTECTED or (outside.mode == ROUTED and self._serves(crossing)):
             return None

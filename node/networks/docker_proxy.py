@@ -16,7 +16,7 @@ import errno
 
 from ..interfaces import Clock, Conversation
 from ..model.address import parse_ip
-from ..stack.relay import join
+from ..stack.relay import join, relay
 from ..stack.sandbox import Sandbox
 from ..stack.sockets import TextAddress, UdpSocket
 from ..stack.streams import TcpStream
@@ -34,9 +34,22 @@ UDP_IDLE_S = 90.0
 
 
 class TcpProxy:
-    """Relays TCP connections from a host port to a container. Raises OSError (EADDRINUSE, EADDRNOTAVAIL)."""
+    """Relays TCP connections from a host port to a container. Raises OSError (EADDRINUSE, EADDRNOTAVAIL).
 
-    def __init__(self, host: Sandbox, listen: TextAddress, serving: TextAddress, tasks: TaskScope) -> None:
+    If one side resets, the other sees a normal close. A service's port has no docker-proxy in the engine, so
+    it needs ``passes_resets``.
+    """
+
+    def __init__(
+        self,
+        host: Sandbox,
+        listen: TextAddress,
+        serving: TextAddress,
+        tasks: TaskScope,
+        *,
+        passes_resets: bool = False,
+    ) -> None:
+        self._passes_resets = passes_resets
         self._sandbox = host.share("docker-proxy")
         self._serving = serving
         self._tasks = tasks
@@ -51,7 +64,8 @@ class TcpProxy:
 
     async def connect(self) -> Conversation:
         """Connect to the container on behalf of a client on the real machine. Raises OSError."""
-        return await _connect_for(None, self._sandbox, self._serving)
+        server = await _connect_for(None, self._sandbox, self._serving)
+        return server if self._passes_resets else WithoutResets(server)
 
     async def _accept(self) -> None:
         while True:
@@ -75,7 +89,11 @@ class TcpProxy:
         except OSError:
             client.close()
             return
-        await join(client, server)
+        if self._passes_resets:
+            await join(client, server)
+            return
+        with contextlib.closing(client), contextlib.closing(server), contextlib.suppress(OSError):
+            await relay(WithoutResets(client), WithoutResets(server))
 
     def close(self) -> None:
         """Release the port, and close all connections."""
@@ -83,6 +101,33 @@ class TcpProxy:
         for task in list(self._clients):
             task.cancel()
         self._sandbox.close()
+
+
+class WithoutResets:
+    """A TCP connection whose failure reads as EOF, with the Conversation interface (node/interfaces.py)."""
+
+    def __init__(self, stream: TcpStream) -> None:
+        self._stream = stream
+
+    async def read(self) -> bytes:
+        """Wait for the next bytes; empty at the end."""
+        try:
+            return await self._stream.read()
+        except OSError:
+            return b""
+
+    async def write(self, data: bytes) -> None:
+        """Send bytes. Raises OSError."""
+        await self._stream.write(data)
+
+    def finish(self) -> None:
+        """Half-close the connection, unless it has failed."""
+        with contextlib.suppress(OSError):
+            self._stream.finish()
+
+    def close(self) -> None:
+        """Close the connection."""
+        self._stream.close()
 
 
 async def _connect_for(client: TcpStream | None, host: Sandbox, serving: TextAddress) -> TcpStream:
@@ -111,6 +156,10 @@ def _flow(protocol: int, source: TextAddress, destination: TextAddress) -> Flow:
     return Flow(protocol, _end(source), _end(destination))
 
 
+UdpClient = tuple[TextAddress, str]
+"""A client's address, and the host's address that it has asked: the answer must come from there."""
+
+
 class UdpProxy:
     """Relays datagrams from a host port to a container, one socket per client. Raises OSError EADDRINUSE."""
 
@@ -121,8 +170,8 @@ class UdpProxy:
         self._serving = serving
         self._tasks = tasks
         self._clock = clock
-        self._clients: dict[TextAddress, tuple[UdpSocket, asyncio.Task[None]]] = {}
-        self._heard: dict[TextAddress, float] = {}
+        self._clients: dict[UdpClient, tuple[UdpSocket, asyncio.Task[None]]] = {}
+        self._heard: dict[UdpClient, float] = {}
         self._socket = self._sandbox.udp_socket()
         try:
             self._socket.bind(*listen)
@@ -140,32 +189,34 @@ class UdpProxy:
 
     async def _take(self) -> None:
         while True:
-            data, client = await self._socket.receive()
+            data, sender = await self._socket.receive()
+            client = sender, self._socket.asked
             if client not in self._clients:
                 if len(self._clients) >= CLIENTS_MAX:
                     continue
                 towards = self._sandbox.udp_socket()
                 towards.connect(*self._serving)
                 self._record(client, towards)
-                task = self._tasks.start(self._answer(towards, client), f"proxy for {client[0]}/udp")
+                task = self._tasks.start(self._answer(towards, client), f"proxy for {sender[0]}/udp")
                 self._clients[client] = towards, task
             self._heard[client] = self._clock.now()
             with contextlib.suppress(OSError):  # an ICMP error for an earlier datagram
                 self._clients[client][0].send(data)
 
-    def _record(self, client: TextAddress, towards: UdpSocket) -> None:
-        came = _flow(PROTOCOL_UDP, client, self._socket.local)
+    def _record(self, client: UdpClient, towards: UdpSocket) -> None:
+        came = _flow(PROTOCOL_UDP, client[0], self._socket.local)
         goes, relays = _flow(PROTOCOL_UDP, towards.local, self._serving), self._sandbox.stack.rules.relays
         relays.add(goes, came, lambda: towards.is_open)
         relays.add(came.reversed, goes.reversed, lambda: towards.is_open)
 
-    async def _answer(self, towards: UdpSocket, client: TextAddress) -> None:
+    async def _answer(self, towards: UdpSocket, client: UdpClient) -> None:
         while True:
             try:
                 data, _ = await towards.receive()
-                self._socket.send(data, client)
             except ConnectionRefusedError:
                 continue  # nothing listens in the container; the engine's proxy ignores this, too
+            with contextlib.suppress(OSError):  # the address or the route has gone with its bridge
+                self._socket.send(data, client[0], source=client[1])
 
     async def _forget_idle(self) -> None:
         while True:

@@ -222,7 +222,13 @@ class PortMapper:
 
     def _proxy(self, port: HostPort, target: TextAddress) -> Proxy:
         if port.protocol == "tcp":
-            return TcpProxy(self._machine.host, (port.address, port.number), target, self._tasks)
+            return TcpProxy(
+                self._machine.host,
+                (port.address, port.number),
+                target,
+                self._tasks,
+                passes_resets=bool(port.service),
+            )
         return UdpProxy(self._machine.host, (port.address, port.number), target, self._tasks, self._clock)
 
     # -- outside the emulated hosts ---------------------------------------------------------------

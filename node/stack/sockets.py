@@ -136,6 +136,11 @@ class UdpSocket(Socket):
         address, udp_port = self._binding.remote
         return format_ip(address), udp_port
 
+    @property
+    def asked(self) -> str:
+        """The own address to which the datagram received last was sent; "" for a broadcast."""
+        return format_ip(self._binding.asked) if self._binding.asked else ""
+
     def bind(self, address: str, udp_port: int) -> None:
         """Bind to a UDP port, 0 for a free one. Raises OSError EADDRINUSE, EADDRNOTAVAIL, EINVAL."""
         self._check_open()
@@ -148,14 +153,18 @@ class UdpSocket(Socket):
         self._check_open()
         self._udp.connect(self._binding, (parse_ip(address), udp_port))
 
-    def send(self, data: bytes, to: TextAddress | None = None, ttl: int = ipv4.TTL_DEFAULT) -> None:
-        """Send a datagram with a TTL of ``ttl``.
+    def send(
+        self, data: bytes, to: TextAddress | None = None, ttl: int = ipv4.TTL_DEFAULT, source: str = ""
+    ) -> None:
+        """Send a datagram with a TTL of ``ttl``, from the own address ``source`` if one is given.
 
         Raises EMSGSIZE, ENETUNREACH, EDESTADDRREQ, or a pending ICMP error.
         """
         self._check_open()
         remote = None if to is None else (parse_ip(to[0]), to[1])
-        self._udp.send(self._binding, data, remote, self._namespace.clock.now(), ttl)
+        self._udp.send(
+            self._binding, data, remote, self._namespace.clock.now(), ttl, parse_ip(source) if source else b""
+        )
         self._namespace.arm()
 
     @property

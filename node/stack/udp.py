@@ -59,7 +59,13 @@ class Udp:
         binding.remote = remote
 
     def send(
-        self, binding: UdpBinding, data: bytes, to: Address | None, now: float, ttl: int = ipv4.TTL_DEFAULT
+        self,
+        binding: UdpBinding,
+        data: bytes,
+        to: Address | None,
+        now: float,
+        ttl: int = ipv4.TTL_DEFAULT,
+        source: bytes = b"",
     ) -> None:
         """Send a datagram. Raises OSError EDESTADDRREQ, EMSGSIZE, ENETUNREACH, or a pending ICMP error."""
         if binding.error:
@@ -74,7 +80,7 @@ class Udp:
             raise os_error(errno.EMSGSIZE)
         if binding.local[1] == 0:
             self._table.bind(binding, (bytes(len(remote[0])), 0))
-        path = self._output.path_to(remote[0], _given(binding, remote[0]))
+        path = self._output.path_to(remote[0], source or _given(binding, remote[0]))
         datagram = udp.Datagram(binding.local[1], remote[1], data).emit(path.source, remote[0])
         packet = Packet(
             path.source,
@@ -99,7 +105,7 @@ class Udp:
             return
         local = (packet.destination, datagram.destination_port)
         sender = (packet.source, datagram.source_port)
-        if self._own.is_group(packet.destination):
+        if is_group := self._own.is_group(packet.destination):
             listeners = self._table.find_all(local, sender)
         else:
             listener = self._table.find(local, sender)
@@ -108,7 +114,7 @@ class Udp:
             self._counters.drop(Drop.NO_LISTENER)
             self._icmp.refuse(packet, icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, now)
         for listener in listeners:
-            if not listener.put(datagram.payload, sender):
+            if not listener.put(datagram.payload, sender, b"" if is_group else packet.destination):
                 self._counters.drop(Drop.SOCKET_QUEUE_FULL)
 
     def refused(self, quotation: QuotedPacket, error: icmp.Error, source: bytes, now: float) -> None:

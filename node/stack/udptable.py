@@ -54,18 +54,20 @@ class UdpBinding:
     """Port 0 means that it is not bound yet."""
     remote: Address | None = None
     """The only address that it exchanges datagrams with, if connected."""
-    inbox: deque[tuple[bytes, Address]] = field(default_factory=deque)
+    inbox: deque[tuple[bytes, Address, bytes]] = field(default_factory=deque)
+    asked: bytes = b""
+    """The own address to which the datagram taken last was sent (IP_PKTINFO); empty for a broadcast."""
     inbox_bytes: int = 0
     is_hidden: bool = False
     """Whether programs may bind the port too; they get no datagrams for this exact address."""
     error: int = 0
     """The errno of an error that a router or the remote end has reported; 0 for none."""
 
-    def put(self, data: bytes, sender: Address) -> bool:
+    def put(self, data: bytes, sender: Address, asked: bytes = b"") -> bool:
         """Add a datagram; return False if the inbox is full."""
         if len(self.inbox) >= INBOX_MAX_DATAGRAMS or self.inbox_bytes + len(data) > INBOX_MAX_BYTES:
             return False
-        self.inbox.append((data, sender))
+        self.inbox.append((data, sender, asked))
         self.inbox_bytes += len(data)
         self.notify()
         return True
@@ -77,7 +79,7 @@ class UdpBinding:
             raise os_error(number)
         if not self.inbox:
             return None
-        data, sender = self.inbox.popleft()
+        data, sender, self.asked = self.inbox.popleft()
         self.inbox_bytes -= len(data)
         return data, sender
 

@@ -1,0 +1,70 @@
+"""What clients see behind docker-proxy, and on the ways around it."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from shoal.node.model.network import NetworkSpec, Subnet
+from shoal.simulator import loop
+from shoal.simulator.world import World
+from tests.node.networks.test_port_mapper import LAN_1, ask, publish, sandbox, serving
+from tests.node.stack.cable import serve_udp
+from tests.shoal.simulator.play import play, reaches, settle, start
+
+
+def test_a_neighbour_is_answered_from_the_address_that_it_has_asked() -> None:
+    async def scenario(world: World) -> None:
+        await publish(world, "dns", {"53/udp": (("", "5353"),)})
+        server = serve_udp(sandbox(world, "node-1", "dns"), "0.0.0.0", 53, lambda data, _: data)
+        await start(world, "node-1", "beside", "bridge")
+        asking = sandbox(world, "node-1", "beside").udp_socket()
+        for address in (LAN_1, "172.17.0.1", LAN_1):
+            asking.send(b"hello", (address, 5353))
+            assert await asking.receive() == (b"hello", (address, 5353))
+        server.close()
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_a_reset_is_a_normal_close_behind_the_proxy_only() -> None:
+    async def scenario(world: World) -> None:
+        await publish(world, "web", {"80/tcp": (("", "8080"),)})
+        listener = sandbox(world, "node-1", "web").listen_tcp("0.0.0.0", 80)
+
+        async def read(node: str, address: str) -> bytes:
+            client = await world.agent(node).host.connect_tcp(address, 8080)
+            accepted = await listener.accept()
+            await asyncio.sleep(1)
+            accepted.abort()
+            return await client.read()
+
+        assert await read("node-1", "127.0.0.1") == b""
+        with pytest.raises(ConnectionResetError):
+            await read("node-2", LAN_1)
+
+    play(scenario, nodes=2, swarm=False)
+
+
+@pytest.mark.parametrize(("trusted", "answer"), [("eth0", "192.168.65.3"), ("eth1", "nothing")])
+def test_a_trusted_interface_reaches_only_published_ports_directly(trusted: str, answer: str) -> None:
+    async def main() -> None:
+        async with World(1, 2, swarm=False, settings={"lan_routes": {"10.61.0.0/24": LAN_1}}) as world:
+            await settle(world)
+            options = {"com.docker.network.bridge.trusted_host_interfaces": trusted}
+            subnets = (Subnet(subnet="10.61.0.0/24"),)
+            spec = NetworkSpec(name="net", driver="bridge", subnets=subnets, options=options)
+            await world.agent("node-1").controller.create(spec)
+            await publish(world, "web", {"80/tcp": (("", "8080"),)}, network="net")
+            await start(world, "node-2", "far", "host")
+            web, far = sandbox(world, "node-1", "web"), world.agent("node-2").host
+            async with serving(web), serving(web, 81):
+                assert [await ask(far, "10.61.0.2", port) for port in (80, 81)] == [answer, "nothing"]
+            assert not await reaches(world, "node-2", "far", "10.61.0.2")
+            await world.agent("node-1").containers.remove("web", force=True)
+            assert await start(world, "node-1", "next", "net") == "10.61.0.2"
+            async with serving(sandbox(world, "node-1", "next")):
+                assert await ask(far, "10.61.0.2", 80) == "nothing", "the port has closed with its container"
+
+    loop.run(main())
