@@ -10,14 +10,21 @@ Programs on a terminal have only one stream, which has no headers. LogLines does
 
 from __future__ import annotations
 
-import re
+import codecs
 import struct
+from collections import defaultdict
 from collections.abc import Collection, Iterator
+from functools import partial
+from typing import cast
 
 from ..model.output import Output
+from ..runtime.console import LINE_BYTES_MAX, Stream
 
 _HEAD = struct.Struct(">BxxxL")
-_LINES = re.compile(rb"[^\n]*\n|[^\n]+")
+_DECODER = codecs.getincrementaldecoder("utf-8")
+_EACH_BYTE = "shoal.replace_each_byte"
+"""As Go does. Python's own handler replaces the whole beginning of a character at once."""
+codecs.register_error(_EACH_BYTE, lambda error: ("\ufffd", cast("UnicodeDecodeError", error).start + 1))
 SYSTEM_ERROR = 3
 """The stream id for the engine's own error messages."""
 
@@ -61,28 +68,51 @@ def text_of(data: bytes | bytearray, streams: Collection[int] = range(SYSTEM_ERR
 class LogLines:
     """Encodes a log chunk by chunk, prefixing each line with a timestamp if ``timestamps`` is set.
 
-    ``details`` adds the log attributes to the prefix; without any, that leaves a single space.
+    ``details`` adds the log attributes to the prefix; without any, that leaves a single space. As in the
+    engine, each part of a very long line has a prefix. ``is_text`` replaces bytes that are no UTF-8.
     """
 
-    def __init__(self, *, tty: bool, timestamps: bool, details: bool, attributes: str = "") -> None:
+    def __init__(
+        self, *, tty: bool, timestamps: bool, details: bool, attributes: str = "", is_text: bool = False
+    ) -> None:
         self._tty = tty
         self._timestamps = timestamps
         self._details = f"{attributes} ".encode() if details else b""
-        self._unfinished: dict[int, bool] = {}
+        self._unfinished: dict[int, int] = {}
+        """By stream: how many bytes have followed the last prefix, without the end of a line."""
+        self._decoders = defaultdict[Stream, codecs.IncrementalDecoder](partial(_DECODER, _EACH_BYTE))
+        self._is_text = is_text
 
     def encode(self, output: Output) -> bytes:
         """Encode one chunk of the log."""
         if self._timestamps or self._details:
             output = Output(output.stream, self._with_prefixes(output), output.time)
+        if self._is_text:  # a character may span two chunks
+            output = Output(
+                output.stream, self._decoders[output.stream].decode(output.data).encode(), output.time
+            )
         return output.data if self._tty else framed(output)
+
+    def finish(self) -> bytes:
+        """Encode the beginnings of characters with which the streams have ended."""
+        rests = [
+            Output(stream, one.decode(b"", final=True).encode()) for stream, one in self._decoders.items()
+        ]
+        return b"".join(rest.data if self._tty else framed(rest) for rest in rests if rest.data)
 
     def _with_prefixes(self, output: Output) -> bytes:
         prefix = f"{fixed(output.time)} ".encode() if self._timestamps else b""
         prefix += self._details
-        lines = _LINES.findall(output.data) or [b""]
-        first = b"" if self._unfinished.get(output.stream) else prefix
-        self._unfinished[output.stream] = not lines[-1].endswith(b"\n")
-        return first + prefix.join(lines)
+        data, parts, begin = output.data, [], 0
+        written = self._unfinished.get(output.stream, 0)
+        while begin < len(data):
+            limit = begin + LINE_BYTES_MAX - written
+            part = data[begin : data.find(b"\n", begin, limit) + 1 or limit]
+            parts.append(part if written else prefix + part)
+            written = 0 if part.endswith(b"\n") else (written + len(part)) % LINE_BYTES_MAX
+            begin += len(part)
+        self._unfinished[output.stream] = written
+        return b"".join(parts)
 
 
 def fixed(time: str) -> str:

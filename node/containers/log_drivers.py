@@ -12,11 +12,14 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+import msgspec
+
 from .. import errors
 from ..drivers.options import parse_int
 from ..errors import Failed, InvalidParameter
 from ..model.container import ContainerRecord
-from ..runtime.console import LOG_BYTES_MAX
+from ..model.output import Output
+from ..runtime.console import Rotation
 
 DEFAULT = "json-file"
 NONE = "none"
@@ -61,11 +64,11 @@ def check_log(host_config: Mapping[str, Any]) -> None:
             raise InvalidParameter(_UNKNOWN[driver].format(name))
 
 
-def kept_bytes(host_config: Mapping[str, Any]) -> int:
-    """Return the log's size limit in bytes: max-size times max-file, at most LOG_BYTES_MAX. Raises Failed."""
+def rotation(host_config: Mapping[str, Any]) -> Rotation | None:
+    """Return how the log is rotated; None without max-size. Raises Failed."""
     options = host_config.get("LogConfig", {}).get("Config", {})
     try:
-        size = _size(options["max-size"]) if options.get("max-size") else LOG_BYTES_MAX
+        size = _size(options["max-size"]) if options.get("max-size") else 0
         files = parse_int(options.get("max-file", "1"))
         if files < 1:
             raise ValueError("max-file cannot be less than 1")
@@ -73,7 +76,20 @@ def kept_bytes(host_config: Mapping[str, Any]) -> int:
         raise Failed(
             f"failed to create task for container: failed to initialize logging driver: {error}"
         ) from None
-    return min(size * files, LOG_BYTES_MAX)
+    if not options.get("max-size"):
+        return None
+    return Rotation(size, files, _json_bytes if is_json(host_config) else lambda line: len(line.data))
+
+
+def is_json(host_config: Mapping[str, Any]) -> bool:
+    """Return whether the log driver is json-file, which keeps only valid UTF-8."""
+    return (host_config.get("LogConfig", {}).get("Type") or DEFAULT) == DEFAULT
+
+
+def _json_bytes(line: Output) -> int:
+    """Return the size of a line in the engine's file."""
+    text = msgspec.json.encode(line.data.decode(errors="replace"))
+    return len(text) + len(line.time) + len('{"log":,"stream":"stdout","time":""}\n')
 
 
 def _size(text: str) -> int:

@@ -35,7 +35,7 @@ from .container_records import ContainerRecords
 from .exit_records import ExitRecords
 from .health import HealthMonitor, health_check
 from .instances import ContainerInstance, Instances
-from .log_drivers import kept_bytes
+from .log_drivers import rotation
 from .restart_policy import BACKOFF_RESET_S, backoff_s, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
@@ -72,7 +72,7 @@ class ContainerSupervisor:
         self._cancel_restart(instance)
         try:
             running = instance.running_sandbox = await self._sandboxes.build(container)
-            instance.console.log_bytes_max = kept_bytes(container.spec.host_config)
+            instance.console.rotate_by(rotation(container.spec.host_config))
             for listener in self.before_start:
                 listener(container.id)
             instance.task = await self._start_program(container, instance, running)

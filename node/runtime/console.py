@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import Literal
 
@@ -31,6 +32,28 @@ SLOW_BYTES = 4 * LINE_BYTES_MAX
 """Backpressure threshold: a reader with more unread output blocks the program, as a full pipe does."""
 
 Stream = Literal[1, 2]
+
+
+@dataclass(slots=True)
+class Rotation:
+    """Counts lines as the engine's log files hold them: a full file is closed, and the oldest one deleted."""
+
+    file_bytes: int
+    files: int
+    size_of: Callable[[Output], int]
+    _firsts: deque[int] = field(default_factory=deque)
+    """The number of each file's first line."""
+    _written: int = 0
+
+    def add(self, number: int, line: Output, oldest: int) -> int:
+        """Count a line; return the number of the first line to keep. Those before ``oldest`` are gone."""
+        if not self._firsts or self._written >= self.file_bytes:
+            self._firsts.append(number)
+            self._written = 0
+        self._written += self.size_of(line)
+        while len(self._firsts) > self.files or (len(self._firsts) > 1 and self._firsts[1] <= oldest):
+            self._firsts.popleft()
+        return self._firsts[0]
 
 
 class Reader:
@@ -115,8 +138,16 @@ class Console:
         self.pipes: dict[int, Callable[[], None]] = {}
         """File descriptor -> callback that drains one pipe of a real program into this console."""
         self.log_bytes_max = LOG_BYTES_MAX
+        self._rotation: Rotation | None = None
         self._parts: dict[Stream, bytes] = {}
         self._readers: dict[Reader, None] = {}
+
+    def rotate_by(self, rotation: Rotation | None) -> None:
+        """Apply `--log-opt max-size`, counting the lines that the log has. Only the first call counts."""
+        if self._rotation is None and rotation is not None:
+            self._rotation = rotation
+            for number, line in enumerate(self._log, self.forgotten):
+                rotation.add(number, line, self.forgotten)
 
     # -- for the program ---------------------------------------------------------------------------
 
@@ -144,9 +175,13 @@ class Console:
             empty()
 
     def _keep(self, line: Output) -> None:
+        number = self.forgotten + len(self._log)
+        first = self._rotation.add(number, line, self.forgotten) if self._rotation is not None else 0
         self._log.append(line)
         self._log_bytes += len(line.data)
-        while self._log_bytes > self.log_bytes_max or len(self._log) > LOG_LINES_MAX:
+        while (
+            self.forgotten < first or self._log_bytes > self.log_bytes_max or len(self._log) > LOG_LINES_MAX
+        ):
             self._log_bytes -= len(self._log.popleft().data)
             self.forgotten += 1
         for listener in self.listeners:

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator
 from functools import partial
 from typing import get_args
 
+from ...containers.log_drivers import is_json
 from ...errors import InvalidParameter, NotFound
 from ...interfaces import Clock
 from ...model.container import Ended, WaitCondition
@@ -101,6 +102,7 @@ class ProgramRoutes:
             timestamps=request.flag("timestamps"),
             details=details,
             attributes=log_details.encoded(chosen),
+            is_text=is_json(container.spec.host_config),
         )
         flow = self._programs.logs(container.id, spec)
         content_type = stream_type(request, tty=tty)
@@ -162,4 +164,7 @@ async def _wait_response(ending: asyncio.Future[Ended]) -> AsyncGenerator[bytes,
 
 async def _encoded(flow: ItemStream[Output], lines: LogLines) -> AsyncGenerator[bytes, None]:
     async for output in flow:
-        yield lines.encode(output)
+        if data := lines.encode(output):
+            yield data
+    if rest := lines.finish():
+        yield rest

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
+from ...containers.log_drivers import is_json
 from ...errors import NodeError
 from ...interfaces import Clock
 from ...model.service import TaskRecord
@@ -69,8 +70,11 @@ async def _encoded(
                         timestamps=request.flag("timestamps"),
                         details=request.flag("details"),
                         attributes=_attributes(task, cache.view) if request.flag("details") else "",
+                        is_text=is_json({"LogConfig": {"Type": (task.spec.log_driver or {}).get("Name")}}),
                     )
                 yield encoders[task.id].encode(output)
+        if rest := b"".join(encoder.finish() for encoder in encoders.values()):
+            yield rest
     except NodeError as error:
         yield system_error(f"Error grabbing logs: {error}\n", tty=tty)
 

@@ -171,12 +171,12 @@ def test_log_drivers() -> None:
         ):
             shown = await running(world, name, HostConfig={"LogConfig": given})
             assert shown["HostConfig"]["LogConfig"] == log
-        short = {"LogConfig": {"Type": "", "Config": {"max-size": "0.01k", "max-file": "2"}}}
+        short = {"LogConfig": {"Type": "", "Config": {"max-size": "1k", "max-file": "2"}}}
         numbers = "; ".join(f"echo {number}" for number in range(1, 101))
         await running(world, "short", Cmd=["sh", "-c", numbers], HostConfig=short)
         await world.clock.sleep(1)
         logs = world.agent("node-1").programs.logs("short", LogSpec())
-        assert [output.data async for output in logs] == [b"%d\n" % n for n in range(95, 101)]
+        assert [output.data async for output in logs] == [b"%d\n" % n for n in range(82, 101)], "as JSON"
         for name, options, reason in (
             ("much", {"max-size": "much"}, "invalid size: 'much'"),
             ("nothing", {"max-size": "0k"}, "max-size must be a positive number"),
