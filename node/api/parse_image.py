@@ -17,7 +17,10 @@ from .fields import Fields
 from .http import Request
 from .parse_container import container_spec
 
-NO_BUILDKIT = "BuildKit is not supported here: set DOCKER_BUILDKIT=0, as `shoal env` does"
+NO_BUILDKIT = (
+    "BuildKit is not supported here: set DOCKER_BUILDKIT=0, as `shoal env` does. That does not help "
+    "`docker buildx`: use `docker build`, and give `devcontainer` the flag `--buildkit never`"
+)
 _NUMBERS = {
     "memory": "Memory",
     "memswap": "MemorySwap",
