@@ -391,7 +391,7 @@ class Agent:
         """Return the Engine API for a container that mounts this host's socket."""
         rules = self.containers.access
         limit = CallerLimit(rules.granted(caller), rules, self.transfers, self.swarm_cache, self.config.name)
-        return ContainerSocket(self.backend, self.clock, limit)
+        return ContainerSocket(self.backend, self.clock, limit, caller)
 
     def _receive(self, channel: Channel, source: str, datagram: bytes) -> None:
         self.switchboard.receive(channel, source, datagram, self.clock.now())

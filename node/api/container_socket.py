@@ -14,6 +14,7 @@ import msgspec
 from ..containers.access import PRIVILEGED, check_image, refusal
 from ..images.transfers import Transfers
 from ..interfaces import Clock
+from ..model.container import ContainerRecord
 from ..model.mount import VolumeRecord
 from ..services.access_limits import CallerLimit
 from .app import App
@@ -50,8 +51,7 @@ CONTROLLING: Mapping[str, str] = {
     "GET": "/containers/*/archive /containers/*/export /containers/*/changes /containers/*/attach/ws",
     "PUT": "/containers/*/archive",
     "POST": """
-        /containers/*/start /containers/*/restart /containers/*/update /containers/*/attach
-        /containers/*/resize /containers/*/exec
+        /containers/*/start /containers/*/update /containers/*/attach /containers/*/resize /containers/*/exec
     """,
 }
 """Routes that run, read or write the container in their path: it must be within the caller's limit."""
@@ -88,11 +88,13 @@ def _limited(backend: Backend, limit: CallerLimit) -> Backend:
 class ContainerSocket(App):
     """Answers the requests of one container."""
 
-    def __init__(self, backend: Backend, clock: Clock, limit: CallerLimit) -> None:
+    def __init__(self, backend: Backend, clock: Clock, limit: CallerLimit, caller: ContainerRecord) -> None:
         super().__init__(_limited(backend, limit), clock)
         self._backend, self._limit, self._rules = backend, limit.access, limit.rules
+        self._caller = caller
         self.checks: Mapping[str, Callable[..., Request]] = {
             "POST /containers/*/exec": self._check_exec,
+            "POST /containers/*/restart": self._check_restart,
             "POST /exec/*/start": self._check_known_exec,
             "POST /exec/*/resize": self._check_known_exec,
             "POST /commit": self._check_commit,
@@ -128,6 +130,11 @@ class ContainerSocket(App):
         container = self._backend.containers.find(term)
         self._rules.check_control(container, self._limit)
         return container.id
+
+    def _check_restart(self, request: Request, term: str) -> Request:
+        container = self._backend.containers.find(term)
+        self._rules.check_restart(container, self._caller, self._limit)
+        return dataclasses.replace(request, path=f"/containers/{container.id}/restart")
 
     def _check_exec(self, request: Request, _term: str) -> Request:
         if exec_spec(request.fields()).privileged and PRIVILEGED not in self._limit.rights:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from ..errors import InvalidParameter
 from ..model.container import ContainerSpec, ExecSpec, RestartPolicy
 from ..model.network import EndpointSpec
-from .docker_json.host_config import UNSET
+from .docker_json.host_config import HOST_CONFIG_DEFAULTS, UNSET
 from .fields import Fields
 from .parse_network import endpoint_spec
 from .shapes import CONFIG, HOST_CONFIG, Shape, kept
@@ -78,9 +78,14 @@ def container_spec(body: Fields) -> ContainerSpec:
 
 def _kept(fields: Fields, shape: Shape) -> dict[str, Any]:
     """Return the fields that are kept for `inspect`, without values that mean "not set"."""
-    given = kept(fields, shape).items()
+    given = [(key, value) for key, value in kept(fields, shape).items() if not _is_default(key, value)]
     meaningful = KEPT_WHEN_EMPTY.items()
     return {key: value for key, value in given if value not in UNSET or (key, value) in meaningful}
+
+
+def _is_default(key: str, value: Any) -> bool:
+    """Whether these are the paths that `inspect` shows by default. Updaters send them back."""
+    return key in ("MaskedPaths", "ReadonlyPaths") and set(value or ()) == set(HOST_CONFIG_DEFAULTS[key])
 
 
 def _directory(path: str) -> str:

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from ..errors import Forbidden, NodeError
-from ..model.access import MachineAccess, is_below
+from ..model.access import ALL_VOLUMES, MachineAccess, is_below, volume_right
 from ..model.container import ContainerRecord, ContainerSpec
 from ..model.image import ImageFiles
-from ..model.mount import DOCKER_ROOT, VOLUMES_ROOT, MountPoint
+from ..model.mount import DOCKER_ROOT, RUN, SOCKET, VOLUMES_ROOT, MountPoint
 from ..runtime import capabilities, catalogue
 from ..runtime.security_options import BUILT_IN, UNCONFINED, security_options
 from .container_records import ContainerRecords
@@ -29,7 +29,6 @@ from .volumes import Volumes
 RULE = "a container's docker.sock gives no more of the real machine than that container has"
 PRIVILEGED = "--privileged"
 HOST_NETWORK = "--network host, which opens ports of the machine"
-ALL_VOLUMES = f"write access to {VOLUMES_ROOT}"
 
 _PROGRAMS = "the machine's /usr and /opt, which the image shows"
 _PYTHON = "the machine's Python packages, which the image shows"
@@ -133,6 +132,26 @@ class AccessRules:
         if excess:
             raise refusal(f"the container {container.name} has {excess}")
 
+    def check_restart(
+        self, container: ContainerRecord, caller: ContainerRecord, limit: MachineAccess
+    ) -> None:
+        """Raise Forbidden if a restart could give the caller something new.
+
+        A container that runs only gets again what it has, unless the caller can change what it starts from.
+        """
+        is_alone = not _joined(container.spec) and len(self._sharing_processes(container)) == 1
+        is_plain = (
+            is_alone and container.state.status == "running" and BUILD_LABEL not in container.spec.labels
+        )
+        others = [one for one in self.records.all() if one.id != container.id and _has_socket(one)]
+        # In any folder that the caller writes to, there may be a symlink on the way to a mount's source.
+        # The same holds for the container that has made the caller.
+        maker = caller.spec.access_limit or MachineAccess()
+        writes_folder = maker.writable or self._with_paths(caller.mounts, ()).writable
+        # The caller can enter other containers that have the socket, or has made them.
+        if not is_plain or writes_folder or any(_writes_into(one, container) for one in (caller, *others)):
+            self.check_control(container, limit)
+
     def excess(self, container: ContainerRecord, limit: MachineAccess) -> str:
         """Name something that a container itself has beyond a limit; "" if there is nothing."""
         if BUILD_LABEL in container.spec.labels:
@@ -206,12 +225,30 @@ def _has_host_network(container: ContainerRecord, records: ContainerRecords) -> 
     return mode == "host"
 
 
+def _has_socket(container: ContainerRecord) -> bool:
+    return any(mount.host_path in (RUN, SOCKET) for mount in container.mounts)
+
+
+def _writes_into(writer: ContainerRecord, container: ContainerRecord) -> bool:
+    """Return whether a container can write in or above a folder or volume that another one mounts."""
+    written = [path for mount in writer.mounts if not mount.read_only for path in _places(mount)]
+    mounted = [path for mount in container.mounts for path in _places(mount)]
+    return any(is_below(one, other) or is_below(other, one) for one in written for other in mounted)
+
+
+def _places(mount: MountPoint) -> list[str]:
+    """Return the paths of a mount's files. Of the host's own files, only the volumes can be changed."""
+    if mount.host_path:
+        return [mount.host_path] if is_below(mount.host_path, DOCKER_ROOT) else []
+    return [path for path in (mount.source, mount.name and f"{VOLUMES_ROOT}/{mount.name}") if path]
+
+
 def _files(container: ContainerRecord) -> ImageFiles:
     return catalogue.image_of(container).files
 
 
 def _volume_right(mount: MountPoint) -> str:
-    return f"write access to the volume {mount.name}"
+    return volume_right(mount.name)
 
 
 def _is_whole(mount: MountPoint, mounts: Sequence[MountPoint]) -> bool:

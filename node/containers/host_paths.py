@@ -6,7 +6,7 @@ import posixpath
 
 from ..config import NodeConfig
 from ..model.access import is_below
-from ..model.mount import DEVICES, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET, MountPoint
+from ..model.mount import DEVICES, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET, VOLUMES_ROOT, MountPoint
 
 _OWN = ("/", "/etc/hostname", "/etc/machine-id", RUN, SOCKET, SHARED_MEMORY)
 _ALSO_CALLED = {"/var/run": RUN, "/var/run/docker.sock": SOCKET}
@@ -21,6 +21,9 @@ def host_path_of(mount: MountPoint, config: NodeConfig) -> str:
     """Return the path on the emulated host that a bind's source means; "" for a path of the machine."""
     path = "/" + posixpath.normpath(mount.source).lstrip("/")
     path = _ALSO_CALLED.get(path, path)
+    volumes = str(config.directory.absolute() / "volumes")
+    if is_below(path, volumes):  # as `inspect` shows it
+        return VOLUMES_ROOT + path.removeprefix(volumes)
     if is_own_path(path) or path == mount.destination == DEVICES:
         return path
     # A stack file has one path for all hosts, so that of any host of the cluster means the task's own.

@@ -6,6 +6,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter
+from .mount import VOLUMES_ROOT
 from .service_spec import TaskContainerSpec, TaskSpec
 
 LIMIT_LABEL = "shoal.access-limit"
@@ -13,6 +14,7 @@ LIMIT_LABEL = "shoal.access-limit"
 
 Clients send a label back when they update a service. They would drop a field that Docker lacks.
 """
+ALL_VOLUMES = f"write access to {VOLUMES_ROOT}"
 
 
 class MachineAccess(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -29,11 +31,25 @@ class MachineAccess(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     def excess_over(self, limit: MachineAccess) -> str:
         """Name the first path or right that ``limit`` lacks; "" if there is none."""
         missing = [
-            *(right for right in self.rights if right not in limit.rights),
+            *(right for right in self.rights if not _has_right(limit, right)),
             *(f"write access to {path}" for path in self.writable if not is_below(path, *limit.writable)),
             *(path for path in self.readable if not is_below(path, *limit.readable, *limit.writable)),
         ]
         return missing[0] if missing else ""
+
+
+def volume_right(name: str) -> str:
+    """Return the right of a container that can write to all of a volume."""
+    return f"write access to the volume {name}"
+
+
+def _has_right(limit: MachineAccess, right: str) -> bool:
+    """Return whether a limit has a right. That to a volume includes the paths of its files on the host."""
+    if right.startswith(f"{ALL_VOLUMES}/") and is_below(right, ALL_VOLUMES):
+        name = right.removeprefix(f"{ALL_VOLUMES}/").partition("/")[0]
+        if volume_right(name) in limit.rights or ALL_VOLUMES in limit.rights:
+            return True
+    return right in limit.rights
 
 
 def is_below(path: str, *folders: str) -> bool:

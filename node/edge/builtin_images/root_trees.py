@@ -83,8 +83,6 @@ class RootTrees:
     async def of_container(self, image: Image) -> RootTree:
         """Return an image's layers with the mount points that containers need (moby: daemon/initlayer)."""
         tree = await self.of_files(image.files)
-        if image.files.base:
-            return tree
         places = await asyncio.to_thread(made_once, self._cache / "places-1", _write_places)
         return replace(tree, layers=(places, *tree.layers))
 

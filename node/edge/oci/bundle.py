@@ -171,9 +171,14 @@ def _tree_mounts(tree: RootTree) -> list[dict[str, Any]]:
     return [_mount(bind.destination, "bind", str(bind.source), options) for bind in tree.binds]
 
 
+def etc_source(program: ProgramSpec, directory: Path, path: str) -> Path:
+    """Return the source of a mount such as /etc/hostname. Jenkins finds its id there, in mountinfo."""
+    return directory / "containers" / program.container.id / Path(path).name
+
+
 def _etc_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any]]:
     return [
-        _mount(path, "bind", f"{directory}/etc/{Path(path).name}", ["bind", "rw"])
+        _mount(path, "bind", str(etc_source(program, directory, path)), ["bind", "rw"])
         for path in program.etc_files
     ]
 

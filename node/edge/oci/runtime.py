@@ -198,6 +198,7 @@ class CrunRuntime:
 
         try:
             prepared = await self._prepare(keeper, program, directory)
+            _link_etc_files(program, directory)
             config = bundle.config(program, prepared)
             write(directory / "config.json", json.dumps(config))
         except BaseException:
@@ -267,6 +268,19 @@ class CrunRuntime:
         if self._keeper is not None:
             self._watched.shut_down()
             self._keeper.close()
+
+
+def _link_etc_files(program: ProgramSpec, directory: Path) -> None:
+    """Give the sandbox's files for /etc the names under which they are mounted. Raises Failed."""
+    try:
+        for path in program.etc_files:
+            file, link = directory / "etc" / Path(path).name, bundle.etc_source(program, directory, path)
+            if not (link.exists() and link.samefile(file)):
+                link.parent.mkdir(parents=True, exist_ok=True)
+                link.unlink(missing_ok=True)
+                link.hardlink_to(file)
+    except OSError as error:
+        raise Failed(f"cannot make the container's files for /etc: {error}") from None
 
 
 def _source(mount: MountPoint) -> Source:

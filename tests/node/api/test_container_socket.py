@@ -45,6 +45,8 @@ def test_the_tables_name_only_routes_that_exist():
         ("/var/lib/docker/volumes/", "/var/lib/docker/volumes"),
         ("/var/lib/docker/../../../srv", ""),
         ("/var/lib/docker-data", ""),
+        ("/state/demo/node-1/volumes/work/_data/job", "/var/lib/docker/volumes/work/_data/job"),
+        ("/state/demo/node-1/volumes/../keys", ""),
         ("/dev", ""),
     ],
 )
