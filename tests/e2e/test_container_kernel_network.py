@@ -33,6 +33,12 @@ def test_the_host_network_shows_bridges_and_veths_as_they_come_and_go(real) -> N
         assert "inet 10.213.0.1/24" in host("ip", "address", "show", "kn0")
         assert len(re.findall(r": veth\w+@.* master kn0 ", host("ip", "-o", "link"))) == 1
         assert "ttl=64" in host("ping", "-c", "1", "-W", "20", "10.213.0.2")
+        assert "dev kn0" in host("ip", "route", "get", "10.213.0.2")
+        assert "refused" in real("node-2", "exec", "kn-host", "nslookup", "x", "10.213.0.2").err, (
+            "UDP arrives"
+        )
+        other_end = real("node-2", "exec", "kn-one", "cat", "/sys/class/net/eth0/iflink").out.strip()
+        assert re.search(rf"(?m)^{other_end}: veth\w+@.* master kn0 ", host("ip", "-o", "link"))
         real("node-2", "rm", "-f", "kn-one")
         real("node-2", "network", "rm", "kn")
         assert "kn0" not in host("ip", "-o", "link")

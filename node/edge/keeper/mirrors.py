@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 from ipaddress import IPv4Interface
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from shoal.linux import syscalls
 
@@ -17,6 +17,8 @@ from . import interfaces as devices
 
 TABLE = 100
 """The routing table that is asked before the main one."""
+_PACKETS = ("not ipproto udp", "ipproto udp sport 1-65534", "ipproto udp dport 1-65534")
+"""What uses that table. `ip route get` asks for UDP without ports, so it shows the host's own route."""
 
 
 class DeviceSpec(TypedDict):
@@ -28,6 +30,8 @@ class DeviceSpec(TypedDict):
     addresses: list[str]
     is_bridge: bool
     master: str
+    index: NotRequired[int]
+    """For a veth, the `iflink` of its container's interface. The keeper adds it."""
 
 
 class Mirrors:
@@ -35,19 +39,22 @@ class Mirrors:
 
     def __init__(self, peers: int) -> None:
         self.peers = peers
+        self.wanted: list[DeviceSpec] = []
         self._shown: dict[str, DeviceSpec] = {}
         self._made = 0
         self._has_bridges = self._has_rules = False
 
-    def update(self, wanted: list[DeviceSpec]) -> None:
+    def update(self, wanted: list[DeviceSpec], ends: list[tuple[str, int]]) -> None:
         """Add and remove devices; call it inside the namespace. Bridges come before their ports.
 
-        Raises OSError.
+        ``ends`` has the MAC address and the `iflink` of the containers' interfaces. Raises OSError.
         """
+        self.wanted, wanted = wanted, _numbered(wanted, ends)
         if not self._made:
             self._made = 1
             self._has_bridges = _works("link add name probe type bridge", "link delete dev probe")
-            self._has_rules = _works(f"route add default dev eth0 table {TABLE}", f"rule add table {TABLE}")
+            rules = [f"rule add {packets} table {TABLE}" for packets in _PACKETS]
+            self._has_rules = _works(f"route add default dev eth0 table {TABLE}", *rules)
         before, self._shown = self._shown, {one["name"]: one for one in wanted}
         gone = [one for name, one in before.items() if self._shown.get(name) != one]
         if gone:  # a container may have removed some itself
@@ -74,7 +81,8 @@ class Mirrors:
         if not (device["is_bridge"] and self._has_bridges):
             kind = f"veth peer name peer{self._made} netns /proc/{os.getpid()}/fd/{self.peers}"
             self._made += 1
-        return [f"link add name {device['name']} address {device['mac']} mtu {device['mtu']} type {kind}"]
+        name = f"{device['name']} index {device['index']}" if "index" in device else device["name"]
+        return [f"link add name {name} address {device['mac']} mtu {device['mtu']} type {kind}"]
 
     def _configure(self, device: DeviceSpec) -> list[str]:
         name = device["name"]
@@ -88,6 +96,15 @@ class Mirrors:
             else:
                 lines.append(f"address add {text} broadcast + dev {name} noprefixroute")
         return lines
+
+
+def _numbered(wanted: list[DeviceSpec], ends: list[tuple[str, int]]) -> list[DeviceSpec]:
+    """Give each veth its index. Its MAC address differs from its container's only in the first byte."""
+    free = {mac[2:]: index for mac, index in ends}
+    return [
+        {**one, "index": free.pop(one["mac"][2:])} if one["master"] and one["mac"][2:] in free else one
+        for one in wanted
+    ]
 
 
 def _remove(device: DeviceSpec) -> list[str]:

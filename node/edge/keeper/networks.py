@@ -75,6 +75,8 @@ class Network:
     """The index of the newest interface; lo is 1."""
     interfaces: dict[str, InterfaceSpec] = field(default_factory=dict)
     routes: list[list[str]] = field(default_factory=list)
+    outer: dict[str, int] = field(default_factory=dict)
+    """The index of each interface's outer veth end."""
     mirrors: Mirrors | None = None
 
 
@@ -201,8 +203,13 @@ class Networks:
                 {f"ipv6/conf/{each}/disable_ipv6": "1" for each in new if each not in with_ipv6}
             )
         network.interfaces, network.routes = wanted, routes
+        network.outer |= {each: number for each, (_, number) in outer.items()}
         for end, _ in outer.values():
             devices.set_up(end)
+        for host, other in self._networks.items():
+            if outer and other.mirrors is not None:
+                with contextlib.suppress(OSError):  # a container there may have changed the devices
+                    self.mirror(host, other.mirrors.wanted)
         return list(outer.values())
 
     def set_sysctl(self, name: str, path: str, value: str) -> None:
@@ -227,8 +234,13 @@ class Networks:
                 network.mirrors = Mirrors(os.open("/proc/self/ns/net", os.O_RDONLY))
             finally:
                 syscalls.setns(self._home, syscalls.CLONE_NEWNET)
+        ends = [
+            (interface["mac"], one.outer[each])
+            for one in self._networks.values()
+            for each, interface in one.interfaces.items()
+        ]
         with self._inside(network):
-            network.mirrors.update(wanted)
+            network.mirrors.update(wanted, ends)
 
     def _outer_end(self) -> tuple[str, int]:
         """Allocate a name and an interface index for the outer end of a veth pair."""
