@@ -141,6 +141,8 @@ class NetworkRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     """In such a local network, the id of the swarm's."""
     subnets6: tuple[Subnet, ...] = ()
     """IPv6 subnets; ``subnets`` has only IPv4. Those of a family that is disabled are shown, but not used."""
+    waits_for: tuple[Subnet, ...] = ()
+    """The IPv4 subnets that an overlay was created with, as long as another network has one of them."""
 
     def subnets_of(self, family: Family) -> tuple[Subnet, ...]:
         """Return the subnets of an address family; none if it is disabled."""
@@ -160,7 +162,7 @@ class NetworkRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def is_unallocated(self) -> bool:
-        """Return whether this swarm network still waits for a subnet, because the pools are exhausted."""
+        """Return whether this swarm network still waits for a subnet: its own is taken, or all are."""
         return self.scope == "swarm" and not (self.subnets or self.node_local or self.config_only)
 
     @property

@@ -157,6 +157,8 @@ class Controller:
         if scope == "swarm":
             await self._membership.confirm_quorum()
         await self._lifecycle.create(spec, new)
+        if (made := self._caches[scope].view.networks.get(identity)) is not None and made.waits_for:
+            warnings.append(transactions.subnet_taken(made))
         if scope == "local":
             attributes = {"name": spec.name, "type": transactions.driver_of(spec)}
             self._events.emit("network", "create", identity, attributes)  # a swarm's: manager_events.py

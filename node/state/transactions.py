@@ -84,6 +84,7 @@ def create_network(
         created=new.created,
         subnets=subnets,
         subnets6=subnets6,
+        waits_for=spec.subnets if _must_wait(view, spec) else (),
         vnis=_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
         ipam_driver=spec.ipam_driver,
         ipam_options=spec.ipam_options,
@@ -129,12 +130,14 @@ def allocate_network(view: View, network_id: str, pools: ipam.DefaultPools) -> T
     if network is None or not network.is_unallocated:
         return Transaction()
     view.require(keys.NETWORKS)
-    spec = NetworkSpec(name=network.name, driver=network.driver, options=network.options)
+    spec = NetworkSpec(
+        name=network.name, driver=network.driver, options=network.options, subnets=network.waits_for
+    )
     subnets = _subnets(view, spec, NewNetwork(network.id, network.created, "swarm"), pools, 4)
     if not subnets:
         return Transaction()
     vnis = _vnis(view, spec, network.id, subnets, pools)
-    record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis)
+    record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis, waits_for=())
     guard = Put(keys.NETWORKS_GUARD, str(record.vnis[-1]).encode())
     return Transaction(
         (Compare(guard.key, view.modified(guard.key)),),
@@ -151,6 +154,15 @@ def _reservations(network: NetworkRecord) -> list[Put]:
         for name, address in subnet.auxiliary.items():
             puts.append(Put(keys.address(network.id, address), f"{AUXILIARY_HOLDER} {name}".encode()))
     return puts
+
+
+def subnet_taken(network: NetworkRecord) -> str:
+    """Say why an overlay that waits for its own subnets takes no containers."""
+    subnets = ", ".join(one.subnet for one in network.waits_for)
+    return (
+        f"network {network.name} takes no containers while another network overlaps {subnets}: "
+        "remove that one, or choose another --subnet"
+    )
 
 
 def driver_of(spec: NetworkSpec) -> str:
@@ -192,7 +204,7 @@ def _subnets(
     )
     if spec.config_only or new.node_local or not is_enabled:
         return listed
-    if spec.driver in ("host", "null"):
+    if spec.driver in ("host", "null") or (family == 4 and _must_wait(view, spec)):
         return ()
     requests = tuple(ipam.normalized(subnet) for subnet in listed if subnet.subnet)
     if not requests:
@@ -205,6 +217,14 @@ def _subnets(
             if spec.driver != "overlay":
                 raise
     return _reserved(view, requests, needs_gateway=not skips_gateway)
+
+
+def _must_wait(view: View, spec: NetworkSpec) -> bool:
+    """Return whether another network has an overlay's subnet. A swarm accepts it, and allocates it later."""
+    if spec.driver != "overlay" or spec.ingress or spec.config_only or spec.enable_ipv6:
+        return False
+    wanted = [one for one in spec.subnets if one.subnet and not (one.pool or one.range)]
+    return any(view.index.pools[4].overlaps(ip_network(one.subnet)) for one in wanted)
 
 
 def _reserved(view: View, requests: tuple[Subnet, ...], *, needs_gateway: bool) -> tuple[Subnet, ...]:
@@ -306,6 +326,8 @@ def create_endpoint(
     key = keys.NETWORKS + network.id
     if not view.modified(key):
         raise NotFound(f"network {network.name} not found")
+    if network.waits_for:
+        raise Failed(subnet_taken(network))
     if network.is_unallocated:
         raise Failed(UNALLOCATED.format(network.name))
     compares = [Compare(key, view.modified(key))]
