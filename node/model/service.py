@@ -111,6 +111,8 @@ class TaskStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The ports published in host mode, with their assigned numbers."""
     leaving: bool = False
     """Whether the task is unhealthy and about to be stopped; it then gets no new connections."""
+    addresses: dict[str, tuple[str, ...]] = {}
+    """Its addresses in the swarm's macvlan and ipvlan networks, by network id. Its own host chooses them."""
 
 
 class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

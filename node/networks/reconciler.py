@@ -12,7 +12,7 @@ It runs synchronously as the view applies watch events, so waiting for a revisio
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ..dns.zones import Zones
@@ -28,6 +28,7 @@ from ..state.store_cache import StoreCache
 from ..state.view import Change
 from ..swarm import node_changes
 from .endpoints import EndpointLifecycle
+from .lan_names import LanNames
 from .service_directory import ServiceDirectory
 
 SWEEP_INTERVAL_S = 1.0
@@ -50,6 +51,7 @@ class Reconciler:
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
         self.services = ServiceDirectory(self._caches.get("swarm", self._own), self._zones)
+        self._lan_names = LanNames(self._node, self._swarm, self._zones)
         self._own.listeners.append(self._own_changed)
         self._swarm.listeners.append(self._swarm_changed)
 
@@ -60,12 +62,14 @@ class Reconciler:
             match change.before, change.after:
                 case None, NetworkRecord() as network:
                     self._zones.open(network)
+                    self._lan_names.open(network)
                     try:
                         self._drivers[network.driver].open(network)
                     except NodeError as error:
                         raise Failed(f"network {network.name} cannot be opened again: {error}") from None
                 case NetworkRecord() as network, None:
                     self._drivers[network.driver].close(network)
+                    self._lan_names.close(network)
                     self._zones.close(network.id)
                 case EndpointRecord() as endpoint, None:
                     self._zones.remove(endpoint)
@@ -119,6 +123,7 @@ class Reconciler:
         """Connect a node that came up to the LAN, and add its endpoints to the overlays."""
         if member.name != self._node:
             self._machine.add_to_lan(member.underlay_address)
+        self._lan_names.update(self._swarm.view.services.tasks)
         for endpoint in self._endpoints_of(member.name):
             self._add(endpoint)
 
@@ -127,6 +132,7 @@ class Reconciler:
         if member.name == self._node:
             return
         self._machine.remove_from_lan(member.underlay_address)
+        self._lan_names.update(self._swarm.view.services.tasks)
         for endpoint in self._endpoints_of(member.name):
             self._remove(endpoint)
 
@@ -151,10 +157,10 @@ class Reconciler:
                 peer = Peer(endpoint.id, endpoint.address, endpoint.mac, member.underlay_address)
                 self._drivers[network.driver].add_peer(network, peer)
 
-    def _update_tasks(self, tasks: Iterable[str]) -> None:
+    def _update_tasks(self, tasks: Collection[str]) -> None:
         """Refresh the DNS names and service back ends of tasks whose records have changed."""
-        assert self._swarm is not None
         view = self._swarm.view
+        self._lan_names.update(tasks)
         for task in view.services.with_endpoints(tasks):
             for endpoint in view.services.endpoints(task).values():
                 is_living = endpoint.node == self._node or endpoint.node in view.members

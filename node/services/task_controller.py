@@ -269,6 +269,7 @@ class TaskController:
             exit_code=known.exit_code if known is not None else 0,
             leaving=leaving,
             ports=_published(known.ports) if known is not None else (),
+            addresses=_lan_addresses(self._context, container) if container and state == "running" else {},
         )
         self._context.reports.report(self._task.id, self._status)
 
@@ -282,6 +283,16 @@ async def remove_container(context: TaskContext, identity: str) -> None:
             return None
         except NodeError:
             await context.clock.sleep(RETRY_S)
+
+
+def _lan_addresses(context: TaskContext, container: ContainerRecord) -> dict[str, tuple[str, ...]]:
+    """Return a container's addresses in those networks of the swarm whose endpoints only its host knows."""
+    found = {}
+    for name, endpoint in context.containers.endpoints(container).items():
+        network = context.swarm.view.index.named.get(name)
+        if network is not None and network.node_local and network.driver in ("macvlan", "ipvlan"):
+            found[network.id] = tuple(filter(None, (endpoint.ip_of(4), endpoint.ip_of(6))))
+    return found
 
 
 def _published(ports: tuple[PublishedPort, ...]) -> tuple[ServicePort, ...]:

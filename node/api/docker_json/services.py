@@ -5,19 +5,26 @@ Specs are stored in this form already.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from msgspec.structs import replace
 
 from ...model import host_resources
+from ...model.network import NetworkRecord
 from ...model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
 from ...services.shared_files import SharedFile
 from ...services.task_list import Attached, TaskCounts, TaskDetails
 from ...state.vni import VNI_OPTION
 
 
-def service(record: ServiceRecord, version: int, counts: TaskCounts | None = None) -> dict[str, Any]:
-    """Build a service's JSON. ``counts`` are its task counts, if the client requested them."""
+def service(
+    record: ServiceRecord,
+    version: int,
+    networks: Mapping[str, NetworkRecord],
+    counts: TaskCounts | None = None,
+) -> dict[str, Any]:
+    """Build a service's JSON. ``networks`` are the swarm's. ``counts`` are given if the client asked."""
     shape: dict[str, Any] = {
         "ID": record.id,
         "Version": {"Index": version},
@@ -27,7 +34,7 @@ def service(record: ServiceRecord, version: int, counts: TaskCounts | None = Non
     }
     if record.previous is not None:
         shape["PreviousSpec"] = record.previous
-    shape["Endpoint"] = _endpoint(record)
+    shape["Endpoint"] = _endpoint(record, networks)
     if record.update is not None:
         shape["UpdateStatus"] = _update(record.update)
     if record.mode.endswith("job"):
@@ -42,17 +49,21 @@ def service(record: ServiceRecord, version: int, counts: TaskCounts | None = Non
     return shape
 
 
-def _endpoint(record: ServiceRecord) -> dict[str, Any]:
+def _endpoint(record: ServiceRecord, networks: Mapping[str, NetworkRecord]) -> dict[str, Any]:
     """Build a service's Endpoint: the published ports and virtual IPs that the swarm has allocated."""
-    if not record.ports and not record.virtual_addresses and not record.had_endpoint:
+    virtual = [
+        {"NetworkID": network, "Addr": address} for network, address in record.virtual_addresses.items()
+    ]
+    if record.spec.endpoint_spec is None or record.spec.endpoint_spec.mode != "dnsrr":
+        joined = (networks.get(one.target) for one in record.spec.task_template.networks)
+        virtual += [{"NetworkID": one.id} for one in joined if one is not None and one.node_local]
+    if not record.ports and not virtual and not record.had_endpoint:
         return {"Spec": {}}
     shape: dict[str, Any] = {"Spec": record.spec.endpoint_spec or {"Mode": "vip"}}
     if record.ports:
         shape["Ports"] = record.ports
-    if record.virtual_addresses:
-        shape["VirtualIPs"] = [
-            {"NetworkID": network, "Addr": address} for network, address in record.virtual_addresses.items()
-        ]
+    if virtual:
+        shape["VirtualIPs"] = virtual
     return shape
 
 

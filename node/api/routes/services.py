@@ -29,6 +29,7 @@ class ServiceRoutes:
 
     def __init__(self, backend: Backend) -> None:
         self._services = backend.services
+        self._swarm = backend.swarm
         self._tasks = backend.tasks
         self._outside = backend.outside
         self._limit = backend.limit
@@ -43,6 +44,7 @@ class ServiceRoutes:
                 service_json.service(
                     service,
                     self._services.version(service),
+                    self._swarm.managing().view.networks,
                     self._services.count(service) if counted else None,
                 )
                 for service in select.services(found, filters)
@@ -87,7 +89,7 @@ class ServiceRoutes:
         version = self._services.version(service)
         if request.flag("insertDefaults"):
             service = replace(service, spec=with_defaults(service.spec))
-        return json_response(service_json.service(service, version))
+        return json_response(service_json.service(service, version, self._swarm.managing().view.networks))
 
     @route("DELETE", "/services/{id}")
     async def remove(self, _request: Request, term: str) -> Answer:

@@ -15,6 +15,7 @@ from shoal.scenario.invariants.snapshot import (
     TaskSnapshot,
 )
 
+LAN_DRIVERS = ("macvlan", "ipvlan")
 Zones = dict[str, dict[str, tuple[str, ...]]]
 """Network id -> name -> sorted addresses."""
 
@@ -38,10 +39,13 @@ class Names(ConvergenceInvariant):
         networks = {network.id: network.name for network in snapshot.networks}
         with_names = [n for n in snapshot.networks if n.scope == SWARM and n.subnets]
         zones = self._zones(snapshot)
+        # A node's part of a swarm's macvlan or ipvlan has an id that begins with that of the swarm's.
+        lans = tuple(n.id for n in snapshot.networks if n.scope == SWARM and n.driver in LAN_DRIVERS)
         found: dict[str, str] = {}
         for node in nodes:
-            for identity, names in node.names.items():
+            for identity, known in node.names.items():
                 expected = zones.get(identity, {})
+                names = _within(known, expected) if identity.startswith(lans) else known
                 if names != expected:
                     where = f"{node.name}, network {networks.get(identity, identity[:12])}"
                     found.update(_differences(where, names, expected))
@@ -65,6 +69,13 @@ class Names(ConvergenceInvariant):
         if made_of != self._made_of:
             self._made_of, self._expected = made_of, _expected(snapshot)
         return self._expected
+
+
+def _within(
+    names: Mapping[str, tuple[str, ...]], expected: Mapping[str, tuple[str, ...]]
+) -> dict[str, tuple[str, ...]]:
+    """Leave out the names that such a part has from tasks: a snapshot lacks their addresses."""
+    return {name: tuple(one for one in names.get(name, ()) if one in expected[name]) for name in expected}
 
 
 def _differences(

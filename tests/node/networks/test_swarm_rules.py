@@ -117,23 +117,68 @@ def test_an_overlay_waits_until_a_subnet_is_free() -> None:
     loop.run(main())
 
 
+def test_an_overlay_waits_until_its_own_subnet_is_free() -> None:
+    async def scenario(world: World) -> None:
+        await network(world, "one", "10.77.0.0/16", Driver="overlay")
+        made = await network(world, "two", "10.77.1.0/24", Driver="overlay", Attachable=True)
+        assert "another network overlaps 10.77.1.0/24" in made["Warning"]
+        assert (await ask(world, "GET", "/networks/two"))["IPAM"]["Config"] == [{"Subnet": "10.77.1.0/24"}]
+        with pytest.raises(Failed, match=r"another network overlaps 10\.77\.1\.0/24"):
+            await start(world, "node-1", "early", "two")
+        await service(world, "web", "two", 1)
+        assert await states(world, "web") == ["new"]
+        await ask(world, "DELETE", "/networks/one")
+        await settle(world, 2)
+        assert await states(world, "web") == ["running"]
+        assert (await start(world, "node-1", "late", "two")).startswith("10.77.1.")
+
+    play(scenario, nodes=1)
+
+
+async def cameras(world: World, driver: str) -> str:
+    """Run the global service "cam" on two hosts, in the swarm's network "lan"; return the network's id."""
+    for number in (1, 2):
+        settings = {"ConfigOnly": True, "Options": {"parent": "eth0"}, "block": f"10.9.0.{32 * number}/28"}
+        await network(world, "conf", "10.9.0.0/24", f"node-{number}", **settings)
+    made = await network(
+        world, "lan", Driver=driver, Scope="swarm", Attachable=True, ConfigFrom={"Network": "conf"}
+    )
+    await service(world, "cam", "lan", None)
+    return str(made["Id"])
+
+
+@pytest.mark.parametrize("driver", ["macvlan", "ipvlan"])
+def test_a_service_on_the_lan_has_names_on_all_hosts(driver: str) -> None:
+    async def scenario(world: World) -> None:
+        async def found(name: str) -> list[str]:
+            return sorted(
+                re.findall(r"10\.9\.0\.\d+", (await run(world, "node-1", "lan", "nslookup", name)).text)
+            )
+
+        identity = await cameras(world, driver)
+        tasks = [(await ask(world, "GET", "/containers/json", node=f"node-{n}"))[0] for n in (1, 2)]
+        near, far = (task["NetworkSettings"]["Networks"]["lan"]["IPAddress"] for task in tasks)
+        assert await found("cam") == await found("tasks.cam") == [near, far]
+        assert await found(tasks[1]["Names"][0][1:]) == [far]
+        assert (await ask(world, "GET", "/services/cam"))["Endpoint"]["VirtualIPs"] == [
+            {"NetworkID": identity}
+        ]
+        await world.kill("node-2")
+        await settle(world, 30)
+        assert await found("cam") == [near]
+
+    play(scenario)
+
+
 def test_a_service_on_a_macvlan_takes_its_addresses_from_each_host() -> None:
     async def scenario(world: World) -> None:
-        for number in (1, 2):
-            settings = {
-                "ConfigOnly": True,
-                "Options": {"parent": "eth0"},
-                "block": f"10.9.0.{32 * number}/28",
-            }
-            await network(world, "conf", "10.9.0.0/24", f"node-{number}", **settings)
-        made = await network(world, "lan", Driver="macvlan", Scope="swarm", ConfigFrom={"Network": "conf"})
-        await service(world, "cam", "lan", None)
+        identity = await cameras(world, "macvlan")
         (task,) = await ask(world, "GET", "/containers/json", node="node-2")
-        assert task["NetworkSettings"]["Networks"]["lan"]["NetworkID"] == made["Id"]
+        assert task["NetworkSettings"]["Networks"]["lan"]["NetworkID"] == identity
         assert address_of(world, "node-2", task["Id"]) == "10.9.0.65"
         assert await reaches(world, "node-2", task["Id"], "10.9.0.33")
         shown = await ask(world, "GET", "/networks/lan", node="node-2")
-        assert (shown["Id"], shown["Scope"], shown["Options"]) == (made["Id"], "swarm", {"parent": "eth0"})
+        assert (shown["Id"], shown["Scope"], shown["Options"]) == (identity, "swarm", {"parent": "eth0"})
         assert (await names(world, "node-2")).count("lan") == 1
         errors = {task["Status"].get("Err", "") for task in await ask(world, "GET", "/tasks")}
         assert any('configuration network "conf" does not exist' in error for error in errors), "on node-3"

@@ -7,6 +7,7 @@ import pytest
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Duplicate, Loss, Partition, Plane
 from shoal.simulator.world import World
+from tests.node.networks.test_swarm_rules import cameras
 from tests.shoal.scenario.invariants.watched import violations
 from tests.shoal.simulator.play import address_of, overlay, reaches, settle, start
 
@@ -34,6 +35,13 @@ def test_a_node_dies_and_comes_back(seed: int) -> None:
         await start(world, "node-2", "late", "web")
 
     assert violations(act, seed=seed) == []
+
+
+def test_a_service_has_names_on_a_macvlan() -> None:
+    async def act(world: World) -> None:
+        await cameras(world, "macvlan")
+
+    assert violations(act, nodes=2) == []
 
 
 def test_faults_come_and_go() -> None:
