@@ -73,8 +73,8 @@ def test_a_healer_restarts_a_container_unless_it_can_change_its_files(host: Host
 
 def test_a_build_server_finds_itself_and_passes_on_its_workspace(host: Host) -> None:
     host.docker("node-3", "volume", "create", "tools-other")
-    identity = host.run("tools-ci", "-v", SOCKET, "-v", "tools-work:/work", "nginx")
-    assert host.exec("tools-ci", "sh", "-c", "mkdir /work/job; ls /.dockerenv") == "/.dockerenv\n"
+    identity = host.run("tools-ci", "-v", SOCKET, "-v", "tools-work:/space", "nginx")
+    assert host.exec("tools-ci", "sh", "-c", "mkdir /space/job; ls /.dockerenv") == "/.dockerenv\n"
     mounts = host.exec("tools-ci", "cat", "/proc/self/mountinfo")
     assert re.findall(r"/containers/(\w{64})/hostname", mounts) == [identity]
     source = host.get("tools-ci", "/volumes/tools-work")["Mountpoint"]
@@ -88,7 +88,7 @@ def test_a_build_server_finds_itself_and_passes_on_its_workspace(host: Host) -> 
     job = json.loads(create(f"{source}/job"))["Id"]
     assert host.post("tools-ci", f"/containers/{job}/start") == ""
     host.post("tools-ci", f"/containers/{job}/wait")
-    assert host.exec("tools-ci", "ls", "/work/job") == "built\n"
+    assert host.exec("tools-ci", "ls", "/space/job") == "built\n"
     assert RULE in create(source.replace("tools-work", "tools-other"))
     assert RULE in create(f"{source}/../..")
 
