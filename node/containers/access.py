@@ -77,7 +77,7 @@ class AccessRules:
     def granted(self, caller: ContainerRecord) -> MachineAccess:
         """Return the limit for all that a container does through the socket."""
         spec, mounts = caller.spec, caller.mounts
-        written = [mount for mount in self._written(mounts) if not mount.subpath]
+        written = [mount for mount in _written(mounts, self.volumes) if not mount.subpath]
         rights = (*_common_rights(spec, _files(caller), mounts), *map(_volume_right, written))
         is_full_root = spec.user.partition(":")[0] in ("", "0", "root") and "CapDrop" not in spec.host_config
         if not is_full_root:  # its own mounts and capabilities would give root more than they give it
@@ -175,12 +175,9 @@ class AccessRules:
     def _is_of_machine(self, mount: MountPoint) -> bool:
         return bool(mount.source) and not mount.host_path and not self.volumes.is_own(mount)
 
-    def _written(self, mounts: Sequence[MountPoint]) -> list[MountPoint]:
-        return [mount for mount in mounts if not mount.read_only and self.volumes.is_own(mount)]
-
     def _shared(self, mounts: Sequence[MountPoint], limit: MachineAccess) -> MachineAccess:
         """Return the right to write to each guarded volume among these mounts."""
-        shared = [mount for mount in self._written(mounts) if self._is_guarded(mount, limit)]
+        shared = [mount for mount in _written(mounts, self.volumes) if self._is_guarded(mount, limit)]
         return MachineAccess(rights=tuple(map(_volume_right, shared)))
 
     def _is_guarded(self, volume: MountPoint, limit: MachineAccess) -> bool:
@@ -223,6 +220,10 @@ def _has_host_network(container: ContainerRecord, records: ContainerRecords) -> 
         joined = joined_container(mode, records)
         mode = joined.spec.network_mode if joined is not None else ""
     return mode == "host"
+
+
+def _written(mounts: Sequence[MountPoint], volumes: Volumes) -> list[MountPoint]:
+    return [mount for mount in mounts if not mount.read_only and volumes.is_own(mount)]
 
 
 def _has_socket(container: ContainerRecord) -> bool:

@@ -18,7 +18,6 @@ import contextlib
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
 
 from ..errors import NodeError, Unavailable
 from ..interfaces import Clock
@@ -117,21 +116,16 @@ class ContainerSupervisor:
             sandbox=running.sandbox,
             console=instance.console,
             pid_namespace_of=self._instances.joined_task(container),
-            on_oom_kill=partial(self._note_oom_kill, container, instance),
+            on_oom_kill=lambda: self._tasks.start(self._note_oom_kill(container.id, instance), "OOM kill"),
         )
         return await self._instances.runtimes.of(container).start(program)
 
-    def _note_oom_kill(self, container: ContainerRecord, instance: ContainerInstance) -> None:
-        """Report that the OOM killer has killed a process of a container that runs on."""
-
-        async def note() -> None:
-            async with instance.lock:
-                if instance.running:
-                    with contextlib.suppress(Unavailable):  # the exit records it again
-                        await self._records.change_state(container.id, out_of_memory=True)
-                    self.emit(self._records.find(container.id), "oom")
-
-        self._tasks.start(note(), f"OOM kill in {container.name}")
+    async def _note_oom_kill(self, identity: str, instance: ContainerInstance) -> None:
+        async with instance.lock:
+            if instance.running:
+                with contextlib.suppress(Unavailable):  # the exit records it again
+                    await self._records.change_state(identity, out_of_memory=True)
+                self.emit(self._records.find(identity), "oom")
 
     async def _undo_start(
         self, container: ContainerRecord, instance: ContainerInstance, error: Exception

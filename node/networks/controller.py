@@ -23,6 +23,7 @@ from ..model.times import rfc3339
 from ..state import transactions
 from ..state.engine_events import Events
 from ..state.network_users import check_unused
+from ..state.overlay_allocation import subnet_taken
 from ..swarm.membership import Membership
 from ..swarm.swarm import NO_SWARM, NOT_A_MANAGER
 from .lifecycle import NetworkLifecycle
@@ -158,7 +159,7 @@ class Controller:
             await self._membership.confirm_quorum()
         await self._lifecycle.create(spec, new)
         if (made := self._caches[scope].view.networks.get(identity)) is not None and made.waits_for:
-            warnings.append(transactions.subnet_taken(made))
+            warnings.append(subnet_taken(made))
         if scope == "local":
             attributes = {"name": spec.name, "type": transactions.driver_of(spec)}
             self._events.emit("network", "create", identity, attributes)  # a swarm's: manager_events.py

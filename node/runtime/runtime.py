@@ -136,7 +136,7 @@ class ProgramSpec:
     files: ContainerFiles
     sandbox: Sandbox
     console: Console
-    on_oom_kill: Callable[[], None] = lambda: None
+    on_oom_kill: Callable[[], object] = lambda: None
     """Called when the OOM killer has killed a process, and the main program runs on."""
     pid_namespace_of: Task | None
     """The task of another container whose PID namespace it joins; None for a namespace of its own."""

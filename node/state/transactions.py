@@ -33,9 +33,10 @@ from ..model.network import (
     Subnet,
     family_of,
 )
-from . import ipam, keys, swarm_errors, vni
+from . import ipam, keys, swarm_errors
 from .codec import encode
 from .network_users import check_unused
+from .overlay_allocation import choose_vnis, must_wait, subnet_taken
 from .view import View
 
 GATEWAY_HOLDER = "gateway"
@@ -84,8 +85,8 @@ def create_network(
         created=new.created,
         subnets=subnets,
         subnets6=subnets6,
-        waits_for=spec.subnets if _must_wait(view, spec) else (),
-        vnis=_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
+        waits_for=spec.subnets if must_wait(view, spec) else (),
+        vnis=choose_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
         ipam_driver=spec.ipam_driver,
         ipam_options=spec.ipam_options,
         internal=spec.internal,
@@ -136,7 +137,7 @@ def allocate_network(view: View, network_id: str, pools: ipam.DefaultPools) -> T
     subnets = _subnets(view, spec, NewNetwork(network.id, network.created, "swarm"), pools, 4)
     if not subnets:
         return Transaction()
-    vnis = _vnis(view, spec, network.id, subnets, pools)
+    vnis = choose_vnis(view, spec, network.id, subnets, pools)
     record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis, waits_for=())
     guard = Put(keys.NETWORKS_GUARD, str(record.vnis[-1]).encode())
     return Transaction(
@@ -154,15 +155,6 @@ def _reservations(network: NetworkRecord) -> list[Put]:
         for name, address in subnet.auxiliary.items():
             puts.append(Put(keys.address(network.id, address), f"{AUXILIARY_HOLDER} {name}".encode()))
     return puts
-
-
-def subnet_taken(network: NetworkRecord) -> str:
-    """Say why an overlay that waits for its own subnets takes no containers."""
-    subnets = ", ".join(one.subnet for one in network.waits_for)
-    return (
-        f"network {network.name} takes no containers while another network overlaps {subnets}: "
-        "remove that one, or choose another --subnet"
-    )
 
 
 def driver_of(spec: NetworkSpec) -> str:
@@ -204,7 +196,7 @@ def _subnets(
     )
     if spec.config_only or new.node_local or not is_enabled:
         return listed
-    if spec.driver in ("host", "null") or (family == 4 and _must_wait(view, spec)):
+    if spec.driver in ("host", "null") or (family == 4 and must_wait(view, spec)):
         return ()
     requests = tuple(ipam.normalized(subnet) for subnet in listed if subnet.subnet)
     if not requests:
@@ -217,14 +209,6 @@ def _subnets(
             if spec.driver != "overlay":
                 raise
     return _reserved(view, requests, needs_gateway=not skips_gateway)
-
-
-def _must_wait(view: View, spec: NetworkSpec) -> bool:
-    """Return whether another network has an overlay's subnet. A swarm accepts it, and allocates it later."""
-    if spec.driver != "overlay" or spec.ingress or spec.config_only or spec.enable_ipv6:
-        return False
-    wanted = [one for one in spec.subnets if one.subnet and not (one.pool or one.range)]
-    return any(view.index.pools[4].overlaps(ip_network(one.subnet)) for one in wanted)
 
 
 def _reserved(view: View, requests: tuple[Subnet, ...], *, needs_gateway: bool) -> tuple[Subnet, ...]:
@@ -243,25 +227,6 @@ def _reserved(view: View, requests: tuple[Subnet, ...], *, needs_gateway: bool) 
                 raise Forbidden(ipam.OVERLAP)
         users = view.index.users(request.subnet)
         chosen.append(ipam.reserve(request, taken_in(view, users), needs_gateway=needs_gateway))
-    return tuple(chosen)
-
-
-def _vnis(
-    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultPools
-) -> tuple[int, ...]:
-    """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
-    taken = dict(view.index.vnis)
-    listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
-    chosen: list[int] = []
-    last = view.last_number(keys.NETWORKS_GUARD)
-    for index, subnet in enumerate(subnets):
-        if index < len(listed):
-            number = vni.parse_requested(listed[index], subnet.subnet, taken)
-        else:
-            what = f"VNI of {subnet.subnet} in network {network}"
-            number = last = keep(pools.rng, what, vni.choose(taken, last), lambda one: one not in taken)
-        taken[number] = None
-        chosen.append(number)
     return tuple(chosen)
 
 

@@ -179,20 +179,17 @@ class Programs:
 
     def _notify_end(self, name: str, code: int, cpu_s: float) -> None:
         if name in self._oom_kills:  # the end itself reports only a container's first kill
-            self._report_oom_kill(name)
+            self.report_oom_kills(name)
             del self._oom_kills[name]
         full = control_groups.oom_kills(name) > 0
         self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full, "cpu_s": cpu_s})
 
-    def report_oom_kills(self) -> None:
-        """Send the event "oom" for each running container in which the OOM killer has struck anew."""
-        for name in self._running.values():
-            self._report_oom_kill(name)
-
-    def _report_oom_kill(self, name: str) -> None:
-        if (kills := control_groups.oom_kills(name)) > self._oom_kills.get(name, 0):
-            self._oom_kills[name] = kills
-            self._notify({"event": "oom", "name": name})
+    def report_oom_kills(self, *names: str) -> None:
+        """Send the event "oom" for new OOM kills in these containers; without names, in all that run."""
+        for name in names or self._running.values():
+            if (kills := control_groups.oom_kills(name)) > self._oom_kills.get(name, 0):
+                self._oom_kills[name] = kills
+                self._notify({"event": "oom", "name": name})
 
     def limit(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
         """Change the limits of a running container; ``resources`` are as in its config.json."""

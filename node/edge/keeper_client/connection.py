@@ -54,7 +54,7 @@ class KeeperClient:
     def __init__(self, connection: socket.socket, remedy: str) -> None:
         self.remedy = remedy
         """The command that would give containers more users than root; "" if they have them."""
-        self.oom_listeners: dict[str, Callable[[], None]] = {}
+        self.oom_listeners: dict[str, Callable[[], object]] = {}
         """By container: called after an OOM kill that it survives."""
         self.crash_listeners: list[Callable[[], None]] = []
         """Called if the keeper exits without a call of ``close``."""

@@ -1,0 +1,48 @@
+"""Decides whether an overlay waits for its subnet, and chooses its VNIs."""
+
+from __future__ import annotations
+
+from ipaddress import ip_network
+
+from ..model.choices import keep
+from ..model.network import NetworkRecord, NetworkSpec, Subnet
+from . import ipam, keys, vni
+from .view import View
+
+
+def must_wait(view: View, spec: NetworkSpec) -> bool:
+    """Return whether another network has an overlay's subnet. A swarm accepts it, and allocates it later."""
+    if spec.driver != "overlay" or spec.ingress or spec.config_only or spec.enable_ipv6:
+        return False
+    if len(spec.subnets) > 1 or vni.VNI_OPTION in spec.options:  # their allocation could fail later
+        return False
+    wanted = [one for one in spec.subnets if one.subnet and not (one.pool or one.range)]
+    return any(view.index.pools[4].overlaps(ip_network(one.subnet)) for one in wanted)
+
+
+def subnet_taken(network: NetworkRecord) -> str:
+    """Say why an overlay that waits for its own subnets takes no containers."""
+    subnets = ", ".join(one.subnet for one in network.waits_for)
+    return (
+        f"network {network.name} takes no containers while another network overlaps {subnets}: "
+        "remove that one, or choose another --subnet"
+    )
+
+
+def choose_vnis(
+    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultPools
+) -> tuple[int, ...]:
+    """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
+    taken = dict(view.index.vnis)
+    listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
+    chosen: list[int] = []
+    last = view.last_number(keys.NETWORKS_GUARD)
+    for index, subnet in enumerate(subnets):
+        if index < len(listed):
+            number = vni.parse_requested(listed[index], subnet.subnet, taken)
+        else:
+            what = f"VNI of {subnet.subnet} in network {network}"
+            number = last = keep(pools.rng, what, vni.choose(taken, last), lambda one: one not in taken)
+        taken[number] = None
+        chosen.append(number)
+    return tuple(chosen)
