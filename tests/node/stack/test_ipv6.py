@@ -138,7 +138,7 @@ def test_a_wildcard_has_one_family_or_both(address, hears):
     for to in ("10.0.1.4", B):
         a.stack.udp.send(bound(a, "*", 0), b"x", (parse_ip(to), 7), 0.0)
         a.stack.tcp.connect((parse_ip(to), 7), (bytes(4), 0), lambda: None, 0.0)
-    assert [len(sender[0]) for _, sender in server.inbox] == hears
+    assert [len(sender[0]) for _, sender, _ in server.inbox] == hears
     assert [len(one.block.ends.remote[0]) for one in listener.queue] == hears
     assert [one.block.sending.mss for one in listener.queue] == [{4: 1460, 16: 1440}[one] for one in hears]
 
