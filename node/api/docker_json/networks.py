@@ -92,7 +92,7 @@ def _options(network: NetworkRecord) -> dict[str, str]:
 def _listed_subnets(network: NetworkRecord) -> list[Subnet]:
     """Return the user's subnets, then the chosen ones (moby: daemon/network.go, buildIPAMResources)."""
     subnets = [one for one in network.subnets if network.enable_ipv4 or one.subnet != ANY_SUBNET]
-    return sorted([*subnets, *network.waits_for, *network.subnets6], key=lambda subnet: not subnet.given)
+    return sorted([*subnets, *network.subnets6], key=lambda subnet: not subnet.given)
 
 
 def _subnet(network: NetworkRecord, subnet: Subnet) -> dict[str, Any]:

@@ -122,7 +122,7 @@ def test_an_overlay_waits_until_its_own_subnet_is_free() -> None:
         await network(world, "one", "10.77.0.0/16", Driver="overlay")
         made = await network(world, "two", "10.77.1.0/24", Driver="overlay", Attachable=True)
         assert "another network overlaps 10.77.1.0/24" in made["Warning"]
-        assert (await ask(world, "GET", "/networks/two"))["IPAM"]["Config"] == [{"Subnet": "10.77.1.0/24"}]
+        assert (await ask(world, "GET", "/networks/two"))["IPAM"]["Config"] is None
         with pytest.raises(Failed, match=r"another network overlaps 10\.77\.1\.0/24"):
             await start(world, "node-1", "early", "two")
         await service(world, "web", "two", 1)
