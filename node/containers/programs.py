@@ -68,6 +68,22 @@ class Programs:
             instance.notify(Ended(container.state.exit_code, container.state.error), "not-running")
         return future
 
+    async def restarted(self, term: str) -> ContainerRecord:
+        """Find a container. Between the exit and the start of a `docker restart`, wait for the start.
+
+        Compose inspects a container at the event "die", to tell a restart from an end. Also wait for a
+        start with the node: an engine answers no request before that.
+        """
+        container, instance = self._instances.find(term)
+        if instance.resuming is not None and not instance.resuming.done():
+            await asyncio.wait([instance.resuming])
+            container = self._instances.find(container.id)[0]
+        if instance.restarts_asked:
+            if not instance.running:
+                await instance.restart_over.wait()
+            container, _ = await self._instances.find_settled(container.id)
+        return container
+
     def attach(self, term: str, spec: AttachSpec) -> Terminal:
         """Attach a client to a container's main program, which need not have started yet."""
         container, instance = self._instances.find(term)
@@ -131,10 +147,14 @@ class Programs:
             for one in interfaces
             if one.link != "loopback"
         )
-        rows = await instance.task.processes()
+        task, ended_s = instance.task, instance.task.ended_cpu_s
+        rows = await task.processes()
+        if instance.task is task:  # the sum can fall: a parent that ignores SIGCHLD inherits no CPU time
+            cpu_s = ended_s + sum(row.cpu_s + row.children_cpu_s for row in rows)
+            instance.cpu_s = max(instance.cpu_s, cpu_s)
         return Usage(
             processes=len(rows),
             traffic=traffic,
-            cpu_s=sum(row.cpu_s + row.children_cpu_s for row in rows),
+            cpu_s=instance.cpu_s,
             memory_bytes=sum(row.resident_bytes - row.shared_bytes for row in rows),
         )

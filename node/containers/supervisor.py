@@ -14,6 +14,7 @@ node that restarts knows the state of its containers (moby: daemon/start.go, mon
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -33,7 +34,7 @@ from .container_records import ContainerRecords
 from .exit_records import ExitRecords
 from .health import HealthMonitor, health_check
 from .instances import ContainerInstance, Instances
-from .log_drivers import kept_bytes
+from .log_drivers import rotation
 from .restart_policy import BACKOFF_RESET_S, backoff_s, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
@@ -70,7 +71,7 @@ class ContainerSupervisor:
         self._cancel_restart(instance)
         try:
             running = instance.running_sandbox = await self._sandboxes.build(container)
-            instance.console.log_bytes_max = kept_bytes(container.spec.host_config)
+            instance.console.rotate_by(rotation(container.spec.host_config))
             for listener in self.before_start:
                 listener(container.id)
             instance.task = await self._start_program(container, instance, running)
@@ -115,8 +116,16 @@ class ContainerSupervisor:
             sandbox=running.sandbox,
             console=instance.console,
             pid_namespace_of=self._instances.joined_task(container),
+            on_oom_kill=lambda: self._tasks.start(self._note_oom_kill(container.id, instance), "OOM kill"),
         )
         return await self._instances.runtimes.of(container).start(program)
+
+    async def _note_oom_kill(self, identity: str, instance: ContainerInstance) -> None:
+        async with instance.lock:
+            if instance.running:
+                with contextlib.suppress(Unavailable):  # the exit records it again
+                    await self._records.change_state(identity, out_of_memory=True)
+                self.emit(self._records.find(identity), "oom")
 
     async def _undo_start(
         self, container: ContainerRecord, instance: ContainerInstance, error: Exception
@@ -178,13 +187,14 @@ class ContainerSupervisor:
         """Handle the program's exit: remove the sandbox, record the exit, and apply the restart policy."""
         instance.task = None
         instance.starting.clear()
-        instance.stdin_closed = False
+        instance.stdin_closed, instance.cpu_s = False, 0.0
         running, instance.running_sandbox = instance.running_sandbox, None
         if running is not None:
             await self._sandboxes.remove(running)
         current = self._records.get(container.id)
         if current is None:
             return
+        is_new_oom = out_of_memory and not current.state.out_of_memory
         again = should_restart(current, exit_code) and not self._shutting_down
         current = await self._exit_records.write(
             current,
@@ -199,7 +209,7 @@ class ContainerSupervisor:
         if ran_s >= BACKOFF_RESET_S:
             instance.restarts_in_a_row = 0
         self._volumes.emit(current, "unmount")
-        if out_of_memory:
+        if is_new_oom:
             self.emit(current, "oom")
         self.emit(current, "die", execDuration=str(int(ran_s)), exitCode=str(exit_code))
         instance.console.end()

@@ -188,6 +188,7 @@ class CrunRuntime:
 
         def clean_up(_: object = None) -> None:
             files.process = 0
+            keeper.oom_listeners.pop(name, None)
             if self.host_files is not None:
                 self.host_files.close(directory)
             with contextlib.suppress(KeeperError):  # then there is nothing left to clean up
@@ -197,6 +198,7 @@ class CrunRuntime:
 
         try:
             prepared = await self._prepare(keeper, program, directory)
+            _link_etc_files(program, directory)
             config = bundle.config(program, prepared)
             write(directory / "config.json", json.dumps(config))
         except BaseException:
@@ -204,6 +206,7 @@ class CrunRuntime:
             raise
         task = KernelTask(keeper, name, directory, config["process"], prepared.user)
         task.ended.add_done_callback(clean_up)
+        keeper.oom_listeners[name] = program.on_oom_kill
         await task.run(
             ProgramRequests.run,
             program.console,
@@ -265,6 +268,19 @@ class CrunRuntime:
         if self._keeper is not None:
             self._watched.shut_down()
             self._keeper.close()
+
+
+def _link_etc_files(program: ProgramSpec, directory: Path) -> None:
+    """Give the sandbox's files for /etc the names under which they are mounted. Raises Failed."""
+    try:
+        for path in program.etc_files:
+            file, link = directory / "etc" / Path(path).name, bundle.etc_source(program, directory, path)
+            if not (link.exists() and link.samefile(file)):
+                link.parent.mkdir(parents=True, exist_ok=True)
+                link.unlink(missing_ok=True)
+                link.hardlink_to(file)
+    except OSError as error:
+        raise Failed(f"cannot make the container's files for /etc: {error}") from None
 
 
 def _source(mount: MountPoint) -> Source:

@@ -11,6 +11,7 @@ from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.output import LogSpec
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
+from shoal.node.runtime.runtime import ProgramSpec
 from shoal.simulator.world import World
 from tests.node.containers.test_names_and_ends import told
 from tests.node.containers.test_run_options import ask, created, read, running
@@ -92,6 +93,29 @@ def test_inspect_and_events_say_that_memory_was_full(monkeypatch: pytest.MonkeyP
     play(scenario, nodes=1, swarm=False)
 
 
+def test_an_oom_kill_shows_while_the_container_runs_on(monkeypatch: pytest.MonkeyPatch) -> None:
+    started: list[ProgramSpec] = []
+    start = SimulatedRuntime.start
+
+    async def remember(runtime: SimulatedRuntime, program: ProgramSpec) -> SimulatedTask:
+        started.append(program)
+        return await start(runtime, program)
+
+    monkeypatch.setattr(SimulatedRuntime, "start", remember)
+
+    async def scenario(world: World) -> None:
+        await running(world, "c1")
+        started[0].on_oom_kill()
+        await world.clock.sleep(1)
+        state = (await ask(world, "GET", "/containers/c1/json"))["State"]
+        assert (state["Status"], state["OOMKilled"], len(told(world, "oom"))) == ("running", True, 1)
+        monkeypatch.setattr(SimulatedTask, "out_of_memory", True)
+        await ask(world, "POST", "/containers/c1/kill")
+        assert len(told(world, "oom")) == 1, "the exit does not report the same kill again"
+
+    play(scenario, nodes=1, swarm=False)
+
+
 LIMITS: list[tuple[dict[str, Any], str]] = [
     ({"Memory": 1024}, "Minimum memory limit allowed is 6MB"),
     (
@@ -147,12 +171,12 @@ def test_log_drivers() -> None:
         ):
             shown = await running(world, name, HostConfig={"LogConfig": given})
             assert shown["HostConfig"]["LogConfig"] == log
-        short = {"LogConfig": {"Type": "", "Config": {"max-size": "0.01k", "max-file": "2"}}}
+        short = {"LogConfig": {"Type": "", "Config": {"max-size": "1k", "max-file": "2"}}}
         numbers = "; ".join(f"echo {number}" for number in range(1, 101))
         await running(world, "short", Cmd=["sh", "-c", numbers], HostConfig=short)
         await world.clock.sleep(1)
         logs = world.agent("node-1").programs.logs("short", LogSpec())
-        assert [output.data async for output in logs] == [b"%d\n" % n for n in range(95, 101)]
+        assert [output.data async for output in logs] == [b"%d\n" % n for n in range(82, 101)], "as JSON"
         for name, options, reason in (
             ("much", {"max-size": "much"}, "invalid size: 'much'"),
             ("nothing", {"max-size": "0k"}, "max-size must be a positive number"),
