@@ -60,6 +60,13 @@ def find(folder: Path = Path("/etc")) -> UserIds:
     return UserIds(((0, user, 1),), ((0, group, 1),), remedy)
 
 
+def helpful(remedy: str) -> str:
+    """Return this remedy for missing ids, or another one if newuidmap, which is setuid, cannot work here."""
+    if os.geteuid() != 0 and "NoNewPrivs:\t1" in read(Path("/proc/self/status")):
+        return "run Shoal as a user with subordinate ids and without NoNewPrivileges (docs/machines.md)"
+    return remedy
+
+
 def read(file: Path) -> str:
     """Read a system file; return "" if that fails."""
     try:

@@ -31,6 +31,7 @@ from ...stack.sandbox import Sandbox
 from ...tasks import start_task
 from ..builtin_images.programs import find_init
 from ..builtin_images.root_trees import RootTrees
+from ..keeper import user_ids
 from ..keeper.clocks import can_skew
 from ..keeper.mounts import MountRequests, Source
 from ..keeper.requests import FileRequests, ProgramRequests
@@ -138,6 +139,7 @@ class CrunRuntime:
     @property
     def notice(self) -> str:
         remedy = self._keeper.remedy if self._keeper is not None else ""
+        remedy = remedy and user_ids.helpful(remedy)
         return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
