@@ -95,7 +95,7 @@ class Apt:
         for name in ("lists/partial", "cache/archives/partial"):
             (folder / name).mkdir(parents=True, exist_ok=True)
         sources = folder / "sources.list"
-        mirror, keyring = _mirror()
+        mirror, keyring = mirror()
         sources.write_text(f"deb [signed-by={keyring}] {mirror} {suite} main\n")
         settings = {
             "Dir::Etc::SourceList": sources,
@@ -146,7 +146,7 @@ class Apt:
         making.rename(root)
 
 
-def _mirror() -> tuple[str, Path]:
+def mirror() -> tuple[str, Path]:
     """Where this machine gets Debian from, and Debian's keys. Raises NoPackages."""
     keyring = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
     if shutil.which("apt-get") is None or not keyring.exists():
