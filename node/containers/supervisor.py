@@ -18,7 +18,6 @@ import contextlib
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
 
 from ..errors import NodeError, Unavailable
 from ..interfaces import Clock
@@ -35,7 +34,7 @@ from .container_records import ContainerRecords
 from .exit_records import ExitRecords
 from .health import HealthMonitor, health_check
 from .instances import ContainerInstance, Instances
-from .log_drivers import kept_bytes
+from .log_drivers import rotation
 from .restart_policy import BACKOFF_RESET_S, backoff_s, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
@@ -72,7 +71,7 @@ class ContainerSupervisor:
         self._cancel_restart(instance)
         try:
             running = instance.running_sandbox = await self._sandboxes.build(container)
-            instance.console.log_bytes_max = kept_bytes(container.spec.host_config)
+            instance.console.rotate_by(rotation(container.spec.host_config))
             for listener in self.before_start:
                 listener(container.id)
             instance.task = await self._start_program(container, instance, running)
@@ -117,21 +116,16 @@ class ContainerSupervisor:
             sandbox=running.sandbox,
             console=instance.console,
             pid_namespace_of=self._instances.joined_task(container),
-            on_oom_kill=partial(self._note_oom_kill, container, instance),
+            on_oom_kill=lambda: self._tasks.start(self._note_oom_kill(container.id, instance), "OOM kill"),
         )
         return await self._instances.runtimes.of(container).start(program)
 
-    def _note_oom_kill(self, container: ContainerRecord, instance: ContainerInstance) -> None:
-        """Report that the OOM killer has killed a process of a container that runs on."""
-
-        async def note() -> None:
-            async with instance.lock:
-                if instance.running:
-                    with contextlib.suppress(Unavailable):  # the exit records it again
-                        await self._records.change_state(container.id, out_of_memory=True)
-                    self.emit(self._records.find(container.id), "oom")
-
-        self._tasks.start(note(), f"OOM kill in {container.name}")
+    async def _note_oom_kill(self, identity: str, instance: ContainerInstance) -> None:
+        async with instance.lock:
+            if instance.running:
+                with contextlib.suppress(Unavailable):  # the exit records it again
+                    await self._records.change_state(identity, out_of_memory=True)
+                self.emit(self._records.find(identity), "oom")
 
     async def _undo_start(
         self, container: ContainerRecord, instance: ContainerInstance, error: Exception

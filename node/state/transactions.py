@@ -33,9 +33,10 @@ from ..model.network import (
     Subnet,
     family_of,
 )
-from . import ipam, keys, swarm_errors, vni
+from . import ipam, keys, swarm_errors
 from .codec import encode
 from .network_users import check_unused
+from .overlay_allocation import choose_vnis, must_wait, subnet_taken
 from .view import View
 
 GATEWAY_HOLDER = "gateway"
@@ -84,7 +85,8 @@ def create_network(
         created=new.created,
         subnets=subnets,
         subnets6=subnets6,
-        vnis=_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
+        waits_for=spec.subnets if must_wait(view, spec) else (),
+        vnis=choose_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
         ipam_driver=spec.ipam_driver,
         ipam_options=spec.ipam_options,
         internal=spec.internal,
@@ -129,12 +131,14 @@ def allocate_network(view: View, network_id: str, pools: ipam.DefaultPools) -> T
     if network is None or not network.is_unallocated:
         return Transaction()
     view.require(keys.NETWORKS)
-    spec = NetworkSpec(name=network.name, driver=network.driver, options=network.options)
+    spec = NetworkSpec(
+        name=network.name, driver=network.driver, options=network.options, subnets=network.waits_for
+    )
     subnets = _subnets(view, spec, NewNetwork(network.id, network.created, "swarm"), pools, 4)
     if not subnets:
         return Transaction()
-    vnis = _vnis(view, spec, network.id, subnets, pools)
-    record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis)
+    vnis = choose_vnis(view, spec, network.id, subnets, pools)
+    record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis, waits_for=())
     guard = Put(keys.NETWORKS_GUARD, str(record.vnis[-1]).encode())
     return Transaction(
         (Compare(guard.key, view.modified(guard.key)),),
@@ -192,7 +196,7 @@ def _subnets(
     )
     if spec.config_only or new.node_local or not is_enabled:
         return listed
-    if spec.driver in ("host", "null"):
+    if spec.driver in ("host", "null") or (family == 4 and must_wait(view, spec)):
         return ()
     requests = tuple(ipam.normalized(subnet) for subnet in listed if subnet.subnet)
     if not requests:
@@ -223,25 +227,6 @@ def _reserved(view: View, requests: tuple[Subnet, ...], *, needs_gateway: bool) 
                 raise Forbidden(ipam.OVERLAP)
         users = view.index.users(request.subnet)
         chosen.append(ipam.reserve(request, taken_in(view, users), needs_gateway=needs_gateway))
-    return tuple(chosen)
-
-
-def _vnis(
-    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultPools
-) -> tuple[int, ...]:
-    """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
-    taken = dict(view.index.vnis)
-    listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
-    chosen: list[int] = []
-    last = view.last_number(keys.NETWORKS_GUARD)
-    for index, subnet in enumerate(subnets):
-        if index < len(listed):
-            number = vni.parse_requested(listed[index], subnet.subnet, taken)
-        else:
-            what = f"VNI of {subnet.subnet} in network {network}"
-            number = last = keep(pools.rng, what, vni.choose(taken, last), lambda one: one not in taken)
-        taken[number] = None
-        chosen.append(number)
     return tuple(chosen)
 
 
@@ -306,6 +291,8 @@ def create_endpoint(
     key = keys.NETWORKS + network.id
     if not view.modified(key):
         raise NotFound(f"network {network.name} not found")
+    if network.waits_for:
+        raise Failed(subnet_taken(network))
     if network.is_unallocated:
         raise Failed(UNALLOCATED.format(network.name))
     compares = [Compare(key, view.modified(key))]
