@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all quick docs bench differential compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all quick docs bench differential stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -47,6 +47,9 @@ bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update 
 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
 	@$(PYTHON_HERE) -m tests.tools.differential $(ONLY) $(ARGS)
+
+stock: dev ## test on an emulated Debian with systemd and Debian's kernels, as root; only a part: make stock ONLY=limits
+	@$(PYTHON_HERE) -m tests.tools.stock $(ONLY)
 
 compose-test: dev ## test deploy/ on real Docker engines, as root; only a part: make compose-test ONLY=stack
 	@$(PYTHON_HERE) -m tests.tools.compose $(ONLY)

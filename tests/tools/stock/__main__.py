@@ -1,0 +1,91 @@
+"""`make stock`: the demo and tests on an emulated Debian with systemd, cgroup v2 and Debian's own kernels.
+
+Exit code 0: all parts have passed; 1: one has failed; 2: the machine could not be built, or has stopped.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import shlex
+import signal
+import sys
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from tests.support.debian import NoPackages
+from tests.tools.stock import machine
+
+PYTEST = ".venv/bin/python -m pytest -v --tb=short -p no:cacheprovider"
+KERNEL_TESTS = (
+    "tests/node/edge/veth",
+    "tests/tools/stock/sctp.py",
+    "tests/e2e/test_disks.py::test_a_power_failure_loses_only_what_was_not_synced",
+    "tests/e2e/test_disks.py::test_a_disk_is_slow_full_or_failing",
+    "tests/e2e/test_disks.py::test_a_data_folder_behaves_as_a_file_system",
+    "tests/e2e/test_direct_traffic.py::test_a_transfer_lives_through_being_watched_cut_and_delayed",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """A command, who runs it, and the Debian release of the kernel."""
+
+    command: str
+    user: str = "student"
+    suite: str = "trixie"
+
+
+PARTS = {
+    "limits": Part(f"{PYTEST} tests/tools/stock/limits.py"),
+    "demo": Part("make demo"),
+    "kernel-13": Part(f"{PYTEST} {shlex.join(KERNEL_TESTS)}"),
+    "unit": Part(f"{PYTEST} tests/tools/stock/unit.py", user="root"),
+    "kernel-12": Part(f"{PYTEST} {shlex.join(KERNEL_TESTS)}", suite="bookworm"),
+}
+"""Parts of one kernel share a boot, in this order: `limits` needs a clean machine, and `unit` changes it."""
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """The exit code."""
+    parser = argparse.ArgumentParser(prog="make stock", description=__doc__.split("\n")[0])
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"only these: {', '.join(PARTS)}")
+    names = parser.parse_args(arguments).parts or list(PARTS)
+    if unknown := [name for name in names if name not in PARTS]:
+        parser.error(f"there is no part {unknown[0]}: choose from {', '.join(PARTS)}")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        failed = _run(names)
+    except (machine.NoMachine, NoPackages) as trouble:
+        print(f"The stock machine cannot be tested: {trouble}", file=sys.stderr)
+        return 2
+    except KeyboardInterrupt:
+        return 130
+    print(f"Failed: {', '.join(failed)}" if failed else f"Passed: {', '.join(names)}")
+    return 1 if failed else 0
+
+
+def _run(names: Sequence[str]) -> list[str]:
+    """Run these parts, and return those that have failed."""
+    begun, failed = time.monotonic(), []
+
+    def step(text: str) -> None:
+        print(f"== {text} ({time.monotonic() - begun:.0f} s)", flush=True)
+
+    with machine.built(step) as folder:
+        chosen = [name for name in PARTS if name in names]
+        for suite, group in itertools.groupby(chosen, lambda name: PARTS[name].suite):
+            step(f"booting the kernel of {suite}")
+            with machine.booted(folder, suite, lambda line: print(line, flush=True)) as booted:
+                booted.run("uname -sr")
+                for name in group:
+                    step(name)
+                    if booted.run(PARTS[name].command, PARTS[name].user) != 0:
+                        failed.append(name)
+    step("done")
+    return failed
+
+
+if __name__ == "__main__":
+    sys.exit(main())
