@@ -29,6 +29,7 @@ from shoal.node.config import NodeConfig
 from shoal.stored_formats import CLUSTER, UnknownFormat
 from shoal.suggestions import suggested
 
+ROOM_MIN_BYTES = 1 << 20
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
 NODES_MAX = 50
 BLOCKS_MAX = 250
@@ -227,6 +228,16 @@ def make_directory(path: Path) -> None:
 def disk_is_full(place: Path | str) -> str:
     """Return the message for a full disk."""
     return f"the disk of {place} is full: make room there"
+
+
+def is_disk_full(place: Path) -> bool:
+    """Return whether this user has almost no room left in a folder. False if it is gone."""
+    try:
+        disk = os.statvfs(place)
+    except FileNotFoundError:
+        return False
+    room = (disk.f_bavail if os.geteuid() else disk.f_bfree) * disk.f_frsize
+    return disk.f_blocks > 0 and room < ROOM_MIN_BYTES
 
 
 def load(name: str) -> Cluster | None:

@@ -23,7 +23,7 @@ from shoal.course.grade import Grade, marks
 from shoal.course.grading import Job
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, LabFile, find, load, read_text
-from shoal.course.students import ANSWERS, PROGRAMS, STUDENT, pairs_of, seed_of, student_file
+from shoal.course.students import ANSWERS, LANGUAGES, PROGRAMS, STUDENT, pairs_of, seed_of, student_file
 from shoal.course.submissions import STARTERS, read_work, write_files
 from shoal.scenario.play.sequence import prepare
 from shoal.stored_formats import WORKPLACE, UnknownFormat
@@ -71,8 +71,11 @@ class Workplace:
         """The lab with the student's values."""
         return self.file.lab(self.seed)
 
-    def create(self, language: str) -> None:
-        """Write the lab's README and starter files. Files that the student may have edited are kept."""
+    def create(self, language: str | None) -> str:
+        """Write the lab's README and starter files. Files that the student may have edited are kept.
+
+        Without a language, a new folder gets Python's starter. Returns a warning, or "".
+        """
         lab, name = self.lab, self.source.name if self.source.parent == LABS else self.source
         if (self.folder / STUDENT).exists() and Workplace.of(self.folder).seed != self.seed:
             raise LabError(f"{self.folder} has the work of another name, course or lab: move it away first")
@@ -82,14 +85,19 @@ class Workplace:
             f"lab: {name}\nstudent: {self.student}\ncourse: {self.course}\n{WORKPLACE.line}", "utf-8"
         )
         (self.folder / TEXT).write_text(text, "utf-8")
-        starters = (STARTERS / ("commands" if lab.cluster else language)).glob("*.*")
+        starters = (STARTERS / ("commands" if lab.cluster else language or LANGUAGES[0])).glob("*.*")
         files = {path.name: read_text(path) for path in starters}
         if lab.facts:
             files[ANSWERS] = "\n".join(f"# {question}\n{key}: \n" for key, question in lab.facts.items())
-        if not any(self.folder.glob("[Mm]ain*")):
-            for name, text in files.items():
-                if not (self.folder / name).exists():
-                    (self.folder / name).write_text(text, "utf-8")
+        kept = sorted(path.name for path in self.folder.glob("[Mm]ain*"))
+        for name, text in () if kept else files.items():
+            if not (self.folder / name).exists():
+                (self.folder / name).write_text(text, "utf-8")
+        if language and lab.cluster:
+            return "this lab is answered with docker commands, so --language has no effect"
+        if language and kept and not files.keys() & kept:
+            return f"there is no {language} starter beside {kept[0]}: move that file away, and start again"
+        return ""
 
     def job(self, *seeds: int) -> Job:
         """Return the job that grades this folder; by default with the student's seed."""

@@ -27,6 +27,32 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
     assert (error.startswith("shoal: the disk of /"), left) == (True, "fill"), error
 
 
+@pytest.mark.parametrize(
+    ("then", "last"), [("rm $fill", "not decided: the disk of /"), (":", "the disk of /")]
+)
+@pytest.mark.exhaustive
+def test_a_disk_that_fills_up_during_a_run_fails_no_program(
+    then: str, last: str, tmp_path: Path, namespaces: None
+) -> None:
+    (tmp_path / "it.yaml").write_text(
+        "title: Full\nnodes: 1\ncontainers: {a: {on: node-1}}\ntimeline:\n"
+        "- {at: 0s, do: exec, container: a, command: [echo, begun]}\n"
+        "- {at: 5s, do: exec, container: a, command: ['false']}\n"
+    )
+    (tmp_path / "script").write_text(f"""
+        mount -t tmpfs -o size=300m none $SHOAL_HOME; fill=$SHOAL_HOME/fill
+        shoal play it.yaml >said 2>&1 &
+        until grep -q begun said || ! kill -0 $!; do sleep 0.1; done
+        for _ in $(seq 20); do cat /dev/zero >>$fill 2>/dev/null; sleep 0.1; done
+        {then}; wait; rm -f $fill; cat said; echo left: $(ls $SHOAL_HOME)
+    """)
+    with terminal(tmp_path) as type_in:
+        said = type_in("unshare --map-root-user --mount sh script")
+    assert last in said
+    assert said.rstrip().endswith("left:")
+    assert not [word for word in ("Traceback", "FAILED", '{"message"') if word in said], said
+
+
 @pytest.mark.long
 def test_after_an_update_no_node_is_stopped_for_a_restart(tmp_path: Path) -> None:
     with terminal(tmp_path) as type_in:

@@ -95,8 +95,8 @@ class Apt:
         for name in ("lists/partial", "cache/archives/partial"):
             (folder / name).mkdir(parents=True, exist_ok=True)
         sources = folder / "sources.list"
-        mirror, keyring = mirror()
-        sources.write_text(f"deb [signed-by={keyring}] {mirror} {suite} main\n")
+        address, keyring = mirror()
+        sources.write_text(f"deb [signed-by={keyring}] {address} {suite} main\n")
         settings = {
             "Dir::Etc::SourceList": sources,
             "Dir::Etc::SourceParts": "/dev/null",

@@ -23,6 +23,7 @@ STARTER_S = 1.0
 """How long to wait for crun, which started the keeper, to leave the cgroup: it blocks the controllers."""
 OOM_POLL_S = 0.5
 """How often the keeper looks for OOM kills in running containers."""
+MEMBERSHIP = Path("/proc/self/cgroup")
 CONTROLLERS = ("cpu", "cpuset", "io", "memory", "pids")
 
 
@@ -33,9 +34,11 @@ def own() -> str:
 
 
 def _path() -> str:
-    with open("/proc/self/cgroup") as file:
-        number, _, path = file.readline().strip().split(":", 2)
-    return path if number == "0" else ""  # otherwise the system uses cgroup v1
+    """Return this process's path in cgroup v2, or "". Controllers of cgroup v1 can be mounted beside it."""
+    if not os.path.exists(f"{PLACE}/cgroup.controllers"):
+        return ""
+    lines = MEMBERSHIP.read_text().splitlines()
+    return next((line.removeprefix("0::") for line in lines if line.startswith("0::")), "")
 
 
 def divide(group: str) -> None:

@@ -83,7 +83,7 @@ class Wires:
         self._waiting_for = ""
         """The interface whose frames are queued in the send ring."""
         self._last_s = 0.0
-        self._is_closed = False
+        self._is_closed = self._is_reading = False
         self._loop = asyncio.get_running_loop()
         self._loop.add_reader(ipv4.fileno(), self._read_ring)
         self._loop.add_reader(long.fileno(), self._read_ring)
@@ -150,8 +150,14 @@ class Wires:
 
     def _read_ring(self) -> None:
         """Transmit waiting frames; if some are left, the event loop calls again."""
-        for ring in self._rings:
-            self._read_frames(ring)
+        if self._is_reading:  # on a slow processor, each answer to an answer would nest deeper
+            return
+        self._is_reading = True
+        try:
+            for ring in self._rings:
+                self._read_frames(ring)
+        finally:
+            self._is_reading = False
 
     def _read_frames(self, ring: PacketRing) -> None:
         now, ends, known = self._now(), self.ends, self.destinations

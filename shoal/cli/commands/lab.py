@@ -66,9 +66,7 @@ def list_labs(as_json: bool) -> None:
 @click.option(
     "--language",
     type=click.Choice(LANGUAGES),
-    default="python",
-    show_default=True,
-    help="Language of your program.",
+    help="Language of your program.  [default: python]",
 )
 @click.option("--live", is_flag=True, help="Use a live cluster, with real programs and real time.")
 @name_option
@@ -104,7 +102,8 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
             raise click.UsageError(
                 "this lab is answered with a program, and has no cluster: leave out --live"
             )
-        place.create(options["language"])
+        if warning := place.create(options["language"]):
+            click.echo(f"Warning: {warning}.", err=True)
         if has_cluster:
             find_docker()
             place.start_cluster(name, is_live=options["live"])

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from shoal import timeouts
 from shoal.cluster.log_files import LogFile
-from shoal.cluster.record import Cluster
+from shoal.cluster.record import Cluster, disk_is_full, is_disk_full
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.telemetry.log_lines import read
 from shoal.scenario.worlds.crashes import Crashes
@@ -26,7 +26,10 @@ class CrashLogs:
         reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
         self.unchecked = Verdict(undecided=(reason,) if remote else ())
         self.troubles: dict[str, None] = {}
-        """Shoal's own timeouts and the replaced images of this run."""
+        """Shoal's own timeouts, a full disk, and the replaced images of this run."""
+        self._directory = cluster.directory
+        self.full_disk = ""
+        """The message for the cluster's disk, once it was full. Logs and users' programs could not write."""
         self.stand_ins: dict[tuple[str, str], str] = {}
         """A message for each node and image name that a built-in image has replaced, also before this run."""
         for node, log in () if is_new else self._logs.items():
@@ -37,6 +40,9 @@ class CrashLogs:
 
     def follow(self) -> None:
         """Read the new lines. Call it often enough that a log is not rotated twice meanwhile."""
+        if is_disk_full(self._directory):
+            self.full_disk = disk_is_full(self._directory.parent)
+            self.troubles[self.full_disk] = None
         offset = time.monotonic() - time.time()
         for node, log in self._logs.items():
             for fields in map(read, log.lines()):

@@ -127,7 +127,9 @@ class LiveTestbed:
                     await asyncio.shield(tidying)
             problems = tidying.result()
         if problems:
-            raise ClusterError(f"the cluster is not as it was before: {problems[0]}")
+            raise ClusterError(
+                self.crash_logs.full_disk or f"the cluster is not as it was before: {problems[0]}"
+            )
 
     def begin(self) -> None:
         self._start = time.monotonic()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,8 @@ from shoal.course.grading import NOT_BUILT, grade
 from shoal.course.load import find
 from shoal.course.submissions import with_library
 from shoal.course.workplace import Workplace
+from shoal.maelstrom.programs.compiled.builder import Builder, BuildError
+from shoal.maelstrom.programs.launcher import NoStart
 from tests.support.compilers import compiler_for
 
 pytestmark = pytest.mark.timeout(400)  # Go's first build takes a minute
@@ -102,3 +105,31 @@ def test_a_file_main_is_graded_in_place_of_source_and_the_grade_says_so(tmp_path
     found = graded(tmp_path, "rust")
     assert "exit code 7" in found.marks[0].seen
     assert 'Without the file "main", Shoal would build main.rs.' in found.notes
+
+
+def test_another_language_in_a_started_lab_is_not_ignored(tmp_path: Path) -> None:
+    place = Workplace(tmp_path / "lab", find("10"), "Ada")
+    assert [place.create(one) for one in (None, "python", None)] == [""] * 3
+    assert "no go starter beside main.py: move that file away" in place.create("go")
+    (place.folder / "main.py").unlink()
+    assert (place.create("go"), (place.folder / "main.go").exists()) == ("", True)
+
+
+@pytest.mark.parametrize(
+    ("said", "is_the_source"),
+    [
+        ("Error occurred during initialization of VM\nCould not reserve enough space", False),
+        ("#\n# There is insufficient memory for the Java Runtime Environment to continue.", False),
+        ("The system is out of resources.", False),
+        ("error: linker `cc` not found", False),
+        ("error: linking with `cc` failed: exit status: 1\n  = note: ld: cannot find Scrt1.o", False),
+        ("error: linking with `cc` failed: exit status: 1\n  = note: undefined reference to `f'", True),
+        ('./Main.java:3: error: ; expected\n    log("insufficient memory")', True),
+    ],
+)
+def test_a_compiler_that_fails_for_the_machine_does_not_blame_the_source(
+    said: str, is_the_source: bool, tmp_path: Path
+) -> None:
+    with closing(Builder(tmp_path / "main.rs", in_jail=False)) as builder, pytest.raises(NoStart) as raised:
+        builder.run(["sh", "-c", 'echo "$0"; exit 1', said], ())
+    assert isinstance(raised.value, BuildError) == is_the_source

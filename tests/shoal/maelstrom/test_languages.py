@@ -198,7 +198,7 @@ ECHOES = {
         (
             "Main.java",
             "java.util.stream.Stream.generate(java.util.Random::new); serve();",
-            "java.util.Random",
+            "java.util.Random::new",
         ),
         ("main.rs", "serve()", ""),
         ("main.rs", "std::thread::spawn(serve).join().unwrap()", "threads"),

@@ -42,7 +42,8 @@ PARTS = {
     "demo": Part("make demo"),
     "kernel-13": Part(f"{PYTEST} {shlex.join(KERNEL_TESTS)}"),
     "unit": Part(f"{PYTEST} tests/tools/stock/unit.py", user="root"),
-    "kernel-12": Part(f"{PYTEST} {shlex.join(KERNEL_TESTS)}", suite="bookworm"),
+    # Debian 12 has /tmp on its disk. The tmpfs of its kernel lacks extended attributes.
+    "kernel-12": Part(f"TMPDIR=/var/tmp {PYTEST} {shlex.join(KERNEL_TESTS)}", suite="bookworm"),
 }
 """Parts of one kernel share a boot, in this order: `limits` needs a clean machine, and `unit` changes it."""
 

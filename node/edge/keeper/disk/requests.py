@@ -73,7 +73,8 @@ def _start_relay(volumes: Path) -> int:
         try:
             listener = held_syncs.hold()
         except OSError as error:
-            why = "another program supervises Shoal's calls" if error.errno == errno.EBUSY else error.strerror
+            taken = "another program supervises Shoal's calls. In WSL, set networkingMode=nat in .wslconfig"
+            why = taken if error.errno == errno.EBUSY else error.strerror
             raise OSError(f"`data` needs a seccomp listener to see sync(2), and gets none: {why}") from None
         try:
             return _spawn(lambda: sync_relay.relay(listener, volumes), listener, lock.fileno())

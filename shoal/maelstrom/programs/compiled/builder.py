@@ -25,7 +25,10 @@ ERROR_LINES = 20
 ERROR_BYTES = 4000
 NOT_THE_SOURCE = re.compile(
     r"(?im)^(?![\s\d]*\|)(?!\S+:\d+:)\S.*"
-    r"(no space left on device|resource temporarily unavailable|out of memory|signal: killed)"
+    r"(no space left on device|resource temporarily unavailable|out of memory|signal: killed"
+    r"|insufficient memory|java\.lang\.outofmemoryerror|linker `\S+` not found)"
+    r"|^error occurred during initialization of vm|^the system is out of resources"
+    r"|^error: linking with `\S+` failed(?![\s\S]*undefined (reference|symbol))"
 )
 """Finds a compiler's error about the machine, outside the lines that quote the source."""
 

@@ -120,11 +120,19 @@ def _redirected(classes: dict[str, bytes]) -> tuple[dict[str, bytes], str]:
         try:
             for index, member in file.members():
                 if not _redirect(file, index, member):
-                    return {}, f"{member.owner.replace('/', '.')}.{member.name}".removesuffix(".<init>")
+                    return {}, _name_of(member)
         except OverflowError:
             return {}, f"a class as large as {name}"
         changed[name] = file.content()
     return changed, ""
+
+
+def _name_of(member: Member) -> str:
+    """Name the use of a member that has no virtual time."""
+    owner = member.owner.replace("/", ".")
+    if CONSTRUCTED.fullmatch(f"{member.owner}.{member.name}{member.descriptor}"):
+        return f"{owner}::new or a subclass in place of `new {owner.rpartition('.')[2]}()`"
+    return f"{owner}.{member.name}".removesuffix(".<init>")
 
 
 def _redirect(file: ClassFile, index: int, member: Member) -> bool:

@@ -34,3 +34,14 @@ def test_each_kill_in_a_running_container_is_reported_once(
         events.write_text(f"oom_kill {kills}\n")
         keeper.report_oom_kills()
         assert sent == [{"event": "oom", "name": "web"}] * reported
+
+
+def test_a_controller_of_version_1_does_not_hide_the_group(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(control_groups, "PLACE", str(tmp_path))
+    monkeypatch.setattr(control_groups, "MEMBERSHIP", tmp_path / "cgroup")
+    (tmp_path / "cgroup").write_text(f"1:net_cls:/\n0::/{control_groups.UNIT}1.scope\n")
+    assert control_groups.own() == "", "the system uses version 1"
+    (tmp_path / "cgroup.controllers").touch()
+    assert control_groups.own() == f"{tmp_path}/{control_groups.UNIT}1.scope"

@@ -6,6 +6,7 @@ import asyncio
 import socket
 import sys
 import time
+import traceback
 from collections import Counter
 from collections.abc import AsyncIterator
 from functools import partial
@@ -136,6 +137,19 @@ async def test_a_stream_arrives_whole_in_super_frames(pair: Pair) -> None:
     assert len(pair.frames) > 1_000_000 / MTU
     assert all(frame == rebuilt(frame) for frame in pair.frames[::10])
     assert not pair.drops
+
+
+async def test_answers_do_not_nest_on_a_slow_processor(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("shoal.node.edge.veth.wire.CLOSE_S", -1.0)  # each frame seems alone
+    depths, carry = set(), pair.wires._finish
+
+    def measured(*arguments: object) -> None:
+        depths.add(sum(one.f_code.co_name == "measured" for one, _ in traceback.walk_stack(sys._getframe())))
+        carry(*arguments)
+
+    monkeypatch.setattr(pair.wires, "_finish", measured)
+    await carry_a_stream(pair)
+    assert depths == {1}
 
 
 async def test_a_full_window_waits_for_the_node_in_its_order(pair: Pair) -> None:
