@@ -35,9 +35,9 @@ def test_a_disk_that_fills_up_during_a_run_fails_no_program(
     then: str, last: str, tmp_path: Path, namespaces: None
 ) -> None:
     (tmp_path / "it.yaml").write_text(
-        "title: Full\nnodes: 1\ncontainers: {a: {on: node-1}}\ntimeline:\n"
-        "- {at: 0s, do: exec, container: a, command: [echo, begun]}\n"
-        "- {at: 5s, do: exec, container: a, command: ['false']}\n"
+        "title: Full\nnodes: 1\ncontainers: {box: {on: node-1}}\ntimeline:\n"
+        "- {at: 0s, do: exec, container: box, command: [echo, begun]}\n"
+        "- {at: 5s, do: exec, container: box, command: ['false']}\n"
     )
     (tmp_path / "script").write_text(f"""
         mount -t tmpfs -o size=300m none $SHOAL_HOME; fill=$SHOAL_HOME/fill
