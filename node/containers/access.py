@@ -145,9 +145,10 @@ class AccessRules:
         )
         others = [one for one in self.records.all() if one.id != container.id and _has_socket(one)]
         # In any folder that the caller writes to, there may be a symlink on the way to a mount's source.
-        # The same holds for the container that has made the caller.
-        maker = caller.spec.access_limit or MachineAccess()
-        writes_folder = maker.writable or self._with_paths(caller.mounts, ()).writable
+        # A caller that was made through the socket may have had such a folder among its makers.
+        writes_folder = caller.spec.access_limit is not None or self._with_paths(caller.mounts, ()).writable
+        # Any caller can make a container that writes to the host's own folders, such as /dev/shm.
+        is_plain &= all(_is_guarded_path(mount.host_path) for mount in container.mounts if mount.host_path)
         # The caller can enter other containers that have the socket, or has made them.
         if not is_plain or writes_folder or any(_writes_into(one, container) for one in (caller, *others)):
             self.check_control(container, limit)
@@ -237,8 +238,13 @@ def _writes_into(writer: ContainerRecord, container: ContainerRecord) -> bool:
     return any(is_below(one, other) or is_below(other, one) for one in written for other in mounted)
 
 
+def _is_guarded_path(host_path: str) -> bool:
+    """Return whether a path of the emulated host cannot be changed, or has the guard of volumes."""
+    return host_path in (SOCKET, "/etc/hostname", "/etc/machine-id") or is_below(host_path, VOLUMES_ROOT)
+
+
 def _places(mount: MountPoint) -> list[str]:
-    """Return the paths of a mount's files. Of the host's own files, only the volumes can be changed."""
+    """Return the paths of a mount's files. Of the host's own files, only those of volumes count."""
     if mount.host_path:
         return [mount.host_path] if is_below(mount.host_path, DOCKER_ROOT) else []
     return [path for path in (mount.source, mount.name and f"{VOLUMES_ROOT}/{mount.name}") if path]

@@ -71,6 +71,18 @@ def test_a_healer_restarts_a_container_unless_it_can_change_its_files(host: Host
     assert RULE in host.post("tools-healer", restart), "that would be a start"
 
 
+def test_no_restart_runs_what_a_caller_or_its_makers_have_prepared(host: Host, tmp_path: Path) -> None:
+    folder = ("-v", f"{tmp_path}:/conf:ro")
+    host.run("tools-app", *folder, "alpine", "sleep", "1000")
+    host.run("tools-job", *folder, "-v", "/dev/shm:/dev/shm", "alpine", "sleep", "1000")
+    host.run("tools-healer", "-v", SOCKET, "nginx")
+    assert RULE in host.post("tools-healer", "/containers/tools-job/restart?t=0")
+    child = {"Image": "nginx", "Labels": {"e2e-tools": ""}, "HostConfig": {"Binds": [SOCKET]}}
+    host.post("tools-healer", "/containers/create?name=tools-child", child)
+    assert host.post("tools-healer", "/containers/tools-child/start") == ""
+    assert RULE in host.post("tools-child", "/containers/tools-app/restart?t=0")
+
+
 def test_a_build_server_finds_itself_and_passes_on_its_workspace(host: Host) -> None:
     host.docker("node-3", "volume", "create", "tools-other")
     identity = host.run("tools-ci", "-v", SOCKET, "-v", "tools-work:/space", "nginx")
