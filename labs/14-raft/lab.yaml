@@ -803,7 +803,7 @@ runs:
         body: *change
         fails: true
         background: true
-        why: A leader counts an answer to append_entries of an earlier term, and confirms a write that no other node has.
+        why: A leader confirms a write that no other node has. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
       - *moment
       - {do: repeat, nodes: [spare]}
       - *moment
@@ -871,7 +871,7 @@ runs:
         body: *put
         fails: true
         background: true
-        why: A leader counts an answer to append_entries of an earlier term, and confirms a write that only two of five nodes have.
+        why: A leader confirms a write that only two of five nodes have. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
       - *heard
       - {do: repeat, nodes: [b]}
       - *heard

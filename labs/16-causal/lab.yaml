@@ -54,6 +54,22 @@ runs:
       - {do: heal}
       - {do: wait, for: 10s}
       - {do: ask, body: {type: compare, a: <<question>>, b: later}, answer: {order: concurrent}}
+  waiting-post:
+    rule: compares
+    script:
+      # The third node has the answer without its question, so it shows neither when it takes a post.
+      - {do: partition, nodes: [<<third>>]}
+      - *question
+      - {do: ask, nodes: [<<other>>], body: *read, answer: *asked, within: 10s}
+      - {do: heal}
+      - *cut
+      - *answer
+      - {do: wait, for: 3s}
+      - {do: ask, nodes: [<<third>>], body: {type: post, text: later}}
+      - {do: heal}
+      - {do: wait, for: 10s}
+      - {do: ask, body: *read}
+      - {do: ask, body: {type: compare, a: <<answer>>, b: later}}
   compare:
     time_limit: 5s
     rate: 15
@@ -80,4 +96,5 @@ checks:
     after: [In causal order]
     conditions:
       - {why: Two posts from both sides of a partition are not called concurrent. One number cannot tell that., run: concurrent}
+      - {why: "Two posts are compared wrongly. A post comes after those that its node showed, not after those that still waited there.", run: waiting-post}
       - {why: Two posts are compared wrongly., run: compare}

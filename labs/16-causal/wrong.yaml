@@ -22,3 +22,7 @@ all numbers must be smaller:
   replace: [["a[name] <= b[name]", "a[name] < b[name]"]]
   loses: ["Before, after or concurrent"]
   says: compared wrongly
+a post comes after those that wait:
+  replace: [["dict(clock)", "{name: max([count, *(its[name] for _, its in waiting.values())]) for name, count in clock.items()}"]]
+  loses: ["Before, after or concurrent"]
+  says: that still waited

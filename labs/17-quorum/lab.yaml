@@ -75,6 +75,8 @@ runs:
       - *read-old
   same-version:
     rule: one_register
+    nemesis: [latency]  # which of two equal versions wins depends on the order of answers
+    tries: 3
     script:
       # A node dies as it hands out a version, and writes again without the node that got it. Answers differ in the
       # number of messages before that point, so there are several rounds.

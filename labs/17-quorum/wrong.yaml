@@ -26,3 +26,10 @@ saved after the answer:
   replace: [['save("copies", copies)', 'node.after(0, lambda: save("copies", copies))']]
   loses: [Crashes]
   says: before it confirms
+the last version is not saved:
+  replace:
+    - ["import random", "issued = [0]"]
+    - ["version[0] + 1", "issued.append(max(issued[-1], version[0]) + 1) or issued[-1]"]
+    - ["random.getrandbits(50)", "node.ids.index(node.id)"]
+  loses: [Crashes]
+  says: must not get the same version

@@ -30,6 +30,13 @@ runs:
       - {do: ask, nodes: [<<one>>], body: *commit, answer: *aborted, background: true}
       - {do: wait, for: 4s}
       - {do: ask, nodes: [<<one>>], body: *status, answer: *aborted}
+  copies:
+    script:
+      # The coordinator's messages come again, the oldest last. The nodes are asked before they can ask it.
+      - *commits
+      - *everywhere
+      - {do: repeat, nodes: [<<one>>]}
+      - {do: ask, body: *status, answer: *committed}
   network:
     time_limit: 6s
     rate: 15
@@ -76,6 +83,7 @@ checks:
     after: [All or none]
     conditions:
       - {why: A coordinator lacks a vote and does not abort within 4 s. It must tell its client. Each node's vote counts once., run: no-vote}
+      - {why: A late copy of a message undoes a decision. A decision is final., run: copies}
       - {why: "With lost and late messages, nodes differ or stay prepared. A decision must be sent again, and is final.", run: network}
       - {why: Nodes differ after a long partition. A prepared node must never decide by itself., run: long-cuts}
   - name: Crashes

@@ -30,3 +30,7 @@ the answer comes before the decision is saved:
   replace: [["enter(txn, state)\n            node.reply(message, state=state)", "node.reply(message, state=state)\n            enter(txn, state)"]]
   loses: [Crashes]
   says: before you give it
+a late prepare undoes a commit:
+  replace: [['if states.get(txn) not in ("committed", "aborted"):', 'if states.get(txn) != "aborted":']]
+  loses: [A bad network]
+  says: undoes a decision
