@@ -31,6 +31,6 @@ the answer comes before the decision is saved:
   loses: [Crashes]
   says: before you give it
 a late prepare undoes a commit:
-  replace: [['if states.get(txn) not in ("committed", "aborted"):', 'if states.get(txn) != "aborted":']]
+  replace: [['not in ("committed", "aborted"):', '!= "aborted" and (states.get(txn), state) != ("committed", "aborted"):']]
   loses: [A bad network]
   says: undoes a decision
