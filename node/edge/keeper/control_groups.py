@@ -30,13 +30,12 @@ CONTROLLERS = ("cpu", "cpuset", "io", "memory", "pids")
 def own() -> str:
     """Return the path of the cgroup that systemd has made for this process, or ""."""
     path = _path()
-    return f"{PLACE}{path}" if os.path.basename(path).startswith(UNIT) else ""
+    is_own = os.path.basename(path).startswith(UNIT) and os.path.exists(f"{PLACE}/cgroup.controllers")
+    return f"{PLACE}{path}" if is_own else ""
 
 
 def _path() -> str:
     """Return this process's path in cgroup v2, or "". Controllers of cgroup v1 can be mounted beside it."""
-    if not os.path.exists(f"{PLACE}/cgroup.controllers"):
-        return ""
     lines = MEMBERSHIP.read_text().splitlines()
     return next((line.removeprefix("0::") for line in lines if line.startswith("0::")), "")
 
