@@ -111,7 +111,8 @@ def test_a_monitor_counts_the_cpu_time_of_ended_processes(host: Host) -> None:
         stats = host.get("tools-monitor", "/containers/tools-busy/stats?stream=0&one-shot=1")
         return float(stats["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9)
 
-    second = "ulimit -t 1; while :; do :; done"
+    # `ulimit -t` counts sampled ticks, which under load end a process early.
+    second = f"while read {'_ ' * 13}u s _ </proc/self/stat && [ $((u + s)) -lt 100 ]; do :; done"
     host.run("tools-monitor", "-v", SOCKET, "nginx")
     host.run("tools-busy", "alpine", "sh", "-c", f"(sh -c '{second}'; echo ended) & exec sleep 1000")
     wait_until(lambda: "ended" in host.docker("node-3", "logs", "tools-busy").out)

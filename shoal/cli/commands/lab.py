@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
+from click.core import ParameterSource
 
 from shoal.cli.grades import GRADE_SEEDS_MAX, print_grade, reporting_errors
 from shoal.cli.lab_runs import here, replay, run_answer
@@ -66,7 +67,9 @@ def list_labs(as_json: bool) -> None:
 @click.option(
     "--language",
     type=click.Choice(LANGUAGES),
-    help="Language of your program.  [default: python]",
+    default="python",
+    show_default=True,
+    help="Language of your program.",
 )
 @click.option("--live", is_flag=True, help="Use a live cluster, with real programs and real time.")
 @name_option
@@ -102,7 +105,10 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
             raise click.UsageError(
                 "this lab is answered with a program, and has no cluster: leave out --live"
             )
-        if warning := place.create(options["language"]):
+        is_chosen = (
+            click.get_current_context().get_parameter_source("language") is ParameterSource.COMMANDLINE
+        )
+        if warning := place.create(options["language"] if is_chosen else None):
             click.echo(f"Warning: {warning}.", err=True)
         if has_cluster:
             find_docker()
