@@ -18,8 +18,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
 
+from ..datapath.intercepted import lose, pass_on
 from ..datapath.segment import Port
-from ..datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on
+from ..datapath.switchboard import ETHERNET_BYTES, Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire import discovery, ethernet, ip, ipv4

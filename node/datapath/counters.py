@@ -18,7 +18,12 @@ from ..interfaces import Channel
 from ..model.status import DropCount
 from ..wire.super_frame import segments
 from .drops import SWITCHBOARD_DROPS, Drop
+from .hop import ObservationPoint
 from .observers import Observers
+from .segment import Segment
+from .tunnels import Outer
+
+PLAIN: Outer = ("", 0, Channel.DATA, 0)
 
 
 @dataclass(slots=True)
@@ -63,6 +68,16 @@ class Counters:
         """Count a frame that a stack or a fault drops after the switchboard, and notify the observers."""
         self.count(name, "", frames)
         self.observers.dropped(name)
+
+    def drop_frame(
+        self, name: Drop, segment: Segment | None, port: str, frame: bytes, now: float, outer: Outer = PLAIN
+    ) -> None:
+        """Count a frame that the switchboard drops, and notify the observers."""
+        name_of_segment = segment.name if segment is not None else ""
+        self.count(name, name_of_segment, segments(frame))
+        if self.observers.emit is not None:
+            point = ObservationPoint("drop", name_of_segment, port, *outer, name)
+            self.observers.dropped_here(now, point, frame)
 
     def count_fault_drop(self) -> None:
         """Count a frame that a fault drops on its way out."""

@@ -33,6 +33,8 @@ class Observers:
         """The frame that a stack or the underlay processes at this moment."""
         self.listeners: list[Callable[[], None]] = []
         """Called when ``need_all`` changes."""
+        self.on_add: Callable[[], None] = lambda: None
+        """Called for each new observer, also a passive one."""
         self.need_all = False
         """Whether an observer must see every frame, as it is on a wire. A passive one does not."""
         self.reveal: Callable[[str, bytes], bytes] = lambda source, labelled: b""
@@ -43,6 +45,7 @@ class Observers:
     def add(self, observer: Observer, *, is_passive: bool = False) -> Callable[[], None]:
         """Add an observer, until the returned function is called. A passive one changes no frame's path."""
         self._active += not is_passive
+        self.on_add()
         self._set([*self._observers, observer])
 
         def stop() -> None:

@@ -13,8 +13,7 @@ All of this is plain calls: there is no queue and no await inside a node. If a s
 frame is delivered to it, the reply goes into a bounded work list. So two stacks that answer each
 other cannot fill the call stack or the memory.
 
-While a container fault is active, ``intercept`` sees each frame at its sending port and at its receiving
-port. It may take the frame, and then calls lose() or pass_on(), now or later (node/chaos/container_ports.py).
+Frames of a known flow skip the lookups (flow_cache.py). A container fault may take frames (intercepted.py).
 
 A super-frame (node/wire/super_frame.py) stays whole, unless an observer needs wire frames, it is for a group,
 its segments exceed an MTU, or it is sealed. Then each segment goes on by itself.
@@ -25,8 +24,6 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from msgspec.structs import replace
-
 from ..config import DATA_PORT
 from ..interfaces import Channel
 from ..wire import esp, ethernet, vlan
@@ -36,18 +33,19 @@ from . import isolation
 from .counters import Counters
 from .drops import Drop
 from .encryption import Encryption
+from .flow_cache import KEY_END, WITH_PORTS, FlowCache
 from .hop import ObservationPoint
 from .sealed_tunnel import SealedTunnel
 from .segment import Port, Segment
-from .tunnels import Outer, Send, Tunnels, tagged, untag
+from .tunnels import Send, Tunnels, tagged, untag
 from .vtep import Vtep
 
 WORK_MAX = 4096
 """Frames that can wait in the work list: replies to replies within one call."""
 ETHERNET_BYTES = ethernet.HEADER_BYTES
 _SHORTEST_DATAGRAM = 8 + ETHERNET_BYTES
+_DATA = Channel.DATA
 
-PLAIN: Outer = ("", 0, Channel.DATA, 0)
 Intercept = Callable[[Port, bytes, float, bool], bool]
 """Takes (port, frame, now, is_outgoing); returns True if it takes over the frame."""
 
@@ -68,10 +66,12 @@ class Switchboard:
         """The UDP port of overlays that is in force."""
         self.encryption = encryption or Encryption()
         self._send = send
+        self._drop = counters.drop_frame
         self._tunnels = Tunnels()
         self._sealed = SealedTunnel(self.encryption, self._tunnels, counters, send, self._drop)
         self._work: deque[tuple[Port, bytes]] = deque()
         self._moving = False
+        self._flows = FlowCache(self.observers)
 
     # -- segments and ports -----------------------------------------------------------------------
 
@@ -91,6 +91,7 @@ class Switchboard:
     def plug(self, segment: Segment, port: Port) -> None:
         """Connect a port to a segment."""
         segment.bridge.plug(port)
+        self._flows.clear()
         port.segment = segment
         port.sends = ObservationPoint("transmit", segment.name, port.name)
         port.takes = ObservationPoint("deliver", segment.name, port.name)
@@ -100,8 +101,9 @@ class Switchboard:
         if port.segment is not None:
             port.segment.bridge.unplug(port)
             port.segment = None
+            self._flows.clear()
 
-    # -- from a sandbox ---------------------------------------------------------------------------
+    # -- from a sandbox, and into the tunnel ------------------------------------------------------
 
     def transmit(self, port: Port, frame: bytes, now: float) -> None:
         """Forward a frame that a sandbox sends through its port."""
@@ -110,8 +112,25 @@ class Switchboard:
             counters.transmitted += frame.segments
             counters.transmitted_bytes += frame.wire_bytes
         else:
+            size = len(frame)
             counters.transmitted += 1
-            counters.transmitted_bytes += len(frame)
+            counters.transmitted_bytes += size
+            flows = self._flows.outgoing
+            if flows and self.intercept is None and not self._moving and size >= KEY_END:
+                flow = flows.get(frame[26:38] if frame[23] in WITH_PORTS else frame[26:34])
+                if (
+                    flow is not None
+                    and flow.port is port
+                    and port.up
+                    and size - ETHERNET_BYTES <= port.mtu
+                    and frame[:14] == flow.header
+                    and flow.vtep.static.get(flow.destination) is flow.endpoint
+                ):
+                    if self._send(_DATA, flow.endpoint, flow.hash, flow.vtep.header + frame):
+                        counters.encapsulated += 1
+                    else:
+                        _refused(self, flow.segment, flow.vtep, flow.endpoint, frame, now)
+                    return
         if len(self._work) >= WORK_MAX:
             self._drop(Drop.WORK_LIST_FULL, port.segment, port.name, frame, now)
             return
@@ -154,6 +173,7 @@ class Switchboard:
         source = frame[6:12]
         if source not in bridge.static:
             bridge.addresses.learn(source, port, now)
+            self._flows.clear()
         destination = frame[0:6]
         if destination[0] & 1:
             # Broadcast or multicast: answer ARP here if possible, and send the rest to all ports.
@@ -170,13 +190,12 @@ class Switchboard:
             return
         endpoint = vtep.addresses.find(destination, now)
         if endpoint is not None:
+            self._flows.add_outgoing(port, segment, frame, endpoint)
             self._encapsulate(segment, vtep, endpoint, frame, now)
         elif vtep.flood:
             _flood(self, segment, port, frame, now)
         else:
             self._drop(Drop.NO_FORWARDING_ENTRY, segment, port.name, frame, now)
-
-    # -- into the tunnel --------------------------------------------------------------------------
 
     def _encapsulate(self, segment: Segment, vtep: Vtep, endpoint: str, frame: bytes, now: float) -> None:
         if vtep.is_encrypted:
@@ -192,8 +211,7 @@ class Switchboard:
         if taken:
             self.counters.encapsulated += frame.segments if type(frame) is SuperFrame else 1
         else:
-            outer = endpoint, vtep.vni, segment.channel, vtep.vlan
-            self._drop(Drop.UNDERLAY_REFUSED, segment, "", frame, now, outer)
+            _refused(self, segment, vtep, endpoint, frame, now)
 
     # -- out of the tunnel ------------------------------------------------------------------------
 
@@ -208,6 +226,18 @@ class Switchboard:
             counters.received += 1
             counters.received_bytes += size
             frame = datagram[8:]
+            if (ports := self._flows.incoming) and self.intercept is None and channel is _DATA:
+                out = ports.get(datagram[:14])
+                if out is not None and out.up and 0 <= size - _SHORTEST_DATAGRAM <= out.mtu:
+                    counters.delivered += 1
+                    self._moving = True
+                    try:
+                        out.deliver(frame, now)
+                    finally:
+                        if self._work:
+                            self._move(now)
+                        self._moving = False
+                    return
         if size < _SHORTEST_DATAGRAM or not datagram[0] & 0x08:
             _receive_other(self, channel, source, datagram, now)
             return
@@ -252,6 +282,7 @@ class Switchboard:
             if out is None:
                 self._drop(Drop.NO_FORWARDING_ENTRY, segment, "", frame, now)
             else:
+                self._flows.add_incoming(segment, frame, out)
                 self._deliver(segment, out, frame, now)
             return
         outs = segment.bridge.flooded_ports()
@@ -288,40 +319,9 @@ class Switchboard:
         port.deliver(frame, now)
         self.observers.current = None
 
-    # -- drops ------------------------------------------------------------------------------------
 
-    def _drop(
-        self, name: Drop, segment: Segment | None, port: str, frame: bytes, now: float, outer: Outer = PLAIN
-    ) -> None:
-        name_of_segment = segment.name if segment is not None else ""
-        self.counters.count(name, name_of_segment, segments(frame))
-        if self.observers.emit is not None:
-            point = ObservationPoint("drop", name_of_segment, port, *outer, name)
-            self.observers.dropped_here(now, point, frame)
-
-
-def pass_on(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoing: bool) -> None:
-    """Resume forwarding a frame that ``intercept`` took. If its port is unplugged, it is dropped."""
-    is_inside, board._moving = board._moving, True
-    try:
-        if port.segment is None:
-            board._drop(Drop.PORT_DOWN, None, port.name, frame, now)
-        elif is_outgoing:
-            board._forward(port, frame, now, treated=True)
-        else:
-            board._deliver(port.segment, port, frame, now, treated=True)
-    finally:
-        if not is_inside:
-            board._move(now)
-
-
-def lose(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoing: bool) -> None:
-    """Drop a frame that ``intercept`` has taken."""
-    point, reached = (port.sends, "transmit") if is_outgoing else (port.takes, "deliver")
-    board.counters.count(Drop.CONTAINER_FAULT, point.segment, segments(frame))
-    if board.observers.emit is not None:
-        dropped = replace(point, stage="drop", drop=Drop.CONTAINER_FAULT, reached=reached)
-        board.observers.dropped_here(now, dropped, frame)
+def _refused(board: Switchboard, segment: Segment, vtep: Vtep, peer: str, frame: bytes, now: float) -> None:
+    board._drop(Drop.UNDERLAY_REFUSED, segment, "", frame, now, (peer, vtep.vni, segment.channel, vtep.vlan))
 
 
 def _cross(board: Switchboard, segment: Segment, port: Port, out: Port, frame: bytes, now: float) -> None:

@@ -1,0 +1,84 @@
+"""Caches the switchboard's decisions for unicast frames of overlays, as Open vSwitch's microflow cache does.
+
+    outgoing   IPv4 addresses and ports of a frame      -> its tunnel endpoint and flow hash
+    incoming   VXLAN header and destination MAC address -> its port
+
+Only decisions that follow from static entries are cached, so nothing here ages. The switchboard clears the
+cache when a bridge changes, and bypasses it during a container fault. It is empty while there are observers.
+A port's state and the tunnel's entry are read again at each hit, so their owners need not know of the cache.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..interfaces import Channel
+from ..wire import ethernet
+from .observers import Observers
+from .segment import Port, Segment
+from .vtep import Vtep
+
+FLOWS_MAX = 4096
+"""The size limit of each direction. A full table is cleared."""
+KEY_END = 38
+"""Bytes 26 to 34 of a frame are the IPv4 addresses. For TCP and UDP, the ports follow up to here."""
+WITH_PORTS = frozenset((6, 17))
+
+
+@dataclass(slots=True)
+class Flow:
+    """Where the frames of one port go that begin with one Ethernet header."""
+
+    port: Port
+    segment: Segment
+    vtep: Vtep
+    header: bytes
+    destination: bytes
+    endpoint: str
+    hash: int
+
+
+class FlowCache:
+    """Holds the two tables. The switchboard reads them itself: a call would cost a tenth of a hit."""
+
+    __slots__ = ("_observers", "incoming", "outgoing")
+
+    def __init__(self, observers: Observers) -> None:
+        self._observers = observers
+        observers.on_add = self.clear
+        self.outgoing: dict[bytes, Flow] = {}
+        self.incoming: dict[bytes, Port] = {}
+
+    def clear(self) -> None:
+        """Forget all decisions."""
+        self.outgoing.clear()
+        self.incoming.clear()
+
+    def add_outgoing(self, port: Port, segment: Segment, frame: bytes, endpoint: str) -> None:
+        """Cache that a frame went into the tunnel, if the following frames of its flow can do the same."""
+        vtep = self._plain_tunnel(segment)
+        if vtep is None or len(frame) < KEY_END or frame[12:14] != ethernet.IPV4:
+            return
+        if frame[6:12] not in segment.bridge.static:
+            return  # the bridge must learn from each frame
+        if len(self.outgoing) >= FLOWS_MAX:
+            self.outgoing.clear()
+        key = frame[26:38] if frame[23] in WITH_PORTS else frame[26:34]
+        self.outgoing[key] = Flow(port, segment, vtep, frame[:14], frame[:6], endpoint, vtep.flow_hash(frame))
+
+    def add_incoming(self, segment: Segment, frame: bytes, port: Port) -> None:
+        """Cache that a frame from the tunnel went to a port, if it has the port's own address."""
+        vtep = self._plain_tunnel(segment)
+        if vtep is None or frame[:6] != port.mac or port.ipvlan is not None:
+            return
+        if len(self.incoming) >= FLOWS_MAX:
+            self.incoming.clear()
+        self.incoming[vtep.header + port.mac] = port
+
+    def _plain_tunnel(self, segment: Segment) -> Vtep | None:
+        """Return the tunnel of an unobserved overlay that only looks up addresses; else None."""
+        vtep = segment.vtep
+        if self._observers.emit is not None or vtep is None or segment.channel is not Channel.DATA:
+            return None
+        has_vlans = vtep.tag or segment.vlans is not None
+        return None if has_vlans or vtep.is_encrypted or vtep.learning or vtep.peers_only else vtep
