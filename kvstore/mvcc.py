@@ -17,7 +17,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from heapq import heappop, heappush
-from itertools import islice, takewhile
+from itertools import islice
 
 from .errors import Compacted, LeaseExpired, Rewound, StoreError
 from .store import Batch, CommitResult, Delete, Event, KeyValue, Listing, Put, Transaction
@@ -80,8 +80,8 @@ class Mvcc:
     def listing(self, prefix: str) -> Listing:
         """Return all keys that start with the prefix, in order of code points, as in UTF-8."""
         first = bisect_left(self._order, prefix)
-        keys = takewhile(lambda key: key.startswith(prefix), islice(self._order, first, None))
-        return Listing(self.revision, tuple(self._items[key] for key in keys))
+        end = bisect_left(self._order, True, first, key=lambda key: not key.startswith(prefix))
+        return Listing(self.revision, tuple(map(self._items.__getitem__, self._order[first:end])))
 
     def since(self, prefix: str, revision: int) -> Sequence[Batch]:
         """Return the changes below the prefix at this revision and later.

@@ -48,9 +48,11 @@ class Machine:
         self.firewall = firewall
         self.rng = rng
         self._macs_from_addresses = config.bridge_macs == "address"
-        self.lan = Segment("lan", "lan", Vtep(LAN_VNI, flood=True, learning=True), Channel.CABLE)
+        self._lan_vtep = Vtep(LAN_VNI, flood=True, learning=True)
+        self._vlans: dict[int, Segment] = {}
+        self.lan = Segment("lan", "lan", self._lan_vtep, Channel.CABLE)
         self.lan.hairpin = config.lan_hairpin
-        self.lan.vlans = {}
+        self.lan.vlans = self._vlans
         switchboard.add_segment(self.lan)
         for neighbor in config.neighbors.values():
             self.add_to_lan(neighbor.underlay_address)
@@ -97,9 +99,8 @@ class Machine:
 
     def add_vlan(self, number: int) -> Segment:
         """Create the segment of a VLAN on the LAN."""
-        assert self.lan.vtep is not None
         vtep = Vtep(LAN_VNI, flood=True, learning=True, vlan_number=number)
-        vtep.peers = dict(self.lan.vtep.peers)
+        vtep.peers = dict(self._lan_vtep.peers)
         segment = Segment(f"lan.{number}", f"lan.{number}", vtep, Channel.CABLE)
         segment.hairpin = self.lan.hairpin
         self.switchboard.add_segment(segment)
@@ -107,14 +108,14 @@ class Machine:
 
     def add_to_lan(self, underlay_address: str) -> None:
         """Add another host as a peer of the LAN and of all its VLANs."""
-        for vtep in self._lan_vteps():
-            vtep.add_peer(underlay_address)
+        self._lan_vtep.add_peer(underlay_address)
+        for vlan in self._vlans.values():
+            assert vlan.vtep is not None
+            vlan.vtep.add_peer(underlay_address)
 
     def remove_from_lan(self, underlay_address: str) -> None:
         """Undo add_to_lan."""
-        for vtep in self._lan_vteps():
-            vtep.remove_peer(underlay_address)
-
-    def _lan_vteps(self) -> list[Vtep]:
-        vlans = self.lan.vlans or {}
-        return [one.vtep for one in (self.lan, *vlans.values()) if one.vtep is not None]
+        self._lan_vtep.remove_peer(underlay_address)
+        for vlan in self._vlans.values():
+            assert vlan.vtep is not None
+            vlan.vtep.remove_peer(underlay_address)

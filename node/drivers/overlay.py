@@ -163,8 +163,10 @@ class OverlayDriver(Driver):
 
     def add_peer(self, network: NetworkRecord, peer: Peer) -> None:
         """Remember a remote endpoint, and add it to its subnet's tables if the segment exists here."""
-        self.remove_peer(network.id, peer.endpoint)
         index = _index_of(network, peer.address)
+        if self._peers.get(network.id, {}).get(peer.endpoint) == (index, peer):
+            return
+        self.remove_peer(network.id, peer.endpoint)
         self._peers.setdefault(network.id, {})[peer.endpoint] = (index, peer)
         if (subnetwork := self._open.get((network.id, index))) is not None:
             _write(subnetwork, peer)

@@ -12,7 +12,7 @@ from ..interfaces import Telemetry
 from ..model.member import Member
 from ..model.swarm import CaConfig, Raft, SwarmRecord, SwarmSpec
 from ..state.store_cache import StoreCache
-from ..state.view import Change
+from ..state.view import Changes
 from .data_path import DataPath
 
 RAFT_OPTIONS = {
@@ -40,8 +40,8 @@ class SwarmWarnings:
         """Yield the warnings for `docker info`."""
         return (f"WARNING: {text}" for text in self._texts())
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
-        if any(isinstance(change.after or change.before, SwarmRecord | Member) for change in changes):
+    def _on_changes(self, changes: Changes) -> None:
+        if changes.of(SwarmRecord, Member):
             logged, self._logged = self._logged, tuple(self._texts())
             for text in self._logged:
                 if text not in logged:

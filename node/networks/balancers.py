@@ -31,7 +31,7 @@ from ..model.network import (
 from ..model.service import ServiceRecord
 from ..stack.balancing_sandbox import BalancingSandbox
 from ..state.store_cache import StoreCache
-from ..state.view import Change
+from ..state.view import Changes
 from .endpoints import EndpointLifecycle
 from .running_sandbox import RunningSandbox
 from .service_directory import ServiceDirectory
@@ -71,11 +71,12 @@ class Balancers:
                 return gateway.endpoint.address.partition("/")[0]
         return ""
 
-    def _changed(self, changes: tuple[Change, ...]) -> None:
-        for change in changes:
+    def _changed(self, changes: Changes) -> None:
+        if changes.of(NetworkRecord, NodeRecord, ServiceRecord):
+            self._wakeup.set()
+            return
+        for change in changes.of(EndpointRecord):
             match change.after or change.before:
-                case NetworkRecord() | NodeRecord() | ServiceRecord():
-                    self._wakeup.set()
                 case EndpointRecord(node=self._node):
                     self._wakeup.set()
 

@@ -20,7 +20,7 @@ from ..interfaces import Telemetry
 from ..model.member import Member
 from ..model.network import NetworkRecord
 from ..state.store_cache import StoreCache
-from ..state.view import Change
+from ..state.view import Changes
 from ..tasks import TaskScope
 from .ipam_drivers import IpamDrivers
 
@@ -45,8 +45,8 @@ class PluginDiscovery:
         for cache in self._caches.values():
             cache.listeners.append(self._changed)
 
-    def _changed(self, changes: tuple[Change, ...]) -> None:
-        if any(isinstance(change.before or change.after, Member | NetworkRecord) for change in changes):
+    def _changed(self, changes: Changes) -> None:
+        if changes.of(Member, NetworkRecord):
             self._changes.set()
 
     async def run(self) -> None:

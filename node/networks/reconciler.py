@@ -12,8 +12,9 @@ It runs synchronously as the view applies watch events, so waiting for a revisio
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from ..dns.zones import Zones
 from ..drivers.base import Driver, Peer
@@ -25,7 +26,7 @@ from ..model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord, TaskStatusRecord
 from ..state import keys, transactions
 from ..state.store_cache import StoreCache
-from ..state.view import Change
+from ..state.view import Changes
 from ..swarm import node_changes
 from .endpoints import EndpointLifecycle
 from .lan_names import LanNames
@@ -52,12 +53,23 @@ class Reconciler:
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
         self.services = ServiceDirectory(self._caches.get("swarm", self._own), self._zones)
         self._lan_names = LanNames(self._node, self._swarm, self._zones)
+        self._by_kind: dict[type, Callable[[Any, Any], None]] = {
+            NetworkRecord: self._network_changed,
+            Member: self._member_changed,
+            EndpointRecord: lambda before, after: self._add(after) if after else self._remove(before),
+            TaskRecord: lambda before, after: self._update_tasks([(after or before).id]),
+            TaskStatusRecord: lambda _, after: self._update_tasks([after.task] if after else ()),
+            ServiceRecord: lambda _, after: self._update_tasks(
+                self._swarm.view.services.of_service(after.id) if after else ()
+            ),
+        }
+        """What applies a change of the swarm's store, by the type of its record. It takes (before, after)."""
         self._own.listeners.append(self._own_changed)
         self._swarm.listeners.append(self._swarm_changed)
 
     # -- the node's own networks ------------------------------------------------------------------
 
-    def _own_changed(self, changes: tuple[Change, ...]) -> None:
+    def _own_changed(self, changes: Changes) -> None:
         for change in changes:
             match change.before, change.after:
                 case None, NetworkRecord() as network:
@@ -78,36 +90,39 @@ class Reconciler:
 
     # -- the swarm's networks ---------------------------------------------------------------------
 
-    def _swarm_changed(self, changes: tuple[Change, ...]) -> None:
-        for change in changes:
-            match change.before, change.after:
-                case None, NetworkRecord() as network:
-                    running = self._swarm.view.endpoints(network.id).values()
-                    if any(endpoint.node == self._node for endpoint in running):
-                        self._follow(network.id)  # a snapshot may list endpoints before their network
-                case NetworkRecord() as network, None:
-                    for endpoint in self._swarm.view.endpoints(network.id).values():
-                        self._remove(endpoint)  # a large ingress network loses its endpoints a little later
-                    self._zones.close(network.id)
-                    self._followed.pop(network.id, None)
-                case EndpointRecord() as endpoint, None:
-                    self._remove(endpoint)
-                case _, EndpointRecord() as endpoint:
-                    self._add(endpoint)
-                case Member() as before, Member() as after:
-                    if before.underlay_address != after.underlay_address:
-                        self._remove_member(before)
-                        self._add_member(after)
-                case None, Member() as member:
-                    self._add_member(member)
-                case Member() as member, None:
-                    self._remove_member(member)
-                case _, TaskStatusRecord() as reported:
-                    self._update_tasks([reported.task])
-                case (_, TaskRecord() as task) | (TaskRecord() as task, None):
-                    self._update_tasks([task.id])
-                case _, ServiceRecord() as service:
-                    self._update_tasks(self._swarm.view.services.of_service(service.id))
+    def _swarm_changed(self, changes: Changes) -> None:
+        for change in changes.of(*self._by_kind):
+            self._by_kind[type(change.after or change.before)](change.before, change.after)
+
+    def _network_changed(self, before: NetworkRecord | None, after: NetworkRecord | None) -> None:
+        if before is None and after is not None:
+            running = self._swarm.view.endpoints(after.id).values()
+            if any(endpoint.node == self._node for endpoint in running):
+                self._follow(after.id)  # a snapshot may list endpoints before their network
+        elif before is not None and after is None:
+            for endpoint in self._swarm.view.endpoints(before.id).values():
+                self._remove(endpoint)  # a large ingress network loses its endpoints a little later
+            self._zones.close(before.id)
+            self._followed.pop(before.id, None)
+
+    def _member_changed(self, before: Member | None, after: Member | None) -> None:
+        """Connect a node that came up to the LAN and the overlays, and remove a dead one from them."""
+        if before is not None and after is not None and before.underlay_address == after.underlay_address:
+            return
+        view = self._swarm.view
+        if before is not None and before.name != self._node:
+            self._machine.remove_from_lan(before.underlay_address)
+            for endpoint in view.endpoints_on(before.name).values():
+                self._remove(endpoint)
+        if view.services.tasks:
+            self._lan_names.update(view.services.tasks)
+        if after is None:
+            return
+        if after.name != self._node:
+            self._machine.add_to_lan(after.underlay_address)
+        if self._followed or after.name == self._node:
+            for endpoint in view.endpoints_on(after.name).values():
+                self._add(endpoint)
 
     def _follow(self, network_id: str) -> None:
         """Start tracking a network's names and peers. Only networks with a local endpoint need them."""
@@ -118,26 +133,6 @@ class Reconciler:
         self._zones.open(network)
         for endpoint in view.endpoints(network_id).values():
             self._add(endpoint)
-
-    def _add_member(self, member: Member) -> None:
-        """Connect a node that came up to the LAN, and add its endpoints to the overlays."""
-        if member.name != self._node:
-            self._machine.add_to_lan(member.underlay_address)
-        self._lan_names.update(self._swarm.view.services.tasks)
-        for endpoint in self._endpoints_of(member.name):
-            self._add(endpoint)
-
-    def _remove_member(self, member: Member) -> None:
-        """Remove a dead node from the LAN, along with its endpoints' names and peer entries."""
-        if member.name == self._node:
-            return
-        self._machine.remove_from_lan(member.underlay_address)
-        self._lan_names.update(self._swarm.view.services.tasks)
-        for endpoint in self._endpoints_of(member.name):
-            self._remove(endpoint)
-
-    def _endpoints_of(self, node: str) -> list[EndpointRecord]:
-        return list(self._swarm.view.endpoints_on(node).values())
 
     def _add(self, endpoint: EndpointRecord) -> None:
         """Add an endpoint's DNS names and, if it is on another live node, its overlay peer entry."""

@@ -21,7 +21,7 @@ from ..model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatu
 from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
-from ..state.view import Change, View
+from ..state.view import Changes, View
 from ..swarm.membership import Membership
 from .orchestrator.task_facts import has_ended
 from .sealing import (
@@ -83,11 +83,9 @@ class SecretAccess:
 
     # -- access -----------------------------------------------------------------------------------
 
-    def _changed(self, changes: tuple[Change, ...]) -> None:
+    def _changed(self, changes: Changes) -> None:
         kinds = NodeRecord, Member, SecretRecord, SecretKeyRecord, TaskRecord, TaskStatusRecord
-        if self._membership.is_manager and any(
-            isinstance(change.after or change.before, kinds) for change in changes
-        ):
+        if self._membership.is_manager and changes.of(*kinds):
             self._wakeup.set()
 
     async def run(self) -> None:

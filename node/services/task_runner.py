@@ -7,7 +7,7 @@ as they are.
 from __future__ import annotations
 
 from ..model.service import SecretKeyRecord, TaskRecord
-from ..state.view import Change
+from ..state.view import Changes
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .orchestrator.task_facts import is_waiting
@@ -39,10 +39,10 @@ class TaskRunner:
                 self._tasks.start(remove_container(self._context, container.id), f"remove {container.name}")
         await self._context.reports.run()
 
-    def _changed(self, changes: tuple[Change, ...]) -> None:
+    def _changed(self, changes: Changes) -> None:
         if not self._restored.is_set():
             return
-        for change in changes:
+        for change in changes.of(TaskRecord, SecretKeyRecord):
             if isinstance(change.after, TaskRecord) and change.after.node == self._membership.me.id:
                 self._follow(change.after)
             elif isinstance(change.before, TaskRecord) and change.before.id in self._controllers:

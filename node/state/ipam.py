@@ -14,7 +14,7 @@ from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from ipaddress import ip_interface, ip_network
-from itertools import chain, islice
+from itertools import chain, islice, repeat
 
 import msgspec
 
@@ -44,6 +44,7 @@ SERIAL_OPTION = "com.docker.network.ipam.serial"
 SWARM_POOLS: Pools = (("10.0.0.0/8", 24),)
 """Pools of overlay networks."""
 SUBNETS_REMEMBERED_MAX = 1024
+ADDRESSES_REMEMBERED_MAX = 4096
 
 
 @dataclass(frozen=True, slots=True)
@@ -280,12 +281,15 @@ def _is_usable(network: Block, address: str) -> bool:
 
 
 def _candidates(subnet: Block, block: Block, last: str) -> Iterator[str]:
-    """Yield the usable addresses of ``block``, from its start, or from after ``last`` and wrapping around."""
+    """Return the usable addresses of ``block``: from its start, or after ``last`` and wrapping around."""
     low, high = _bounds(subnet)
     low, high = max(low, int(block.network_address)), min(high, int(block.broadcast_address))
     start = low
     if last and low <= (after := _number(last) + 1) <= high:
         start = after
-    size = subnet.max_prefixlen // 8
-    for number in chain(range(start, high + 1), range(low, start)):
-        yield format_ip(number.to_bytes(size, "big"))
+    return map(_text, chain(range(start, high + 1), range(low, start)), repeat(subnet.max_prefixlen // 8))
+
+
+@lru_cache(ADDRESSES_REMEMBERED_MAX)
+def _text(number: int, size: int) -> str:
+    return format_ip(number.to_bytes(size, "big"))

@@ -80,15 +80,14 @@ class AddressReservations:
             race.all_losses += 1
         reserved = frozenset(race.addresses.values())
         choose = partial(ipam.choose_address, network, serial=ipam.is_serial(network), family=family)
-        for lane, lanes in self._lanes(view, race, endpoint):
+        # First, so that a full network is searched once. A transaction in flight may fail, so its address is
+        # worth a try if no other is free.
+        address = choose(taken, last)
+        for lane, lanes in (*self._lanes(view, race, endpoint), (0, 1)):
             with contextlib.suppress(Failed):  # the lane is full
-                unavailable = _Unavailable(taken, reserved, lane, lanes)
-                race.addresses[endpoint] = choose(unavailable, last)
-                return race.addresses[endpoint]
-        try:
-            address = choose(_Unavailable(taken, reserved), last)
-        except Failed:  # a transaction in flight may fail, so its address is worth a try
-            address = choose(taken, last)
+                if lanes > 1 or address in reserved:
+                    address = choose(_Unavailable(taken, reserved, lane, lanes), last)
+                break
         race.addresses[endpoint] = address
         return address
 

@@ -25,7 +25,7 @@ from ..errors import Unavailable
 from ..interfaces import Clock
 from . import keys
 from .turns import Queue, Turn
-from .view import Change, View
+from .view import Changes, View
 
 CHANGE_TIMEOUT_S = 4.0
 """Timeout for a whole change, including retries, so that a client gets a response within five seconds.
@@ -37,11 +37,11 @@ PACE_S = 0.05
 
 Plan = Callable[[View], Transaction]
 Commit = Callable[[Transaction], Awaitable[CommitResult]]
-Fold = Callable[[View, Snapshot | Batch], tuple[View, tuple[Change, ...]]]
+Fold = Callable[[View, Snapshot | Batch], tuple[View, Changes]]
 """Applies a snapshot or watch events to a view. Returns the view (maybe the same object) and the changes."""
 
 
-def fold_in_place(view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
+def fold_in_place(view: View, update: Snapshot | Batch) -> tuple[View, Changes]:
     """Apply a snapshot or a batch of watch events by mutating the view."""
     return view, view.fold(update)
 
@@ -70,7 +70,7 @@ class StoreCache:
         """When the view last changed, on the node's clock."""
         self.report: Callable[[str, BaseException], None] | None = None
         """Called with (description, exception) when a listener raises. If None, the exception propagates."""
-        self.listeners: list[Callable[[tuple[Change, ...]], None]] = []
+        self.listeners: list[Callable[[Changes], None]] = []
         self.connection_listeners: list[Callable[[bool, str], None]] = []
         """Called when the connection to the store breaks, with the reason, and when it is back."""
         self._clock = clock

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, KeysView, Mapping
 from copy import copy
 from dataclasses import dataclass
+from functools import cached_property
 
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Batch, KeyValue
@@ -38,6 +39,21 @@ class Change:
 
     before: Record | None
     after: Record | None
+
+
+class Changes(tuple[Change, ...]):
+    """The changes of one update, in their order."""
+
+    @cached_property
+    def _by_kinds(self) -> dict[tuple[type, ...], tuple[Change, ...]]:
+        return {}
+
+    def of(self, *kinds: type) -> tuple[Change, ...]:
+        """Return the changes of these types of record. Simulated nodes share the result, as they do views."""
+        if (found := self._by_kinds.get(kinds)) is None:
+            found = tuple(one for one in self if isinstance(one.after or one.before, kinds))
+            self._by_kinds[kinds] = found
+        return found
 
 
 class View:
@@ -134,7 +150,7 @@ class View:
         """Return the last VNI or published port allocated, as stored in a guard key; 0 if there was none."""
         return int(self._texts.get(guard) or 0)
 
-    def fold(self, update: Snapshot | Batch) -> tuple[Change, ...]:
+    def fold(self, update: Snapshot | Batch) -> Changes:
         """Apply watch events or a snapshot, and return the changes. Keys not in a snapshot are deleted."""
         changes: list[Change] = []
         if isinstance(update, Snapshot):
@@ -151,7 +167,7 @@ class View:
                 else:
                     self._apply(event.item, changes)
         self.revision = max(self.revision, update.revision)
-        return tuple(changes)
+        return Changes(changes)
 
     def _apply(self, item: KeyValue, changes: list[Change]) -> None:
         key, is_known = item.key, self.revisions.get(item.key) == item.modified

@@ -29,7 +29,7 @@ from ..model.times import NANOSECONDS, NEVER
 from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
-from ..state.view import Change
+from ..state.view import Changes
 from .roll_call import RollCall
 
 PROBE_INTERVAL_S = 1.0
@@ -204,18 +204,20 @@ class Membership:
             except StoreError:
                 return  # it expires by itself
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
+    def _on_changes(self, changes: Changes) -> None:
         if not self._cache.is_present:
             return  # the node has left, and its view is being cleared
         for change in changes:
-            match change.before, change.after:
-                case Member() as member, None:
-                    self.health.pop(member.name, None)
-                    self._roll_call.forget(member.name)
-                case NodeRecord() as before, None if before.name == self.me.name:
-                    self.removed = True
-                case _, NodeRecord() as after if after.name == self.me.name:
-                    self.record = after
+            after = change.after
+            if after is None:
+                match change.before:
+                    case Member(name=name):
+                        self.health.pop(name, None)
+                        self._roll_call.forget(name)
+                    case NodeRecord(name=self.me.name):
+                        self.removed = True
+            elif type(after) is NodeRecord and after.name == self.me.name:
+                self.record = after
 
     async def probe_others(self, clock: Clock, rng: random.Random) -> None:
         """Periodically probe a few random members, and announce new revisions to them, until cancelled."""

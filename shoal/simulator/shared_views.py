@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Batch
-from shoal.node.state.view import Change, View
+from shoal.node.state.view import Changes, View
 
 KEYS_MAX = 600_000
 """The limit on the total number of keys in cached views. Some nodes lag many batches behind others, so the
@@ -34,7 +34,7 @@ class CachedFold:
     before: View
     update: Snapshot | Batch
     after: View
-    changes: tuple[Change, ...]
+    changes: Changes
 
 
 class SharedViews:
@@ -45,7 +45,7 @@ class SharedViews:
         """(id of the old view, or 0 for an empty one; revision of the changes) -> result."""
         self._keys = 0
 
-    def fold(self, view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
+    def fold(self, view: View, update: Snapshot | Batch) -> tuple[View, Changes]:
         """Return the view after ``update`` and the changes, from the cache if another node has applied it."""
         key = id(view) if view.revision else 0, update.revision
         folded = self._folds.get(key)
