@@ -52,7 +52,7 @@ class Request:
     def of(cls, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Request:
         """Build a request from the target of a request line, such as "/v1.50/networks?filters=..."."""
         path, _, query = target.partition("?")
-        pairs = parse_qsl(query, keep_blank_values=True)
+        pairs = parse_qsl(query, keep_blank_values=True) if query else []
         first = dict(reversed(pairs))  # if a name has several values, Go takes the first
         return cls(
             method, unquote(path), first, {k.lower(): v for k, v in headers.items()}, body, pairs=pairs

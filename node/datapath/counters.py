@@ -110,6 +110,6 @@ class Counters:
 
     def unaccounted(self) -> int:
         """Return the imbalance of the module docstring's equation: always 0, unless there is a bug."""
-        dropped = sum(self.dropped(name) for name in SWITCHBOARD_DROPS)
+        dropped = sum(count for (_, drop), count in self.drops.items() if drop in SWITCHBOARD_DROPS)
         done = self.delivered + self.encapsulated + self.answered + dropped + self.held + self.passed_out
         return abs(self.transmitted + self.received + self.copies + self.passed_in - done)

@@ -23,9 +23,13 @@ _DURATION = re.compile(r"(-?\d+(?:\.\d+)?)([a-z]*)")
 def rfc3339(wall_s: float) -> str:
     """Return seconds since 1970 as "2026-01-01T00:00:00.123456789Z", without trailing zeros, as Go does."""
     whole, nanoseconds = divmod(round(wall_s * NANOSECONDS), NANOSECONDS)
-    text = datetime.fromtimestamp(whole, UTC).strftime("%Y-%m-%dT%H:%M:%S")
-    fraction = f"{nanoseconds:09d}".rstrip("0")
+    text, fraction = _date_and_time(whole), f"{nanoseconds:09d}".rstrip("0")
     return f"{text}.{fraction}Z" if fraction else f"{text}Z"
+
+
+@functools.lru_cache(256)
+def _date_and_time(wall_s: int) -> str:
+    return datetime.fromtimestamp(wall_s, UTC).strftime("%Y-%m-%dT%H:%M:%S")
 
 
 def stamp(wall_s: float) -> str:

@@ -10,6 +10,7 @@ import sys
 import zlib
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
+from functools import cache
 from typing import TypeAlias
 
 import msgspec
@@ -34,6 +35,8 @@ UNSEEDED = frozenset({"at", "lasts", "id", "files"})
 """The fields of a step that are left out of the seed of its random delay."""
 ROUNDING_S = 1e-5
 """Slack for rounded failure times, so that a run until a failure includes that failure."""
+_fields = cache(msgspec.structs.fields)
+"""Takes a class of step. msgspec evaluates its annotations at every call."""
 
 
 AtEnd: TypeAlias = Callable[[SimulatedTestbed], Awaitable[None]]
@@ -190,7 +193,7 @@ def _key(step: AnyStep) -> str:
     """
     fields = {
         field.encode_name: value
-        for field in msgspec.structs.fields(step)
+        for field in _fields(type(step))
         if (value := getattr(step, field.name)) != field.default and field.name not in UNSEEDED
     }
     return f"{type(step).__struct_config__.tag}/{json.dumps(fields, sort_keys=True, default=lambda _: None)}"

@@ -42,6 +42,8 @@ class WorldStateReader:
         self._records = {scope: StoreRecords(scope) for scope in self._stores}
         self._all: AllRecords | None = None
         self._tables: dict[tuple[str, str], Tables] = {}
+        self._nodes: dict[str, tuple[object, NodeSnapshot]] = {}
+        """By name: what a node's snapshot was made of, and the snapshot."""
 
     def read(self, at: float) -> SwarmSnapshot:
         """Return a snapshot. ``at`` is the current time in seconds since the start of the scenario."""
@@ -86,8 +88,13 @@ class WorldStateReader:
     def _node(self, name: str, run: Run) -> NodeSnapshot:
         agent, state = run.agent, run.agent.checker_state.read()
         drops = ((drop.value, count) for (_, drop), count in agent.counters.drops.items())
+        tables = tuple(self._segments(name, agent))
+        made_of = state, tables, tuple(drops)
+        known = self._nodes.get(name)
+        if known is None or known[0] != made_of:
+            known = self._nodes[name] = made_of, node_snapshot(agent.config, *made_of)
         return replace(
-            node_snapshot(agent.config, state, tuple(self._segments(name, agent)), drops),
+            known[1],
             unaccounted=state.unaccounted + unaccounted_by_faults(run),
             delayed=agent.underlay.held,
             has_secrets_of=tuple(_has_secrets_of(agent)),

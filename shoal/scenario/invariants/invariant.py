@@ -76,6 +76,11 @@ class Invariant:
         """Return a finding about this rule. ``at`` is in seconds since the start."""
         return Finding("invariant", message, at, subject=self.name)
 
+    @property
+    def has_problems(self) -> bool:
+        """Whether the last snapshot had a problem, within its grace period or not."""
+        return bool(self._since)
+
     def start_anew(self) -> None:
         """Start the grace periods again, because nobody has looked for a while."""
         self._since.clear()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import replace
 from itertools import islice
 
 from shoal.judge.verdict import Finding, Verdict
@@ -57,6 +58,9 @@ class InvariantRunner:
     def check(self, invariants: Sequence[Invariant]) -> None:
         """Check these invariants from now on."""
         self.invariants = tuple(invariants)
+        self._checked: SwarmSnapshot | None = None
+        """The last snapshot, without its time."""
+        self._satisfied: set[Invariant] = set()
         self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
 
     async def run_regularly(self, testbed: Testbed) -> None:
@@ -77,8 +81,19 @@ class InvariantRunner:
         if not snapshot.is_consistent:
             return
         self.snapshots += 1
+        timeless = replace(snapshot, at=0.0)
+        is_same, self._checked = timeless == self._checked, timeless
         for invariant in self.invariants:
-            self._take(invariant.check(snapshot))
+            # One that reads only snapshots and found nothing in this state would find nothing again.
+            if not (is_same and invariant in self._satisfied):
+                self._take(invariant.check(snapshot))
+                self._note(invariant)
+
+    def _note(self, invariant: Invariant) -> None:
+        if invariant.has_problems or needs_events(invariant):
+            self._satisfied.discard(invariant)
+        else:
+            self._satisfied.add(invariant)
 
     def hop(self, node: str, hop: Hop) -> None:
         self.packets.add(node, hop)

@@ -11,6 +11,7 @@ from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from shoal.scenario.invariants.catalogue import KINDS, create_invariants
 from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
+from shoal.scenario.observers.invariant_runner import InvariantRunner
 from tests.shoal.scenario.invariants.snapshots import (
     FIRST,
     KEYS,
@@ -250,3 +251,13 @@ def test_a_real_program_may_start_slowly_after_its_endpoint_is_recorded() -> Non
     assert len(messages_of("held", starting, (0.0, 6.0, 31.0))) == 1
     assert messages_of("held", lambda at: with_node(at, endpoints=(), keys={}), (0.0, 6.0)), "a simulation"
     assert messages_of("held", lambda at: replace(with_node(at, keys=None), endpoints=(SECOND,)), (0.0, 6.0))
+
+
+@pytest.mark.parametrize("case", SICK)
+def test_a_state_that_goes_wrong_after_a_quiet_time_and_stays_so_is_reported(case):
+    name, make, words = SICK[case]
+    found = []
+    runner = InvariantRunner(create_invariants((name,)), found.append, lambda: 0.0)
+    for second in range(3 + int(LONG_S)):
+        runner.snapshot(moment(second) if second < 3 else make(second))
+    assert words in [one.sentence for one in found]
