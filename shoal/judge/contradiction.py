@@ -8,6 +8,7 @@ later read of its value would seem to return a value that nobody wrote.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -41,15 +42,19 @@ class Contradiction:
         )
 
 
-def find_contradiction(model: Model, operations: Sequence[Operation], steps_max: int) -> Contradiction:
+def find_contradiction(
+    model: Model, operations: Sequence[Operation], steps_max: int, explained_until: float = -math.inf
+) -> Contradiction:
     """Return a minimal set of contradicting responses from a non-linearizable history of one key.
 
-    If a search reaches its limit, the set may not be minimal.
+    ``explained_until`` comes from the search that failed. The first impossible response is usually the next
+    one, so the search for it gallops from there. If a search reaches its limit, the set may not be minimal.
     """
-    by_end = sorted((one for one in operations if one.outcome is not Outcome.FAILED), key=lambda one: one.end)
-    possible, impossible = 0, sum(one.outcome is Outcome.OK for one in by_end)
+    by_end = sorted((one for one in operations if one.outcome is Outcome.OK), key=lambda one: one.end)
+    possible, impossible, stride = sum(one.end < explained_until for one in by_end), len(by_end), 1
+    by_end += (one for one in operations if one.outcome is Outcome.UNKNOWN)
     while impossible - possible > 1:
-        middle = (possible + impossible) // 2
+        middle, stride = min(possible + stride, (possible + impossible) // 2), 2 * stride
         try:
             is_possible = Search(model, _after(by_end, middle), steps_max).finds_an_order()
         except TooManySteps:
@@ -81,6 +86,7 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
     answered.sort(
         key=lambda index: known[index].function not in model.reads and known[index].result is not False
     )
+    dropped = {index: known[index].unanswered() for index in answered}
     steps_left, size = STEPS_MAX, len(answered)
     while size and steps_left > 0:
         kept: list[int] = []
@@ -91,7 +97,7 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
             some = answered[start : start + size]
             fewer = list(known)
             for index in some:
-                fewer[index] = known[index].unanswered()
+                fewer[index] = dropped[index]
             search = Search(model, fewer, min(steps_left, max(5_000, 20 * len(answered))))
             try:
                 is_needed = search.finds_an_order()

@@ -8,6 +8,8 @@ make it fast without changing the result:
 - A read that fits now is taken at once, since it changes nothing for the others.
 - An unanswered operation is taken only if it changes the state. Of equal ones, the oldest is taken first.
 - A place is skipped if it was already reached with a subset of its unanswered operations.
+
+Many places differ only in their state. So the operations that can come next are cached for each position.
 """
 
 from __future__ import annotations
@@ -15,7 +17,9 @@ from __future__ import annotations
 import dataclasses
 import math
 import sys
+from bisect import bisect_right
 from collections.abc import Hashable, Iterable, Iterator, Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
 from shoal.judge.history import Operation, Outcome
@@ -26,13 +30,20 @@ STEPS_MAX = 1_000_000
 BYTES_MAX = 160_000_000
 """The limit on the estimated memory of one search."""
 PLACE_BYTES = 280
-"""The size of a _Place without its state and bit masks."""
+"""The size of a stored _Place without its state and bit masks."""
 ITEM_BYTES = 48
 """The estimated size of each item of a collection state. A model may reallocate its items in each step."""
 PARTS_MAX = 4
 """Collections up to this length are measured item by item."""
 COMPARISONS_PER_STEP = 16
 """This many comparisons of places take about as long as one call to the model, and count as one step."""
+CACHED_MAX = 10_000
+"""The maximum number of operations in the cached windows of a search, and of its cached states."""
+CACHED_BYTES = 200
+"""The estimated size of each of these."""
+INDEX_BITS = 32
+"""The bits of a _Position that hold its index."""
+_ATOMS = frozenset({int, float, bool, str, bytes, type(None)})
 
 
 class TooManySteps(Exception):
@@ -43,37 +54,68 @@ class TooMuchMemory(TooManySteps):
     """The search has reached its memory limit, BYTES_MAX."""
 
 
-class _Place(NamedTuple):
-    """A configuration of the search: which operations are linearized, and the model's state."""
+_Position = int
+"""Which answered operations are linearized, packed into one number because it is hashed in every step.
 
-    first: int
-    """The index of the first answered operation that is not yet linearized."""
-    done: int
-    """A bit mask of the linearized operations from ``first`` on; bit 0 is ``first`` itself."""
-    taken: int
-    """A bit mask of the unanswered operations that have taken effect."""
-    state: Hashable
+The low INDEX_BITS are the index of the first one that is not. The rest is a bit mask, from that index on.
+"""
+_Place = tuple[_Position, Hashable, int]
+"""A configuration: a position, the model's state, and a bit mask of the unanswered operations taken."""
+
+
+class _Window(NamedTuple):
+    """The operations that can come next at a position."""
+
+    reads: list[tuple[Operation, int]]
+    """The answered reads, each with its bit in the position."""
+    writes: list[tuple[Operation, _Position]]
+    """The other answered operations, each with the position after it; the most promising last."""
+    begun: int
+    """How many of the unanswered operations have begun."""
 
 
 class Search:
     """A backtracking search for a linearization of the operations on one object."""
 
     def __init__(self, model: Model, operations: Iterable[Operation], steps_max: int = STEPS_MAX) -> None:
-        began = sorted(operations, key=lambda operation: operation.begin)
+        began = sorted(operations, key=attrgetter("begin"))
+        ok, unknown = Outcome.OK, Outcome.UNKNOWN
         self._model = model
-        self._answered = [one for one in began if one.outcome is Outcome.OK]
+        self._answered = [one for one in began if one.outcome is ok]
         self._unanswered: Sequence[Operation] = [
-            one for one in began if one.outcome is Outcome.UNKNOWN and one.function not in model.reads
+            one for one in began if one.outcome is unknown and one.function not in model.reads
         ]
-        self._twins: list[tuple[float, int]] = []
+        self._twins: list[int] = []
+        self._stack: list[_Place] = []
+        self._tried: dict[tuple[_Position, Hashable], tuple[int, ...]] = {}
+        """The masks of unanswered operations with which each position and state was reached."""
+        self._windows: dict[_Position, _Window] = {}
+        self._in_windows = 0
+        self._inert: dict[Hashable, int] = {}
+        """For each state, a bit mask of the unanswered operations that are known not to change it."""
+        self._bytes = 0
         self._steps_max = steps_max
         self.steps = 0
         """The number of calls to the model so far, plus the equivalent of other work."""
+        self.explained_until = -math.inf
+        """Some order explains all responses that arrived before this time."""
 
-    def finds_an_order(self) -> bool:
-        """Return whether a linearization exists from the model's initial state. Raises TooManySteps."""
-        self._unanswered = self._model.relevant(self._unanswered, self._answered)
-        return any(True for _ in self.final_states([self._model.initial]))
+    @property
+    def size(self) -> int:
+        """The estimated memory of the search with its caches, in bytes."""
+        return self._bytes + CACHED_BYTES * (self._in_windows + len(self._inert))
+
+    def finds_an_order(self, pause_at: float = math.inf) -> bool | None:
+        """Return whether a linearization exists from the model's initial state. Raises TooManySteps.
+
+        Returns None after about ``pause_at`` steps in all. The next call then resumes the search.
+        """
+        if not self._tried:
+            self._unanswered = self._model.relevant(self._unanswered, self._answered)
+            self._start([(self._model.initial, 0)])
+        if self._reaches_an_ending(pause_at):
+            return True
+        return None if self._stack else False
 
     def final_states(self, states: Iterable[Hashable]) -> Iterator[Hashable]:
         """Yield each final state reachable from one of ``states``; nothing if no linearization exists.
@@ -92,114 +134,132 @@ class Search:
         The bits are ordered by begin time. A later search can resume from such a pair if it has the same
         unanswered operations, optionally followed by later ones.
         """
+        self._start(starts)
+        while self._reaches_an_ending(math.inf):
+            position, state, taken = self._stack.pop()
+            yield state, taken
+            self._expand(position, state, taken)
+
+    def _start(self, starts: Iterable[tuple[Hashable, int]]) -> None:
         self._twins = _twins(self._unanswered, self._model)
-        tried: dict[tuple[int, int, Hashable], list[int]] = {}
-        stack = [_Place(0, 0, taken, state) for state, taken in starts]
-        size = 0
-        while stack:
-            place = stack.pop()
-            before = tried.setdefault((place.first, place.done, place.state), [])
-            self._spend(len(before) // COMPARISONS_PER_STEP)
-            if any(taken & place.taken == taken for taken in before):
-                size -= _bytes(place)
-                continue
-            before.append(place.taken)
-            if place.first == len(self._answered):
-                yield place.state, place.taken
-            for following in self._next(place):
-                size += _bytes(following)
-                if size > BYTES_MAX:
-                    raise TooMuchMemory
-                stack.append(following)
+        self._stack, self._tried, self._bytes = [], {}, 0
+        for state, taken in starts:
+            self._reach(0, state, taken)
 
-    def _spend(self, steps: int) -> None:
-        if self.steps + steps > self._steps_max:
+    def _reaches_an_ending(self, pause_at: float) -> bool:
+        """Search until the place on top of the stack has all answered operations. Raises TooManySteps."""
+        stack, last = self._stack, len(self._answered)
+        while stack and self.steps <= pause_at:
+            if stack[-1][0] == last:
+                return True
+            self._expand(*stack.pop())
+        return False
+
+    def _expand(self, position: _Position, state: Hashable, taken: int) -> None:
+        """Push the successors of a place, the most promising last. Raises TooManySteps."""
+        reads, writes, begun = self._windows.get(position) or self._window(position)
+        step, fitting = self._model.step, 0
+        for operation, bit in reads:
+            if step(state, operation) is not IMPOSSIBLE:
+                fitting |= bit
+        if fitting:
+            self.steps += len(reads)
+            self._reach(_advanced(position | fitting), state, taken)
+        else:
+            self.steps += len(reads) + len(writes)
+            if begun:
+                self._take_unanswered(position, state, taken, begun)
+            for operation, following in writes:
+                if (after := step(state, operation)) is not IMPOSSIBLE:
+                    self._reach(following, after, taken)
+        if self.steps > self._steps_max:
             raise TooManySteps
-        self.steps += steps
 
-    def _step(self, state: Hashable, operation: Operation) -> Hashable:
-        """Call ``Model.step`` and count the call. Raises TooManySteps."""
-        self._spend(1)
-        return self._model.step(state, operation)
+    def _take_unanswered(self, position: _Position, state: Hashable, taken: int, begun: int) -> None:
+        """Push a place for the oldest unanswered operation of each kind that changes the state."""
+        known = inert = self._inert.get(state, 0)
+        left = ((1 << begun) - 1) & ~(taken | inert)
+        step, unanswered, twins = self._model.step, self._unanswered, self._twins
+        while left:
+            bit = left & -left
+            index = bit.bit_length() - 1
+            left &= ~twins[index]
+            self.steps += 1
+            after = step(state, unanswered[index])
+            if after is IMPOSSIBLE or after == state:
+                inert |= twins[index]
+            else:
+                self._reach(position, after, taken | bit)
+        if inert != known:
+            if len(self._inert) >= CACHED_MAX:
+                self._inert.clear()
+            self._inert[state] = inert
 
-    def _next(self, place: _Place) -> Iterator[_Place]:
-        """Yield the successors of a place, the most promising last."""
-        open_now, first_end = self._open(place)
-        reads = 0
-        for index in open_now:
-            operation = self._answered[index]
-            if (
-                operation.function in self._model.reads
-                and self._step(place.state, operation) is not IMPOSSIBLE
-            ):
-                reads |= 1 << index - place.first
-        if reads:
-            yield self._after(place, reads, place.state)
-            return
-        for index in self._next_unanswered(place.taken, first_end):
-            state = self._step(place.state, self._unanswered[index])
-            if state is not IMPOSSIBLE and state != place.state:
-                yield _Place(place.first, place.done, place.taken | 1 << index, state)
-        for index in reversed(open_now):
-            state = self._step(place.state, self._answered[index])
-            if state is not IMPOSSIBLE:
-                yield self._after(place, 1 << index - place.first, state)
+    def _reach(self, position: _Position, state: Hashable, taken: int) -> None:
+        """Push a place, unless it was reached with a subset of ``taken``. Raises TooMuchMemory."""
+        key = position, state
+        if before := self._tried.get(key, ()):
+            self.steps += len(before) // COMPARISONS_PER_STEP
+            for other in before:
+                if other & taken == other:
+                    return
+        self._tried[key] = (taken, *before)
+        self._stack.append((position, state, taken))
+        self._bytes += PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _size(state)
+        if self._bytes > BYTES_MAX:
+            raise TooMuchMemory
 
-    def _next_unanswered(self, taken: int, now: float) -> list[int]:
-        """Return the oldest unanswered operation of each kind that has begun and is not taken."""
-        found, kinds = [], 0
-        for begin, twins in self._twins:
-            if begin > now:
-                break
-            kinds += 1
-            if left := twins & ~taken:
-                found.append((left & -left).bit_length() - 1)
-        self._spend(kinds // COMPARISONS_PER_STEP)
-        return sorted(index for index in found if self._unanswered[index].begin <= now)
-
-    def _open(self, place: _Place) -> tuple[list[int], float]:
-        """Return the answered operations that can come next, and the time at which the first of them ends."""
-        found, first_end = [], math.inf
-        for index in range(place.first, len(self._answered)):
-            operation = self._answered[index]
-            if operation.begin > first_end:
-                break
-            if not place.done >> index - place.first & 1:
-                found.append(index)
-                first_end = min(first_end, operation.end)
-        self._spend(place.done.bit_length() // COMPARISONS_PER_STEP)
-        return found, first_end
-
-    def _after(self, place: _Place, newly_done: int, state: Hashable) -> _Place:
-        """Return the place after these operations, with ``first`` advanced past the linearized prefix."""
-        first, done = place.first, place.done | newly_done
-        while done & 1:
-            first, done = first + 1, done >> 1
-        return _Place(first, done, place.taken, state)
+    def _window(self, position: _Position) -> _Window:
+        """Find and cache the operations that can come next: all that begin before the first one ends."""
+        answered, read_functions = self._answered, self._model.reads
+        reads, writes, deadline, bit = [], [], math.inf, 1 << INDEX_BITS
+        for index in range(position & bit - 1, len(answered)):
+            if not position & bit:
+                operation = answered[index]
+                if operation.begin > deadline:
+                    break
+                if operation.end < deadline:
+                    deadline = operation.end
+                if operation.function in read_functions:
+                    reads.append((operation, bit))
+                else:
+                    writes.append((operation, _advanced(position | bit)))
+            bit <<= 1
+        writes.reverse()
+        self.steps += (position >> INDEX_BITS).bit_length() // COMPARISONS_PER_STEP
+        self.explained_until = max(self.explained_until, deadline)
+        if self._in_windows >= CACHED_MAX:
+            self._windows, self._in_windows = {}, 0
+        self._in_windows += len(reads) + len(writes)
+        begun = bisect_right(self._unanswered, deadline, key=attrgetter("begin"))
+        window = self._windows[position] = _Window(reads, writes, begun)
+        return window
 
 
-def _twins(operations: Sequence[Operation], model: Model) -> list[tuple[float, int]]:
-    """Group equivalent operations. Return each group's earliest begin time and a bit mask of its members.
+def _advanced(position: _Position) -> _Position:
+    """Return the position with its index moved past the linearized prefix."""
+    done = position >> INDEX_BITS
+    if not done & 1:
+        return position
+    count = (done ^ done + 1).bit_length() - 1
+    return done >> count << INDEX_BITS | (position & (1 << INDEX_BITS) - 1) + count
 
-    Raises TooMuchMemory.
-    """
+
+def _twins(operations: Sequence[Operation], model: Model) -> list[int]:
+    """Return, for each operation, a bit mask of the equivalent ones. Raises TooMuchMemory."""
     if len(operations) ** 2 // 16 > BYTES_MAX:
         raise TooMuchMemory
-    found: dict[object, tuple[float, int]] = {}
-    for index, one in enumerate(operations):
-        same = one.function, one.argument, one.client if model.knows_clients else ""
-        begin, twins = found.get(same, (one.begin, 0))
-        found[same] = begin, twins | 1 << index
-    return list(found.values())
-
-
-def _bytes(place: _Place) -> int:
-    """Estimate the memory of a place."""
-    return PLACE_BYTES + (place.done.bit_length() + place.taken.bit_length()) // 7 + _size(place.state)
+    kinds = [(one.function, one.argument, one.client if model.knows_clients else "") for one in operations]
+    found: dict[object, int] = {}
+    for index, kind in enumerate(kinds):
+        found[kind] = found.get(kind, 0) | 1 << index
+    return [found[kind] for kind in kinds]
 
 
 def _size(state: object) -> int:
     """Estimate the memory of a state. A short tuple or a dataclass may be a record of large parts."""
+    if type(state) in _ATOMS:
+        return state.__sizeof__()
     size = sys.getsizeof(state)
     if isinstance(state, tuple | frozenset):
         return size + (sum(map(_size, state)) if len(state) <= PARTS_MAX else ITEM_BYTES * len(state))
