@@ -5,6 +5,7 @@
                                       search for an order -> none: which responses contradict each other?
 
 Objects are independent, so each key is judged alone (Herlihy and Wing, 1990: linearizability is local).
+One wrong key decides the verdict. So the keys take turns in the search, and a hard key does not delay it.
 """
 
 from __future__ import annotations
@@ -39,6 +40,10 @@ BLIND: dict[type[Model], tuple[str, ...]] = {
     Queue: ("enqueue",),
 }
 """Blind writes: functions whose responses reveal nothing, and so cannot be wrong."""
+FIRST_STEPS, FIRST_STEPS_PER_OPERATION = 5_000, 50
+"""The steps of a key's first turn. They decide a key of any length if few of its operations overlap."""
+PAUSED_BYTES_MAX = BYTES_MAX // 4
+"""The limit on the memory of the searches that wait for their turn. A search beyond it starts again."""
 _CONTAINERS = (list, tuple, dict, set)
 
 
@@ -50,13 +55,14 @@ def linearizable(
     ``steps_max`` limits the general search for each key. Failed operations are ignored. An unanswered one may
     take effect at any time after it began, or never. The verdict is undecided if nothing was answered, or if
     clients tried to read, but no response could have been wrong. With ``must_read``, it is undecided also if
-    they never tried. Raises ValueError if the model does not know a function.
+    they never tried. Once a key has failed, keys that need a much longer search are listed as undecided.
+    Raises ValueError if the model does not know a function.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
         by_key.setdefault(operation.key, []).append(_with_fixed_values(operation))
     answered = {one.function for found in by_key.values() for one in found if one.outcome is Outcome.OK}
-    findings, undecided = [], list(operations.gaps if isinstance(operations, History) else ())
+    undecided = list(operations.gaps if isinstance(operations, History) else ())
     blind = next((functions for kind, functions in BLIND.items() if _steps_like(model, kind)), ())
     needs_read = must_read or any(one.function not in blind for found in by_key.values() for one in found)
     if not answered:
@@ -64,12 +70,13 @@ def linearizable(
     elif needs_read and answered <= {*blind}:
         undecided.append("only writes were answered, so there is nothing to judge: let a client read")
     check = _check_of(model)
-    for key, found in by_key.items():
-        try:
-            wrong = check(found)
-            findings += _search(model, found, steps_max) if wrong is None else wrong
-        except TooManySteps as limit:
-            undecided.append(_given_up(key, len(found), limit, steps_max))
+    verdicts = {
+        key: Verdict((*wrong,)) for key, found in by_key.items() if (wrong := check(found)) is not None
+    }
+    left = {key: found for key, found in by_key.items() if key not in verdicts}
+    verdicts |= _search_in_turns(model, left, steps_max, any(one.findings for one in verdicts.values()))
+    findings = [finding for key in by_key for finding in verdicts[key].findings]
+    undecided += (reason for key in by_key for reason in verdicts[key].undecided)
     if needs_read and not findings and not undecided and _is_never_read(by_key, blind):
         undecided.append("no read was answered after a write, so there is nothing to judge: read at the end")
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)), tuple(undecided))
@@ -108,15 +115,60 @@ def _check_of(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | N
     return checked
 
 
-def _search(model: Model, operations: Sequence[Operation], steps_max: int) -> list[Finding]:
-    """Run the general search and return its findings. Raises TooManySteps."""
-    if Search(model, operations, steps_max).finds_an_order():
-        return []
-    return [finding_of(find_contradiction(model, operations, steps_max))]
+def _search_in_turns(
+    model: Model, by_key: Mapping[Hashable, Sequence[Operation]], steps_max: int, has_failed: bool
+) -> dict[Hashable, Verdict]:
+    """Search all keys in rounds, with four times the steps in each. A round with a failed key is the last."""
+    verdicts: dict[Hashable, Verdict] = {}
+    paused: dict[Hashable, Search] = {}
+    left, factor = dict(by_key), 1
+    while left:
+        for key, found in left.items():
+            pause_at = factor * (FIRST_STEPS + FIRST_STEPS_PER_OPERATION * len(found))
+            if (verdict := _take_turn(model, key, found, paused, pause_at, steps_max)) is not None:
+                verdicts[key] = verdict
+                has_failed |= bool(verdict.findings)
+        left, factor = {key: found for key, found in left.items() if key not in verdicts}, 4 * factor
+        if has_failed:
+            break
+    reason = "and the search stopped early because another key had failed: judge this key alone to decide it"
+    for key, found in left.items():
+        verdicts[key] = Verdict(undecided=(f"{_subject(key, len(found))}, {reason}",))
+    return verdicts
+
+
+def _take_turn(
+    model: Model,
+    key: Hashable,
+    operations: Sequence[Operation],
+    paused: dict[Hashable, Search],
+    pause_at: int,
+    steps_max: int,
+) -> Verdict | None:
+    """Start or resume the search of one key. Return its verdict, or None if it is in ``paused`` again."""
+    search = paused.pop(key, None) or Search(model, operations, steps_max)
+    while sum(one.size for one in paused.values()) > PAUSED_BYTES_MAX:
+        paused.popitem()
+    try:
+        is_right = search.finds_an_order(pause_at)
+    except TooManySteps as limit:
+        return Verdict(undecided=(_given_up(key, len(operations), limit, steps_max),))
+    if is_right is None:
+        paused[key] = search
+        return None
+    if is_right:
+        return Verdict()
+    explained_until = search.explained_until
+    del search  # frees its memory for the searches of the explanation
+    return Verdict((finding_of(find_contradiction(model, operations, steps_max, explained_until)),))
+
+
+def _subject(key: Hashable, count: int) -> str:
+    return f"{'the history' if key == '' else f'key {key}'} has {count:,} operations"
 
 
 def _given_up(key: Hashable, count: int, limit: TooManySteps, steps_max: int) -> str:
-    subject = f"{'the history' if key == '' else f'key {key}'} has {count:,} operations"
+    subject = _subject(key, count)
     advice = "use more keys with fewer operations each"
     if isinstance(limit, TooMuchMemory):
         return f"{subject}, and the search stopped at {BYTES_MAX // 1_000_000} MB of memory: {advice}"
