@@ -20,7 +20,6 @@ import sys
 from bisect import bisect_right
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from operator import attrgetter
-from typing import NamedTuple
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import IMPOSSIBLE, Model
@@ -37,12 +36,14 @@ PARTS_MAX = 4
 """Collections up to this length are measured item by item."""
 COMPARISONS_PER_STEP = 16
 """This many comparisons of places take about as long as one call to the model, and count as one step."""
-CACHED_MAX = 10_000
-"""The maximum number of operations in the cached windows of a search, and of its cached states."""
-CACHED_BYTES = 200
-"""The estimated size of each of these."""
+CACHED_MAX = 200
+"""The maximum number of operations in the cached windows of a search, and of its cached states.
+
+A depth-first search reuses only recent entries. More of them cost time in the garbage collector.
+"""
 INDEX_BITS = 32
 """The bits of a _Position that hold its index."""
+_BEGIN = attrgetter("begin")
 _ATOMS = frozenset({int, float, bool, str, bytes, type(None)})
 
 
@@ -61,24 +62,17 @@ The low INDEX_BITS are the index of the first one that is not. The rest is a bit
 """
 _Place = tuple[_Position, Hashable, int]
 """A configuration: a position, the model's state, and a bit mask of the unanswered operations taken."""
-
-
-class _Window(NamedTuple):
-    """The operations that can come next at a position."""
-
-    reads: list[tuple[Operation, int]]
-    """The answered reads, each with its bit in the position."""
-    writes: list[tuple[Operation, _Position]]
-    """The other answered operations, each with the position after it; the most promising last."""
-    begun: int
-    """How many of the unanswered operations have begun."""
+_Window = tuple[list[tuple[Operation, int]], list[tuple[Operation, _Position]], int]
+"""What can come next at a position: the answered reads, each with its bit; the other answered operations,
+each with the position after it, the most promising last; and how many unanswered operations have begun.
+"""
 
 
 class Search:
     """A backtracking search for a linearization of the operations on one object."""
 
     def __init__(self, model: Model, operations: Iterable[Operation], steps_max: int = STEPS_MAX) -> None:
-        began = sorted(operations, key=attrgetter("begin"))
+        began = sorted(operations, key=_BEGIN)
         ok, unknown = Outcome.OK, Outcome.UNKNOWN
         self._model = model
         self._answered = [one for one in began if one.outcome is ok]
@@ -93,17 +87,13 @@ class Search:
         self._in_windows = 0
         self._inert: dict[Hashable, int] = {}
         """For each state, a bit mask of the unanswered operations that are known not to change it."""
-        self._bytes = 0
         self._steps_max = steps_max
         self.steps = 0
         """The number of calls to the model so far, plus the equivalent of other work."""
+        self.size = 0
+        """The estimated memory of the search, in bytes."""
         self.explained_until = -math.inf
         """Some order explains all responses that arrived before this time."""
-
-    @property
-    def size(self) -> int:
-        """The estimated memory of the search with its caches, in bytes."""
-        return self._bytes + CACHED_BYTES * (self._in_windows + len(self._inert))
 
     def finds_an_order(self, pause_at: float = math.inf) -> bool | None:
         """Return whether a linearization exists from the model's initial state. Raises TooManySteps.
@@ -142,7 +132,7 @@ class Search:
 
     def _start(self, starts: Iterable[tuple[Hashable, int]]) -> None:
         self._twins = _twins(self._unanswered, self._model)
-        self._stack, self._tried, self._bytes = [], {}, 0
+        self._stack, self._tried, self.size = [], {}, 0
         for state, taken in starts:
             self._reach(0, state, taken)
 
@@ -205,8 +195,8 @@ class Search:
                     return
         self._tried[key] = (taken, *before)
         self._stack.append((position, state, taken))
-        self._bytes += PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _size(state)
-        if self._bytes > BYTES_MAX:
+        self.size += PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _size(state)
+        if self.size > BYTES_MAX:
             raise TooMuchMemory
 
     def _window(self, position: _Position) -> _Window:
@@ -231,8 +221,8 @@ class Search:
         if self._in_windows >= CACHED_MAX:
             self._windows, self._in_windows = {}, 0
         self._in_windows += len(reads) + len(writes)
-        begun = bisect_right(self._unanswered, deadline, key=attrgetter("begin"))
-        window = self._windows[position] = _Window(reads, writes, begun)
+        begun = bisect_right(self._unanswered, deadline, key=_BEGIN)
+        window = self._windows[position] = reads, writes, begun
         return window
 
 
