@@ -37,10 +37,12 @@ PARTS_MAX = 4
 COMPARISONS_PER_STEP = 16
 """This many comparisons of places take about as long as one call to the model, and count as one step."""
 CACHED_MAX = 200
-"""The maximum number of operations in the cached windows of a search, and of its cached states.
+"""The maximum number of operations in the cached windows of a search.
 
 A depth-first search reuses only recent entries. More of them cost time in the garbage collector.
 """
+STATES_MAX = 10_000
+"""The maximum number of states for which a search remembers the operations that do not change them."""
 INDEX_BITS = 32
 """The bits of a _Position that hold its index."""
 _BEGIN = attrgetter("begin")
@@ -181,7 +183,7 @@ class Search:
             else:
                 self._reach(position, after, taken | bit)
         if inert != known:
-            if len(self._inert) >= CACHED_MAX:
+            if len(self._inert) >= STATES_MAX:
                 self._inert.clear()
             self._inert[state] = inert
 
