@@ -42,8 +42,8 @@ test-all: dev ## run all tests: also every live scenario, every lab with more se
 quick: dev ## run the quick tests, in about two minutes
 	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not (slow or $(LEFT_OUT))" --ignore tests/checks $(ARGS)
 
-bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
-	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.tools.bench $(ONLY) $(if $(DOCS),--docs)
+bench: dev ## run all benchmarks; only one: make bench ONLY=requests; to update docs/: make bench DOCS=1 PORCUPINE=FOLDER
+	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.tools.bench $(ONLY) $(if $(DOCS),--docs) $(ARGS)
 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
 	@$(PYTHON_HERE) -m tests.tools.differential $(ONLY) $(ARGS)

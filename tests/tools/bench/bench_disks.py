@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import os
-import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
-from typing import Any
 
 import shoal
-from tests.tools.bench.figures import in_turns, ratio_row
+from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.networks import require
 
-ROUNDS = 3
-MODES = {"always": ("syncs each write", 0.8, 2000), "no": ("never syncs", 0.3, 8000)}
+MODES = {"always": ("syncs each write", 0.8, 2000), "no": ("never syncs", 0.3, 4000)}
 """By `appendfsync`: its description, the target, and the requests of a round with one client."""
 CLIENTS = {1: 1, 50: 4}
 """By the number of clients: how many times as many requests a round has."""
@@ -33,22 +32,38 @@ def rate(swarm: shoal.Swarm, port: int, clients: int, requests: int) -> float:
     return float(said.splitlines()[-1].split(",")[1].strip('"'))
 
 
-def measure() -> dict[str, Any]:
-    """See tests/tools/bench/__main__.py."""
-    os.environ["SHOAL_HOME"] = tempfile.mkdtemp(prefix="shoal-bench-")
-    rows = []
+@contextmanager
+def two_servers(mode: str) -> Iterator[Ways]:
+    """The same Redis on both kinds of volume, with each number of clients."""
+    require("redis-server")
+    ports = {"watched": 7001, "plain": 7002}
     with shoal.live(nodes=1) as swarm:
-        for mode, (what, target, requests) in MODES.items():
-            swarm.run("watched", *SERVER, mode, "--port", "7001", image="host", data="/data")
-            start_plain(swarm, "plain", (*SERVER, mode, "--port", "7002"))
-            for port in ("7001", "7002"):
-                swarm.do("exec", container="watched", command=["redis-cli", "-p", port, "ping"], within="10s")
-            for clients, times in CLIENTS.items():
-                ways = (partial(rate, swarm, port, clients, requests * times) for port in (7001, 7002))
-                who = f"{clients} client{'s' if clients > 1 else ''}"
-                rows.append(
-                    ratio_row(f"Redis that {what}, {who}", "1/s", in_turns(ROUNDS, *ways), least=target)
-                )
-            swarm.request("node-1", "DELETE", "/containers/plain?force=1&v=1")
-            swarm.do("remove", container="watched")
-    return {"title": "Data folders, compared with plain volumes", "rows": rows}
+        swarm.run("watched", *SERVER, mode, "--port", "7001", image="host", data="/data")
+        start_plain(swarm, "plain", (*SERVER, mode, "--port", "7002"))
+        for port in ports.values():
+            swarm.do(
+                "exec", container="watched", command=["redis-cli", "-p", str(port), "ping"], within="10s"
+            )
+        yield {
+            f"{name}-{clients}": partial(rate, swarm, port, clients, MODES[mode][2] * times)
+            for clients, times in CLIENTS.items()
+            for name, port in ports.items()
+        }
+
+
+def _benchmark(mode: str) -> Benchmark:
+    what, target, _ = MODES[mode]
+    rows = (
+        Row(f"Redis that {what}, {who}", "a second", f"watched-{clients}", f"plain-{clients}", least=target)
+        for clients, who in zip(CLIENTS, ("1 client", "50 clients"), strict=True)
+    )
+    return Benchmark(f"fsync-{mode}", partial(two_servers, mode), tuple(rows))
+
+
+SECTION = Section(
+    "Data folders",
+    """
+Each row compares the SET requests of a Redis on a [data folder](disks.md) with the same on a plain volume.
+""",
+    tuple(map(_benchmark, MODES)),
+)

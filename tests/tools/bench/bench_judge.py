@@ -1,64 +1,123 @@
-"""The judge on long histories of one key: 100,000 operations of five clients, 1 % of them unanswered."""
+"""The judge against Porcupine, on the histories of Porcupine's own tests. PORCUPINE names its checkout."""
 
 from __future__ import annotations
 
-import json
-import multiprocessing
-import resource
-import time
-from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
-from typing import Any
+import itertools
+import os
+import re
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
 
-from shoal.judge import Operation, Outcome, linearizable, read_history
-from tests.shoal.judge.clients import WORKLOADS, history
+from shoal.judge import IMPOSSIBLE, CasRegister, History, Model, linearizable
+from tests.tools.bench import cpu
+from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.networks import require
+from tests.tools.bench.versions import run
 
-OPERATIONS = 100_000
-SECONDS_MAX = 10
-MEGABYTES_MAX = 300
-PRINTED = "set: adds, one last read"
+Cases = dict[str, tuple[Path, bool]]
+"""By Porcupine's test: the history, and whether that test expects it to be linearizable."""
 
 
-def lines(operations: list[Operation]) -> Iterator[tuple[float, str, str]]:
-    """What the clients would print."""
-    for number, one in enumerate(operations):
-        yield (
-            one.begin,
-            one.client,
-            json.dumps({"begin": number, "function": one.function, "argument": one.argument}),
+class Text(Model):
+    """A string with get, put and append, as a user would write it."""
+
+    initial = ""
+
+    def step(self, state, operation):
+        if operation.function == "get":
+            return state if operation.returned(state) else IMPOSSIBLE
+        return operation.argument if operation.function == "put" else state + operation.argument
+
+
+def read_etcd(text: str) -> tuple[History, Model]:
+    """Read a log of Jepsen about one register."""
+    history, calls = History(itertools.count().__next__), {}
+    for who, kind, function, value in re.findall(r"- (\d+)\s+:(\w+)\s+:(\w+)\s+(.*)", text):
+        numbers = tuple(map(int, re.findall(r"\d+", value)))
+        argument = numbers if len(numbers) == 2 else next(iter(numbers), None)
+        if kind == "invoke":
+            calls[who] = history.begin(who, function, "x", argument)
+        elif "timed-out" in value:
+            calls[who].give_up()
+        else:
+            calls[who].succeed(argument if function == "read" else kind == "ok")
+    return history, CasRegister()
+
+
+def read_kv(text: str) -> tuple[History, Model]:
+    """Read a history of a key-value store."""
+    history, calls = History(itertools.count().__next__), {}
+    line = r':process (\d+), :type :(\w+), :f :(\w+), :key "(.*?)", :value (?:nil|"(.*)")'
+    for who, kind, function, key, value in re.findall(line, text):
+        if kind == "invoke":
+            calls[who] = history.begin(who, function, key, value)
+        else:
+            calls[who].succeed(value)
+    return history, Text()
+
+
+def cases(checkout: Path, call: str, file: str, count: int) -> Cases:
+    """Find Porcupine's tests that consist of this call, whose groups name the file and the verdict."""
+    tests = re.findall(rf"func (Test\w+)\(.*\{{\s+{call}", (checkout / "porcupine_test.go").read_text())
+    assert len(tests) == count, f"Porcupine has {len(tests)} tests of this kind instead of {count}"
+    return {test: (checkout / "test_data" / file.format(name), said == "true") for test, name, said in tests}
+
+
+def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases) -> None:
+    """Read and judge the histories. Each must get its published verdict."""
+    for path, is_linearizable in chosen.values():
+        word = linearizable(*read(path.read_text())).word
+        assert word == ("passed" if is_linearizable else "failed"), (
+            f"{path.name} gets the wrong verdict: {word}"
         )
-        if one.outcome is Outcome.OK:
-            yield one.end, one.client, json.dumps({"end": number, "result": one.result})
 
 
-def judged(workload: str, loses: bool, is_printed: bool) -> tuple[float, float, bool]:
-    """Return the CPU seconds, the peak megabytes of the process, and whether the verdict is true."""
-    model, operations = history(workload, OPERATIONS, forgets=range(40_000, 41_000) if loses else ())
-    printed = sorted(lines(operations)) if is_printed else []
-    begun = time.process_time()
-    verdict = linearizable(read_history(printed) if is_printed else operations, model)
-    took = time.process_time() - begun
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024 / 1e6
-    return took, peak, verdict.word == ("failed" if loses else "passed")
+@contextmanager
+def against_porcupine(read: Callable[[str], tuple[History, Model]], *kind: str | int) -> Iterator[Ways]:
+    """Build Porcupine's tests outside its checkout. ``kind`` are the arguments of cases()."""
+    checkout = Path(os.environ.get("PORCUPINE", "")).expanduser().resolve()
+    assert (checkout / "porcupine_test.go").is_file(), "name a checkout of Porcupine: PORCUPINE=FOLDER"
+    require("go")
+    chosen = cases(checkout, *kind)
+    with tempfile.TemporaryDirectory() as folder:
+        run("go", "test", "-c", "-o", f"{folder}/porcupine", cwd=checkout)
+        theirs = partial(run, f"{folder}/porcupine", "-test.run", f"^({'|'.join(chosen)})$", cwd=checkout)
+        yield {
+            "shoal": partial(cpu.spent_s, partial(judge, read, chosen)),
+            "porcupine": partial(cpu.spent_s, theirs),
+        }
 
 
-def measure() -> dict[str, Any]:
-    """See tests/tools/bench/__main__.py."""
-    cases = {name: (name, False, False) for name in WORKLOADS}
-    for name in PRINTED, "counter: +1, half are reads", "queue: unique items":
-        cases[f"{name}, 1,000 writes lost"] = name, True, False
-    cases[f"{PRINTED}, from printed lines"] = PRINTED, False, True
-    rows, most = [], 0.0
-    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn"), max_tasks_per_child=1) as pool:
-        for what, case in cases.items():
-            took, peak, is_true = pool.submit(judged, *case).result()
-            assert is_true, f"{what}: the verdict is wrong or undecided"
-            rows.append(row(what, took, "s", SECONDS_MAX))
-            most = max(most, peak)
-    rows.append(row("most memory of one of these, with the history (RSS)", most, "MB", MEGABYTES_MAX))
-    return {"title": "The judge: 100,000 operations of five clients, 1 % without an answer", "rows": rows}
-
-
-def row(what: str, value: float, unit: str, limit: int) -> dict[str, Any]:
-    """One figure with an upper limit."""
-    return {"what": what, "value": value, "unit": unit, "target": f"at most {limit}", "ok": value <= limit}
+_ETCD = read_etcd, r"checkJepsen\(t, (\d+), (\w+)\)", "jepsen/etcd_{:0>3}.log", 102
+_KV = read_kv, r'checkKv\(t, "([\w-]+)", (\w+), true\)', "kv/{}.txt", 6
+SECTION = Section(
+    "The judge",
+    """
+Each row compares CPU time with [Porcupine](https://github.com/anishathalye/porcupine), a checker in Go, on
+the histories of its own tests. `PORCUPINE=FOLDER` names a checkout of it. Both sides read the files, and must
+give every published verdict. The start of Python is not counted.
+""",
+    (
+        Benchmark(
+            "judge-etcd",
+            partial(against_porcupine, *_ETCD),
+            (Row("102 histories of etcd", "s", "shoal", "porcupine", most=2),),
+        ),
+        Benchmark(
+            "judge-kv",
+            partial(against_porcupine, *_KV),
+            (
+                Row(
+                    "6 histories of a key-value store, with a user's own model",
+                    "s",
+                    "shoal",
+                    "porcupine",
+                    most=10,
+                ),
+            ),
+        ),
+    ),
+)

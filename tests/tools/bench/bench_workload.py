@@ -1,27 +1,23 @@
-"""Workloads against a real Redis and a real PostgreSQL, as `shoal play` runs them, and the judge's time."""
+"""Workloads against a real Redis and a real PostgreSQL, as `shoal play` runs them."""
 
 from __future__ import annotations
 
 import json
-import os
-import random
 import re
-import shutil
 import subprocess
-import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 from shoal.cluster.testbed.play import play
-from shoal.judge import judge_isolation
 from shoal.scenario.files.load import parse
-from tests.tools.bench.figures import ratio_row
-from tests.tools.transactions import played
+from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.networks import require
 
-TARGET = 100
-CLIENTS, STARTS, SECONDS, TRANSACTIONS = 8, 400, 5, 100_000
+CLIENTS, STARTS, SECONDS = 8, 200, 2
 REDIS = {"command": ["redis-server", "--save", ""]}
 APPEND = "insert into t values ({key}, array[{value}]) on conflict (k) do update set v = t.v || {value}"
 READ = "select v from t where k = {key}"
@@ -29,42 +25,61 @@ PGBENCH = ["\\set n :n + 1\n\\set k :n / 20 * 5 + random(1, 5)\nbegin", APPEND, 
 """A quarter gets a second read, and a quarter a second append: the mix of list-append."""
 
 
-def compared(
-    server: dict, setup: list[str], workload: dict, peer: list[str], rate: str
-) -> tuple[float, float]:
-    """Return the confirmed operations per second, and the rate that a peer prints in the same container."""
-    fields = {
+def scenario(server: dict, setup: list[str]) -> dict:
+    """Return the fields of a scenario with only a server."""
+    return {
         "title": "As fast as it goes",
         "nodes": 1,
         "containers": {"db": {"on": "node-1", "image": "host", **server}},
         "setup": [{"containers": ["db"], "command": setup}],
     }
+
+
+def workload_rate(fields: dict, workload: dict) -> float:
+    """Return the confirmed operations a second."""
     traffic = {"from": "db", "clients": CLIENTS, "every": "1ms", **workload}
     result = play(parse(json.dumps(fields | {"traffic": [traffic], "lasts": f"{SECONDS}s"})))
     result.verdict.require()
     (done,) = result.workloads
-    ours = sum(one.outcome == "ok" and one.phase == "run" for one in done.operations) / (
+    return sum(one.outcome == "ok" and one.phase == "run" for one in done.operations) / (
         done.ended - done.began
     )
-    if not peer:
-        return ours, 0.0
+
+
+def peer_rate(fields: dict, peer: list[str], rate: str) -> float:
+    """Return the rate that a peer prints in the server's container."""
     step = {"at": "0s", "do": "exec", "container": "db", "command": peer}
     (said,) = (one.said for one in play(parse(json.dumps(fields | {"timeline": [step]}))).steps)
-    return ours, float(re.findall(rate, said)[-1])
+    return float(re.findall(rate, said)[-1])
 
 
-def of_redis() -> list[tuple[float, float]]:
-    """Return the rates with a command for each operation, and with a client that stays alive."""
-    add, read, ping = ["sadd", "s", "{value}"], ["smembers", "s"], ["redis-cli", "ping"]
+def starts_per_second(program: str) -> float:
+    """How often this machine can start the program at all, without a container or a request."""
+    begun = time.perf_counter()
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        list(pool.map(lambda _: subprocess.check_output([program, "--version"]), range(STARTS)))
+    return STARTS / (time.perf_counter() - begun)
+
+
+@contextmanager
+def of_redis() -> Iterator[Ways]:
+    """A command for each operation, and a client that stays alive."""
+    require("redis-server")
+    add, read, fields = ["sadd", "s", "{value}"], ["smembers", "s"], scenario(REDIS, ["redis-cli", "ping"])
     commands = {"model": "set", "add": ["redis-cli", *add], "read": ["redis-cli", *read]}
     alive = {"model": "set", "client": ["redis-cli"], "add": " ".join(add), "read": " ".join(read)}
-    peer = ["redis-benchmark", "--csv", "-c", str(CLIENTS), "-r", "1000000", "-t", "sadd"]
-    each = compared(REDIS, ping, commands, [], "")[0], starts_per_second("redis-cli")
-    return [each, compared(REDIS, ping, alive, peer, r'"SADD","([\d.]+)')]
+    peer = ["redis-benchmark", "--csv", "-c", str(CLIENTS), "-n", "30000", "-r", "1000000", "-t", "sadd"]
+    yield {
+        "each": partial(workload_rate, fields, commands),
+        "starts": partial(starts_per_second, "redis-cli"),
+        "alive": partial(workload_rate, fields, alive),
+        "peer": partial(peer_rate, fields, peer, r'"SADD","([\d.]+)'),
+    }
 
 
-def of_postgresql() -> tuple[float, float]:
-    """Return the transactions per second through psql, and those of pgbench."""
+@contextmanager
+def of_postgresql() -> Iterator[Ways]:
+    """Transactions through psql, and the same mix through pgbench."""
     programs = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
     assert programs, "install the package postgresql"
     server = {
@@ -85,40 +100,42 @@ def of_postgresql() -> tuple[float, float]:
     files = "".join(f'echo "${number}" >/tmp/{number}; ' for number in range(4)).replace("echo", "printf %s")
     run = f"pgbench -n -D n=0 -c {CLIENTS} -T {SECONDS} -f /tmp/0 -f /tmp/1 -f /tmp/2 -f /tmp/3"
     setup = ["psql", "-c", "create table t (k int primary key, v int[])"]
-    return compared(server, setup, workload, ["sh", "-c", files + run, *scripts], r"(?m)^tps = ([\d.]+)")
+    fields, peer = scenario(server, setup), ["sh", "-c", files + run, *scripts]
+    yield {
+        "psql": partial(workload_rate, fields, workload),
+        "peer": partial(peer_rate, fields, peer, r"(?m)^tps = ([\d.]+)"),
+    }
 
 
-def starts_per_second(program: str) -> float:
-    """How often this machine can start the program at all, without a container or a request."""
-    begun = time.perf_counter()
-    with ThreadPoolExecutor(CLIENTS) as pool:
-        list(pool.map(lambda _: subprocess.check_output([program, "--version"]), range(STARTS)))
-    return STARTS / (time.perf_counter() - begun)
-
-
-def judged_per_second(count: int) -> float:
-    """Return how many transactions with snapshot isolation the judge takes in a second of CPU time."""
-    history = played(random.Random(1), count, width=CLIENTS)
-    begun = time.process_time()
-    assert judge_isolation(history).verdict("snapshot-isolation")
-    return count / (time.process_time() - begun)
-
-
-def measure() -> dict[str, Any]:
-    """See tests/tools/bench/__main__.py."""
-    assert shutil.which("redis-cli"), "install the package redis-server"
-    with tempfile.TemporaryDirectory(prefix="shoal-bench-") as home:
-        os.environ["SHOAL_HOME"] = home
-        (each, alive), transactions = of_redis(), of_postgresql()
-    judging = judged_per_second(TRANSACTIONS), judged_per_second(TRANSACTIONS // 10)
-    rows = [
-        ratio_row("redis-cli sadd for each operation, compared with redis-cli --version", "ops/s", each)
-        | {"target": f"at least {TARGET}", "ok": each[0] >= TARGET},
-        ratio_row("sadd through redis-cli that stays alive, compared with redis-benchmark", "ops/s", alive)
-        | {"target": "at least 2,000, and 0.05 x", "ok": alive[0] >= max(2000, 0.05 * alive[1])},
-        ratio_row("transactions through psql, compared with pgbench", "ops/s", transactions)
-        | {"target": "at least 0.25 x", "ok": transactions[0] >= 0.25 * transactions[1]},
-        ratio_row(f"judging {TRANSACTIONS:,} transactions, compared with a tenth of them", "ops/s", judging)
-        | {"target": "at least 5,000", "ok": judging[0] >= TRANSACTIONS / 20},
-    ]
-    return {"title": "Workloads of commands", "rows": rows}
+SECTION = Section(
+    "Workloads of commands",
+    """
+Eight clients of a [workload](workloads.md) send operations as fast as they can, in the container of their
+server.
+""",
+    (
+        Benchmark(
+            "redis-workload",
+            of_redis,
+            (
+                Row(
+                    "a redis-cli for each operation, against starts of `redis-cli --version`",
+                    *("a second", "each", "starts"),
+                    least=100 / 285,
+                ),
+                Row(
+                    "a redis-cli that stays alive, against redis-benchmark",
+                    "a second",
+                    "alive",
+                    "peer",
+                    least=0.05,
+                ),
+            ),
+        ),
+        Benchmark(
+            "psql-workload",
+            of_postgresql,
+            (Row("transactions through psql, against pgbench", "a second", "psql", "peer", least=0.25),),
+        ),
+    ),
+)

@@ -16,22 +16,23 @@ import re
 import shutil
 import statistics
 import subprocess
-import sys
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+
+from shoal.cluster.record import existing
+from tests.tools.bench.versions import CHECKOUT, Version
 
 VXLAN, CABLE, VDE = "10.0.5.2", "10.0.6.2", "10.0.7.2"
 """The addresses at which the first peer reaches the second."""
 PROGRAMS = {
     "docker": "docker-cli",
+    "go": "golang-go",
     "iperf3": "iperf3",
     "nft": "nftables",
     "ping": "iputils-ping",
     "redis-server": "redis-server",
     "vde_plug": "vdeplug",
 }
-SHOAL = sys.executable, "-m", "shoal"
 IPERF_PORT = 5201
 
 PEERS = """
@@ -53,7 +54,7 @@ for n in 1 2; do
   ip -n c$n address add 10.0.5.$n/24 dev eth0
   ip -n c$n link set eth0 mtu 1450 up
   ip -n c$n address add 10.0.6.$n/24 dev e$n
-  ip -n c$n link set e$n up
+  for port in lo e$n; do ip -n c$n link set $port up; done
   vde_plug tap://tap$n "udp://127.0.0.1:900$n->127.0.0.1:900$((3 - n))" >/dev/null &
   plugs="$plugs $!"
   until ip link set tap$n netns c$n 2>/dev/null; do kill -0 $!; sleep 0.05; done
@@ -67,6 +68,12 @@ Run = Callable[..., subprocess.Popen[str]]
 """Starts a program in one place: run(command ...)."""
 
 
+def require(*programs: str) -> None:
+    """Fail with the package to install if one of these PROGRAMS is missing."""
+    for program in programs:
+        assert shutil.which(program), f"{program} is missing: install the package {PROGRAMS[program]}"
+
+
 def start(*command: str) -> subprocess.Popen[str]:
     """Start a program on this machine, as the user's shell does."""
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -75,7 +82,7 @@ def start(*command: str) -> subprocess.Popen[str]:
 def output(program: subprocess.Popen[str]) -> str:
     """What a program prints, when it has ended well."""
     text = program.communicate()[0]
-    assert program.returncode == 0, text
+    assert program.returncode == 0, f"{os.path.basename(program.args[0])} has failed: {text}"
     return text
 
 
@@ -93,6 +100,7 @@ def wait_for(program: subprocess.Popen[str], words: str) -> None:
 @contextmanager
 def peers() -> Iterator[tuple[Run, Run]]:
     """Two network namespaces, joined by VXLAN, by a cable and by vde_plug."""
+    require("vde_plug")
     command = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-c", PEERS]
     holder = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     inside = "nsenter", "-t", str(holder.pid), "-U", "--preserve-credentials"
@@ -108,21 +116,42 @@ def peers() -> Iterator[tuple[Run, Run]]:
 
 
 class Cluster:
-    """Drives a cluster of two hosts through the commands `shoal` and `docker`."""
+    """Drives a cluster through the commands `shoal` and `docker`."""
 
-    def __init__(self) -> None:
+    def __init__(self, version: Version) -> None:
         self.name = f"bench-{os.getpid()}"
+        self._version = version
         self._hosts: dict[int, str] = {}
+
+    @property
+    def pid(self) -> int:
+        """The supervisor, from which the nodes and etcd descend."""
+        return existing(self.name).supervisor.pid
 
     def shoal(self, *words: str) -> subprocess.Popen[str]:
         """Start a `shoal` command for this cluster."""
-        return start(*SHOAL, *words, "--name", self.name)
+        return start(str(self._version.programs / "shoal"), *words, "--name", self.name)
+
+    @contextmanager
+    def fault(self, *words: str) -> Iterator[None]:
+        """Apply a fault to the packets of containers."""
+        output(self.shoal("chaos", *words, "--plane", "data", "--for", "5m"))
+        try:
+            yield
+        finally:
+            output(self.shoal("chaos", "heal"))
+
+    def socket(self, host: int) -> str:
+        """Return the path of a host's Docker socket."""
+        if host not in self._hosts:
+            self._hosts[host] = re.findall(r"unix://([^\s'\"]+)", output(self.shoal("env", f"node-{host}")))[
+                0
+            ]
+        return self._hosts[host]
 
     def docker(self, host: int, *words: str) -> subprocess.Popen[str]:
-        """Start a `docker` command on host 1 or 2."""
-        if host not in self._hosts:
-            self._hosts[host] = re.findall(r"unix://[^\s'\"]+", output(self.shoal("env", f"node-{host}")))[0]
-        return start("docker", "--host", self._hosts[host], *words)
+        """Start a `docker` command on a host."""
+        return start("docker", "--host", f"unix://{self.socket(host)}", *words)
 
     def inside(self, host: int, container: str) -> Run:
         """Return a function that starts programs in a container."""
@@ -133,28 +162,41 @@ class Cluster:
         output(self.docker(host, "run", "-d", "--name", name, *options, "host", "sleep", "10000"))
         return self.inside(host, name)
 
+    def service(self, host: int, name: str, *options: str) -> Run:
+        """Start a service in the network "app", with one task like container()."""
+        place = "--network", "app", "--constraint", f"node.hostname==node-{host}"
+        output(
+            self.docker(1, "service", "create", "--name", name, *place, *options, "host", "sleep", "10000")
+        )
+        return self.inside(host, output(self.docker(host, "ps", "-q", "--filter", f"name={name}")).strip())
+
 
 @contextmanager
-def cluster() -> Iterator[tuple[Cluster, Run, Run]]:
-    """A cluster, with the containers "near" and "far" on two hosts, in the overlay network "app"."""
-    for command, package in PROGRAMS.items():
-        assert shutil.which(command), f"{command} is missing: install the package {package}"
-    with tempfile.TemporaryDirectory(prefix="shoal-bench-") as home:
-        os.environ["SHOAL_HOME"] = home
-        up = Cluster()
-        output(up.shoal("up", "-d", "--hosts", "2"))
-        try:
-            output(up.docker(1, "network", "create", "-d", "overlay", "--attachable", "app"))
-            yield up, up.container(1, "near", "--network", "app"), up.container(2, "far", "--network", "app")
-        finally:
-            output(up.shoal("down"))
+def cluster(*options: str, version: Version = CHECKOUT) -> Iterator[Cluster]:
+    """Start a cluster with these options of `shoal up`."""
+    up = Cluster(version)
+    output(up.shoal("up", "-d", *options))
+    try:
+        yield up
+    finally:
+        output(up.shoal("down"))
 
 
-def tcp_mbit(client: Run, server: Run, target: str, seconds: int, port: int = IPERF_PORT) -> float:
-    """Megabits a second that arrive, by iperf3."""
+@contextmanager
+def two_containers(version: Version = CHECKOUT) -> Iterator[tuple[Cluster, Run, Run]]:
+    """Start a cluster with the containers "near" and "far" on two hosts, in the overlay network "app"."""
+    require("docker", "nft")
+    with cluster("--hosts", "2", version=version) as up:
+        output(up.docker(1, "network", "create", "-d", "overlay", "--attachable", "app"))
+        yield up, up.container(1, "near", "--network", "app"), up.container(2, "far", "--network", "app")
+
+
+def tcp_mbit(client: Run, server: Run, target: str, port: int = IPERF_PORT) -> float:
+    """Megabits a second that arrive in a second of iperf3."""
+    require("iperf3")
     serving = server("iperf3", "--server", "--one-off", "--forceflush")
     wait_for(serving, "listening")
-    sending = client("iperf3", "--json", "--time", str(seconds), "--client", target, "--port", str(port))
+    sending = client("iperf3", "--json", "--time", "1", "--client", target, "--port", str(port))
     report = json.loads(output(sending))
     assert "error" not in report, report["error"]
     serving.communicate()
@@ -163,17 +205,25 @@ def tcp_mbit(client: Run, server: Run, target: str, seconds: int, port: int = IP
 
 def ping_ms(client: Run, target: str, count: int, interval_s: float) -> float:
     """The median round trip, in milliseconds."""
+    require("ping")
     text = output(client("ping", "-n", "-c", str(count), "-i", str(interval_s), target))
     return statistics.median(float(found) for found in re.findall(r"time=([\d.]+) ms", text))
 
 
-def redis_per_second(client: Run, server: Run, target: str, requests: int) -> float:
-    """Requests of redis-benchmark, with its 50 clients."""
+@contextmanager
+def redis(server: Run) -> Iterator[None]:
+    """Run a Redis that stores nothing."""
+    require("redis-server")
     serving = server("redis-server", "--save", "", "--protected-mode", "no")
     wait_for(serving, "Ready to accept")
     try:
-        text = output(client("redis-benchmark", "-h", target, "-t", "set", "-n", str(requests), "--csv"))
+        yield
     finally:
-        client("redis-cli", "-h", target, "shutdown", "nosave").communicate()
-    serving.communicate()
+        output(server("redis-cli", "shutdown", "nosave"))
+        serving.communicate()
+
+
+def requests_per_second(client: Run, target: str, requests: int) -> float:
+    """SET requests of redis-benchmark, with its 50 clients."""
+    text = output(client("redis-benchmark", "-h", target, "-t", "set", "-n", str(requests), "--csv"))
     return float(text.splitlines()[-1].split(",")[1].strip('"'))

@@ -1,0 +1,83 @@
+"""The CPU time of simulations, against the release. Both versions play the release's files."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from functools import partial
+from pathlib import Path
+
+from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.versions import RELEASE, both
+
+EXAMPLES = RELEASE.root / "examples"
+MAELSTROM = (
+    *("maelstrom", "test", "--bin", RELEASE.root / "tests/shoal/maelstrom/programs/gossip.py"),
+    *("-w", "broadcast", "--node-count", "5", "--topology", "line", "--time-limit", "26", "--rate", "15"),
+    *("--nemesis", "partition", "--nemesis-interval", "2", "--seeds", "4"),
+)
+HOSTS = "{title: Many hosts, nodes: 1000, lasts: 0s, invariants: [views]}"
+
+
+@contextmanager
+def command(*words: str | Path) -> Iterator[Ways]:
+    """A `shoal` command that must pass."""
+    yield both(lambda version: version.cpu_s(*words))
+
+
+@contextmanager
+def hosts() -> Iterator[Ways]:
+    """A swarm that forms, until all hosts have the same view of it."""
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "hosts.yaml").write_text(HOSTS)
+        with command("sim", f"{folder}/hosts.yaml") as ways:
+            yield ways
+
+
+def _steady(what: str, key: str, most: float) -> Row:
+    return Row(what, "ms", f"checkout.{key}", f"release.{key}", most=most)
+
+
+SECTION = Section(
+    "Simulations",
+    """
+Each row compares CPU time with the release. The rows in seconds are whole commands, with their start: `shoal
+sim` and `shoal maelstrom test`. The rows in milliseconds are a world of `shoal.simulated()` that is already
+running, on one core. Programs on virtual time spend most of their time in the interpreter, so an optimised
+Python, such as Debian's, is faster.
+""",
+    (
+        Benchmark(
+            "scenarios",
+            partial(command, "sim", EXAMPLES / "partition.yaml", "--seeds", "20"),
+            (Row("a scenario: 20 seeds of `examples/partition.yaml`", "s", most=0.5),),
+        ),
+        Benchmark(
+            "programs",
+            partial(command, "sim", EXAMPLES / "own-program/partition.yaml", "--seeds", "4"),
+            (Row("Python programs: 4 seeds of `examples/own-program/partition.yaml`", "s", most=0.5),),
+        ),
+        Benchmark(
+            "maelstrom",
+            partial(command, *MAELSTROM),
+            (
+                Row("Maelstrom: 4 seeds of broadcast under partitions, five nodes in Python", "s", most=0.5),
+                Row("the same, with the goal of 0.6 s a seed", "s", most=0.6 / 2.11),
+            ),
+        ),
+        Benchmark("hosts", hosts, (Row("the start of 1,000 simulated hosts", "s", most=0.5),)),
+        Benchmark(
+            "virtual-time",
+            lambda: nullcontext(both(lambda version: version.script("script_virtual_time.py"))),
+            (
+                _steady(
+                    "a virtual second: three programs, ten heartbeats of their leader", "election", 44.4 / 100
+                ),
+                _steady("a virtual second: three programs, 30 HTTP requests (aiohttp)", "http", 12.9 / 35),
+                _steady("a virtual second: three stub programs, one ping each", "pings", 73.9 / 100),
+                _steady("the start of a Python program, beyond that of a stub program", "start", 15 / 22.7),
+            ),
+        ),
+    ),
+)

@@ -1,0 +1,153 @@
+"""How fast hosts, containers and endpoints come up in a live cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import statistics
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from functools import partial
+from itertools import product
+from pathlib import Path
+
+import aiohttp
+
+from shoal.cluster.engine_client import Engine
+from tests.tools.bench import cpu
+from tests.tools.bench.figures import Benchmark, Figures, Row, Section, Ways
+from tests.tools.bench.networks import Cluster, cluster, output, require
+from tests.tools.bench.versions import Version, both
+
+HOSTS, CONTAINERS, NETWORKS = 4, 25, 10
+"""CONTAINERS stand on each host, and each joins every network."""
+AT_ONCE = 8
+"""Requests under way at each host."""
+RUNS = 7
+
+
+def three_hosts(version: Version) -> Figures:
+    """Time `shoal up -d`, and read the memory of all its processes."""
+    begun = time.perf_counter()
+    with cluster(version=version) as up:
+        took = time.perf_counter() - begun
+        texts = [Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in cpu.tree(up.pid)]
+    return {"time": took, "memory": sum(map(int, re.findall(r"(?m)^Pss: +(\d+)", "".join(texts)))) / 1024}
+
+
+@contextmanager
+def up() -> Iterator[Ways]:
+    """The first start of each version fills caches, and is not counted."""
+    ways = both(three_hosts)
+    for way in ways.values():
+        way()
+    yield ways
+
+
+@contextmanager
+def containers() -> Iterator[Ways]:
+    """`docker run --rm` with each runtime."""
+    require("docker")
+    with cluster("--hosts", "1") as host:
+
+        def once_ms(runtime: str) -> float:
+            begun = time.perf_counter()
+            output(host.docker(1, "run", "--rm", "--runtime", runtime, "alpine", "true"))
+            return 1000 * (time.perf_counter() - begun)
+
+        def median_ms(runtime: str) -> float:
+            return statistics.median(once_ms(runtime) for _ in range(RUNS))
+
+        yield {"real": partial(median_ms, "crun"), "stub": partial(median_ms, "simulated")}
+
+
+def _prepare(swarm: Cluster) -> list[Engine]:
+    engines = [Engine(Path(swarm.socket(host + 1))) for host in range(HOSTS)]
+    for number in range(NETWORKS):
+        engines[0].call(
+            "POST", "/networks/create", {"Name": f"n{number}", "Driver": "overlay", "Attachable": True}
+        )
+    for engine, number in product(engines, range(CONTAINERS)):
+        host = {"NetworkMode": "bridge", "Runtime": "simulated"}
+        body = {"Image": "alpine", "Cmd": ["sleep", "100000"], "HostConfig": host}
+        engine.call("POST", "/containers/create", body, name=f"c{number}")
+        engine.call("POST", f"/containers/c{number}/start")
+    return engines
+
+
+async def _connect_all(swarm: Cluster) -> None:
+    async def work(session: aiohttp.ClientSession, left: list[tuple[int, int]]) -> None:
+        while left:
+            network, container = left.pop()
+            url = f"http://docker/networks/n{network}/connect"
+            async with session.post(url, json={"Container": f"c{container}"}) as answer:
+                assert answer.status == 200, await answer.text()
+
+    async def host(path: str) -> None:
+        left = list(product(range(NETWORKS), range(CONTAINERS)))
+        async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(path)) as session:
+            await asyncio.gather(*(work(session, left) for _ in range(AT_ONCE)))
+
+    await asyncio.gather(*(host(swarm.socket(number + 1)) for number in range(HOSTS)))
+
+
+def endpoints(version: Version) -> Figures:
+    """Connect every container to every network, in a fresh cluster."""
+    count = HOSTS * CONTAINERS * NETWORKS
+    with cluster("--hosts", str(HOSTS), "--etcd-members", "3", version=version) as swarm:
+        engines = _prepare(swarm)
+        before, begun = cpu.tree_s(swarm.pid), time.perf_counter()
+        asyncio.run(_connect_all(swarm))
+        figures = {"rate": count / (time.perf_counter() - begun), "cpu": cpu.tree_s(swarm.pid) - before}
+        listed = [one for engine in engines for one in engine.call("GET", "/containers/json")]
+        made = sum(len(one["NetworkSettings"]["Networks"].keys() - {"bridge"}) for one in listed)
+        assert made == count, f"there are {made} endpoints instead of {count}"
+    return figures
+
+
+SECTION = Section(
+    "Hosts, containers and endpoints",
+    """
+These are live clusters. Unless a row names a baseline, it compares with the release. The endpoints are made
+by the requests of `docker network connect`, eight at a time on each of four hosts, with an etcd of three
+members. Their CPU time is that of the nodes and etcd.
+""",
+    (
+        Benchmark(
+            "up",
+            up,
+            (
+                Row(
+                    "`shoal up -d`: three hosts are ready",
+                    "s",
+                    "checkout.time",
+                    "release.time",
+                    most=2 / 1.15,
+                ),
+                Row("their memory, with etcd (PSS)", "MiB", "checkout.memory", "release.memory"),
+            ),
+        ),
+        Benchmark(
+            "containers",
+            containers,
+            (
+                Row(
+                    "`docker run --rm` of a real program, against a stub program",
+                    "ms",
+                    "real",
+                    "stub",
+                    most=3,
+                ),
+            ),
+        ),
+        Benchmark(
+            "endpoints",
+            lambda: nullcontext(both(endpoints)),
+            (
+                Row("CPU time for 1,000 endpoints", "s", "checkout.cpu", "release.cpu", most=0.5),
+                Row("new endpoints", "a second", "checkout.rate", "release.rate", least=400 / 256),
+            ),
+        ),
+    ),
+)

@@ -1,0 +1,63 @@
+"""The switchboard against that of the release: in a live cluster, and alone."""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from pathlib import Path
+
+from tests.tools.bench import cpu
+from tests.tools.bench.figures import Benchmark, Figures, Row, Section
+from tests.tools.bench.networks import redis, requests_per_second, two_containers
+from tests.tools.bench.versions import Version, both
+
+SETS = 10_000
+
+
+def live(version: Version) -> Figures:
+    """Send small requests under a fault that only the switchboard applies, and that hits almost nothing."""
+    with two_containers(version) as (up, near, far), redis(far), up.fault("duplicate", "0.01%"):
+        requests_per_second(near, "far", 500)
+        own = [pid for pid in cpu.tree(up.pid) if "redis" not in Path(f"/proc/{pid}/comm").read_text()]
+
+        def own_s() -> float:
+            return sum(cpu.process_s(pid, with_reaped=False) for pid in own)
+
+        before = own_s()
+        rate = requests_per_second(near, "far", SETS)
+        return {"rate": rate, "cpu": (own_s() - before) / SETS * 1e6}
+
+
+SECTION = Section(
+    "The switchboard",
+    """
+Each row compares with the release. The requests are those of redis-benchmark under `duplicate 0.01%`, which
+keeps all frames on the switchboards. Their CPU time is that of Shoal's processes, with their system calls and
+without Redis. The last two rows leave out all I/O: two switchboards in one process pass frames from port to
+port through VXLAN.
+""",
+    (
+        Benchmark(
+            "switchboard",
+            lambda: nullcontext(both(live)),
+            (
+                Row("CPU time for a small request", "us", "checkout.cpu", "release.cpu", most=0.5),
+                Row("small requests", "a second", "checkout.rate", "release.rate"),
+            ),
+        ),
+        Benchmark(
+            "frames",
+            lambda: nullcontext(both(lambda version: version.script("script_frames.py"))),
+            (
+                Row("frames of 98 bytes", "a CPU second", "checkout.98", "release.98", least=2),
+                Row(
+                    "frames of 1,464 bytes",
+                    "a CPU second",
+                    "checkout.1464",
+                    "release.1464",
+                    least=0.25 / 0.124,
+                ),
+            ),
+            rounds=5,
+        ),
+    ),
+)

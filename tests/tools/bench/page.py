@@ -1,0 +1,107 @@
+"""Makes docs/benchmarks.md from one run. Its headings and rows are the same whatever was measured."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from tests.tools.bench.figures import (
+    COLUMNS,
+    MISSED,
+    NOT_MEASURED,
+    OK,
+    ROUNDS_MIN,
+    UNCLEAR,
+    Measured,
+    Section,
+)
+from tests.tools.bench.rounds import LAST_ROUND_S
+from tests.tools.bench.versions import RELEASE_COMMIT
+
+HEAD = f"""\
+# Benchmarks
+
+`make bench DOCS=1 PORCUPINE=FOLDER` writes this page from one run. This one began on {{date}} at a
+load average of {{load}}, and took {{minutes}} minutes. The machine is {{cores}} cores of {{processor}},
+with Python {{python}} and Linux {{kernel}}.
+
+{{summary}}
+
+## Method
+
+Absolute times halve and double with the machine and its load. So each row is a ratio to a peer, to a baseline
+or to the release {RELEASE_COMMIT}, measured in the same run. Both sides take turns for three or five rounds,
+in alternating order. The ratio is the median of the rounds' ratios, and the spread is their range. The two
+values are medians, for orientation only.
+
+| verdict | meaning |
+|---|---|
+| {OK} | every round meets the target |
+| {MISSED} | no round meets it |
+| {UNCLEAR} | the spread straddles the target, or it is met in fewer than {ROUNDS_MIN} rounds |
+| {NOT_MEASURED} | a program is missing or has failed; the reason stands below the table |
+
+* `make bench ONLY="NAME ..."` repeats some benchmarks, and `ARGS="--rounds 9"` sets their rounds. Each runs
+  in a process of its own, and begins no round after {LAST_ROUND_S} s. The command fails if a row is missed or
+  not measured. `tests/tools/bench/` has the sizes, and `bench-results/latest.json` gets every round.
+* The first run takes the release from git into `~/.cache/shoal-bench`, and installs its locked packages from
+  PyPI. Both versions get the same interpreter and the same input files, and have their bytecode cached.
+* CPU time is the user and system time of a command and of all processes that it starts.
+* A goal that is a time or a rate is divided by the figure that the release published for it. For example, the
+  release made 256 endpoints a second and the goal is 400, so the target is 1.56.
+* The benchmarks need Debian's docker-cli, golang-go, iperf3, iputils-ping, nftables, postgresql, redis-server
+  and vdeplug.
+"""
+
+
+def machine() -> dict[str, str]:
+    """Return what the figures depend on. Call it before the run."""
+    described = Path("/proc/cpuinfo").read_text().partition("model name\t: ")[2].partition("\n")[0]
+    return {
+        "processor": described or platform.machine(),
+        "cores": str(len(os.sched_getaffinity(0))),
+        "python": platform.python_version(),
+        "kernel": platform.release(),
+        "load": f"{os.getloadavg()[0]:.1f}",
+        "date": datetime.now(UTC).strftime("%Y-%m-%d %H:%M UTC"),
+    }
+
+
+def summary(verdicts: Iterable[str]) -> str:
+    """Return a sentence that counts the verdicts."""
+    counts = Counter(verdicts)
+    return f"Verdicts: {', '.join(f'{counts[word]} {word}' for word in (OK, MISSED, UNCLEAR, NOT_MEASURED))}."
+
+
+def _line(cells: Iterable[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def _section(section: Section, results: dict[str, Measured]) -> Iterator[str]:
+    names = " ".join(benchmark.name for benchmark in section.benchmarks)
+    yield from (f"## {section.title}", "", section.method.strip(), "", f'`make bench ONLY="{names}"`', "")
+    yield from (_line(COLUMNS), "|---|--:|--:|---|---|--:|--:|")
+    reasons = {}
+    for benchmark in section.benchmarks:
+        for row in benchmark.rows:
+            yield _line(row.cells(results[benchmark.name]))
+            if error := row.error(results[benchmark.name]):
+                # A page names no path of one machine, and an error's text is not Markdown.
+                plain = re.sub(r"[`\[\]<>|]", "", re.sub(r"[^\s'\"]*/", "", error))
+                reasons[f"Not measured in `{benchmark.name}`: {plain[:200]}"] = None
+    for text in reasons:
+        yield from ("", text)
+    yield ""
+
+
+def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
+    """Return the page. ``facts`` are those of machine(), and the minutes of the run."""
+    benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
+    verdicts = (row.verdict(results[one.name]) for one in benchmarks for row in one.rows)
+    lines = (line for section in sections for line in _section(section, results))
+    return "\n".join([HEAD.format(summary=summary(verdicts), **facts), *lines])

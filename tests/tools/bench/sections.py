@@ -1,0 +1,24 @@
+"""The sections of docs/benchmarks.md, in their order."""
+
+from tests.tools.bench import (
+    bench_disks,
+    bench_grading,
+    bench_judge,
+    bench_paths,
+    bench_seeds,
+    bench_start,
+    bench_switchboard,
+    bench_workload,
+)
+
+SECTIONS = (
+    bench_paths.REQUESTS,
+    bench_paths.BULK,
+    bench_switchboard.SECTION,
+    bench_judge.SECTION,
+    bench_seeds.SECTION,
+    bench_start.SECTION,
+    bench_disks.SECTION,
+    bench_workload.SECTION,
+    bench_grading.SECTION,
+)

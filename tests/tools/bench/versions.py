@@ -1,0 +1,85 @@
+"""The two versions of Shoal that rows compare: this checkout, and the last release in a cache."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from tests.tools.bench import cpu
+from tests.tools.bench.figures import Figures, Ways
+
+RELEASE_COMMIT = "8940870e"
+HERE = Path(__file__).resolve().parent
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal-bench"
+
+
+def run(*command: str | Path, **options: object) -> str:
+    """Run a command that must succeed, and return its standard output."""
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, **options)
+    said = (done.stdout + done.stderr)[-2000:]
+    assert done.returncode == 0, f"{Path(command[0]).name} exits with {done.returncode}\n{command}\n{said}"
+    return done.stdout
+
+
+@dataclass(frozen=True)
+class Version:
+    """A tree of Shoal with its .venv."""
+
+    root: Path
+
+    @property
+    def programs(self) -> Path:
+        return self.root / ".venv/bin"
+
+    def run(self, program: str, *words: str | Path) -> str:
+        """Run a program of the .venv in an empty folder, where no other version can be imported."""
+        environment = os.environ | {"PATH": f"{self.programs}:{os.environ['PATH']}"}
+        with tempfile.TemporaryDirectory() as folder:
+            return run(self.programs / program, *words, cwd=folder, env=environment)
+
+    def cpu_s(self, *words: str | Path) -> float:
+        """Return the CPU time of a `shoal` command, with all processes that it starts."""
+        cpu.adopt_orphans()
+        return cpu.spent_s(lambda: self.run("shoal", *words))
+
+    def script(self, name: str) -> Figures:
+        """Run a script of this folder, and return the figures that it prints."""
+        return json.loads(self.run("python", HERE / name))
+
+    def compile(self) -> None:
+        """Cache the bytecode, so that no round pays for it."""
+        self.run(
+            "python", "-m", "compileall", "-q", *(self.root / top for top in ("shoal", "node", "kvstore"))
+        )
+        self.run(
+            "shoal", "sim", self.root / "examples/partition.yaml"
+        )  # it imports the packages of the .venv
+
+
+CHECKOUT, RELEASE = Version(HERE.parents[2]), Version(CACHE / RELEASE_COMMIT)
+
+
+def prepare_release() -> None:
+    """Take the release from git, and give it its own locked packages on the checkout's interpreter."""
+    if not RELEASE.root.exists():
+        CACHE.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=CACHE) as folder:
+            run("git", "archive", "--prefix=tree/", "-o", f"{folder}/tar", RELEASE_COMMIT, cwd=CHECKOUT.root)
+            run("tar", "-xf", "tar", cwd=folder)
+            shutil.move(f"{folder}/tree", RELEASE.root)
+    environment = os.environ | {"PYTHON": os.path.realpath(sys._base_executable)}
+    run("sh", RELEASE.root / "requirements/setup.sh", "runtime", env=environment)
+    RELEASE.compile()
+
+
+def both(measure: Callable[[Version], Figures]) -> Ways:
+    """Return the same measurement as the ways "checkout" and "release"."""
+    return {"checkout": partial(measure, CHECKOUT), "release": partial(measure, RELEASE)}
