@@ -67,8 +67,8 @@ def arguments() -> argparse.Namespace:
         parser.error(f"there is no benchmark {unknown[0]}: choose from {', '.join(BENCHMARKS)}")
     if chosen.rounds is not None and chosen.rounds < 1:
         parser.error("--rounds must be 1 or more")
-    if chosen.docs and (chosen.only or chosen.rounds):
-        parser.error("docs/benchmarks.md is one whole run: with --docs, leave out the names and --rounds")
+    if chosen.docs and chosen.only:
+        parser.error("docs/benchmarks.md is one whole run: with --docs, leave out the names")
     return chosen
 
 

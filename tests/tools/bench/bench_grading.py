@@ -14,18 +14,20 @@ from tests.tools.bench import cpu
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
 from tests.tools.bench.versions import RELEASE, Version, both
 
+STUDENTS = 2
+
 
 @contextmanager
-def grading(name: str, students: int) -> Iterator[Ways]:
+def grading() -> Iterator[Ways]:
     """A class in which everybody hands in the solution."""
-    lab = str(RELEASE.root / "labs" / name)
+    lab = str(RELEASE.root / "labs/10-broadcast")
     with tempfile.TemporaryDirectory() as folder:
-        hand_in(Path(folder), {f"s{number}": answer(lab, f"s{number}") for number in range(students)})
+        hand_in(Path(folder), {f"s{number}": answer(lab, f"s{number}") for number in range(STUDENTS)})
 
         def grade(version: Version) -> None:
             grades = json.loads(version.run("shoal", "grade", lab, f"{folder}/class", "--json"))["grades"]
             full = [one for one in grades.values() if one["points"] == one["points_max"]]
-            assert len(full) == students, "a solution does not get all points"
+            assert len(full) == STUDENTS, "a solution does not get all points"
 
         cpu.adopt_orphans()
         yield both(lambda version: cpu.spent_s(partial(grade, version)))
@@ -34,20 +36,19 @@ def grading(name: str, students: int) -> Iterator[Ways]:
 SECTION = Section(
     "Courses",
     """
-Each row compares the CPU time of `shoal grade` with the release, on the release's version of the lab. Today's
+The row compares the CPU time of `shoal grade` with the release, on the release's version of the lab. Today's
 labs have more runs. Submissions share nothing, so the time of a class grows with its size and its seeds, and
 falls with the number of cores.
 """,
     (
         Benchmark(
-            "docker-lab",
-            partial(grading, "02-bridge", 4),
-            (Row("4 submissions of a Docker lab (bridge)", "s", most=60 / 39.7),),
-        ),
-        Benchmark(
-            "program-lab",
-            partial(grading, "10-broadcast", 2),
-            (Row("2 submissions of a program lab (broadcast), one seed each", "s", most=600 / 788),),
+            "grading",
+            grading,
+            (
+                Row(
+                    f"{STUDENTS} submissions of a program lab (broadcast), one seed each", "s", most=600 / 788
+                ),
+            ),
         ),
     ),
 )

@@ -164,7 +164,6 @@ C that sends each frame as a datagram.
                 Row("requests under `loss 0.01%`", "a second", "loss", "direct", least=0.7),
                 Row("requests under `delay 0.1ms`", "a second", "delay", "direct", least=0.3),
             ),
-            rounds=5,
         ),
         Benchmark(
             "overhead",

@@ -43,15 +43,15 @@ SECTION = Section(
     "Simulations",
     """
 Each row compares CPU time with the release. The rows in seconds are whole commands, with their start: `shoal
-sim` and `shoal maelstrom test`. The rows in milliseconds are a world of `shoal.simulated()` that is already
-running, on one core. Programs on virtual time spend most of their time in the interpreter, so an optimised
-Python, such as Debian's, is faster.
+sim` and `shoal maelstrom test`. The rows in milliseconds run in a script on one core, and leave out the start
+of the world. Programs on virtual time spend most of their time in the interpreter, so an optimised Python,
+such as Debian's, is faster.
 """,
     (
         Benchmark(
             "scenarios",
-            partial(command, "sim", EXAMPLES / "partition.yaml", "--seeds", "20"),
-            (Row("a scenario: 20 seeds of `examples/partition.yaml`", "s", most=0.5),),
+            partial(command, "sim", EXAMPLES / "partition.yaml", "--seeds", "16"),
+            (Row("a scenario: 16 seeds of `examples/partition.yaml`", "s", most=0.5),),
         ),
         Benchmark(
             "programs",

@@ -2,29 +2,41 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
 from tests.tools.bench import cpu
-from tests.tools.bench.figures import Benchmark, Figures, Row, Section
-from tests.tools.bench.networks import redis, requests_per_second, two_containers
-from tests.tools.bench.versions import Version, both
+from tests.tools.bench.figures import Benchmark, Figures, Row, Section, Ways
+from tests.tools.bench.networks import Cluster, Run, redis, requests_per_second, two_containers
+from tests.tools.bench.versions import CHECKOUT, RELEASE, both
 
-SETS = 10_000
+SETS = 8000
 
 
-def live(version: Version) -> Figures:
-    """Send small requests under a fault that only the switchboard applies, and that hits almost nothing."""
-    with two_containers(version) as (up, near, far), redis(far), up.fault("duplicate", "0.01%"):
-        requests_per_second(near, "far", 500)
-        own = [pid for pid in cpu.tree(up.pid) if "redis" not in Path(f"/proc/{pid}/comm").read_text()]
+def _requests(up: Cluster, near: Run) -> Figures:
+    own = [pid for pid in cpu.tree(up.pid) if "redis" not in Path(f"/proc/{pid}/comm").read_text()]
 
-        def own_s() -> float:
-            return sum(cpu.process_s(pid, with_reaped=False) for pid in own)
+    def own_s() -> float:
+        return sum(cpu.process_s(pid, with_reaped=False) for pid in own)
 
-        before = own_s()
-        rate = requests_per_second(near, "far", SETS)
-        return {"rate": rate, "cpu": (own_s() - before) / SETS * 1e6}
+    before = own_s()
+    rate = requests_per_second(near, "far", SETS)
+    return {"rate": rate, "cpu": (own_s() - before) / SETS * 1e6}
+
+
+@contextmanager
+def live() -> Iterator[Ways]:
+    """A cluster of each version, under a fault that only the switchboard applies, and that hits little."""
+    with ExitStack() as stack:
+        clients = {}
+        for version in CHECKOUT, RELEASE:
+            up, near, far = stack.enter_context(two_containers(version))
+            stack.enter_context(redis(far))
+            stack.enter_context(up.fault("duplicate", "0.01%"))
+            requests_per_second(near, "far", 500)
+            clients[version] = up, near
+        yield both(lambda version: _requests(*clients[version]))
 
 
 SECTION = Section(
@@ -38,7 +50,7 @@ port through VXLAN.
     (
         Benchmark(
             "switchboard",
-            lambda: nullcontext(both(live)),
+            live,
             (
                 Row("CPU time for a small request", "us", "checkout.cpu", "release.cpu", most=0.5),
                 Row("small requests", "a second", "checkout.rate", "release.rate"),

@@ -119,7 +119,7 @@ class Cluster:
     """Drives a cluster through the commands `shoal` and `docker`."""
 
     def __init__(self, version: Version) -> None:
-        self.name = f"bench-{os.getpid()}"
+        self.name = f"bench-{os.getpid()}-{'checkout' if version == CHECKOUT else 'release'}"
         self._version = version
         self._hosts: dict[int, str] = {}
 
@@ -135,7 +135,7 @@ class Cluster:
     @contextmanager
     def fault(self, *words: str) -> Iterator[None]:
         """Apply a fault to the packets of containers."""
-        output(self.shoal("chaos", *words, "--plane", "data", "--for", "5m"))
+        output(self.shoal("chaos", *words, "--plane", "data", "--for", "15m"))
         try:
             yield
         finally:

@@ -35,9 +35,9 @@ with Python {{python}} and Linux {{kernel}}.
 ## Method
 
 Absolute times halve and double with the machine and its load. So each row is a ratio to a peer, to a baseline
-or to the release {RELEASE_COMMIT}, measured in the same run. Both sides take turns for three or five rounds,
-in alternating order. The ratio is the median of the rounds' ratios, and the spread is their range. The two
-values are medians, for orientation only.
+or to the release {RELEASE_COMMIT}, measured in the same run. Both sides take turns in alternating order, by
+default for three rounds. The ratio is the median of the rounds' ratios, and the spread is their range. The
+two values are medians, for orientation only.
 
 | verdict | meaning |
 |---|---|

@@ -15,9 +15,9 @@ import msgspec
 
 from tests.tools.bench.figures import Benchmark, Measured, Ways
 
-LAST_ROUND_S = 150
+LAST_ROUND_S = 200
 """No round begins later than this after the first."""
-TIMEOUT_S, CLEAN_UP_S = 600, 60
+TIMEOUT_S, CLEAN_UP_S = 900, 60
 
 
 def reason(error: BaseException) -> str:

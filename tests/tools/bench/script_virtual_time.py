@@ -109,21 +109,30 @@ asyncio.run(main())
 """
 
 
-def second_ms(seconds: int, program: str | None) -> float:
-    """Return the cost of a virtual second, with a program on each of three hosts. Without one, they ping."""
-    with tempfile.TemporaryDirectory() as folder, shoal.simulated(nodes=3, seed=0) as swarm:
+def play(seconds: int, program: str | None) -> None:
+    """Play a scenario with a program on each of three hosts. Without one, stub programs ping each other.
+
+    A script would not do the same work in both versions: only today's checks the invariants as it goes.
+    """
+    containers = {name: {"on": f"node-{number}", "network": "app"} for number, name in enumerate(NAMES, 1)}
+    scenario = {"title": "Three", "networks": {"app": {}}, "containers": containers, "lasts": f"{seconds}s"}
+    if program:
+        for name, container in containers.items():
+            command = ["python", "program.py", name, *(other for other in NAMES if other != name)]
+            container |= {"image": "python", "files": ".", "command": command}
+    else:
+        scenario["traffic"] = [{"from": name, "to": NAMES[at - 1]} for at, name in enumerate(NAMES)]
+    with tempfile.TemporaryDirectory() as folder:
         Path(folder).chmod(0o755)
         Path(folder, "program.py").write_text(program or "")
-        swarm.create_network("app")
-        for number, name in enumerate(NAMES):
-            place = {"on": f"node-{number + 1}", "network": "app"}
-            if program:
-                others = (other for other in NAMES if other != name)
-                swarm.run(name, "python", "program.py", name, *others, image="python", files=folder, **place)
-            else:
-                swarm.run(name, "ping", NAMES[max(0, number - 1)], **place)
-        swarm.sleep(3)
-        return 1000 * cpu.spent_s(lambda: swarm.sleep(seconds)) / seconds
+        Path(folder, "three.yaml").write_text(json.dumps(scenario))
+        shoal.play(Path(folder, "three.yaml")).verdict.require()
+
+
+def second_ms(seconds: int, program: str | None) -> float:
+    """Return the cost of a virtual second: what a longer run costs more than a short one."""
+    short = cpu.spent_s(lambda: play(2, program))
+    return 1000 * (cpu.spent_s(lambda: play(2 + seconds, program)) - short) / seconds
 
 
 def start_ms() -> float:
@@ -143,5 +152,7 @@ def start_ms() -> float:
 if __name__ == "__main__":
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # as each process of `--seeds` does
     cpu.adopt_orphans()
-    worlds = {"election": (40, ELECTION), "http": (12, REQUESTS), "pings": (80, None)}
-    print(json.dumps({name: second_ms(*world) for name, world in worlds.items()} | {"start": start_ms()}))
+    start = start_ms()  # first, because it starts the fork server
+    play(1, None)  # the first run imports modules
+    worlds = {"election": (30, ELECTION), "http": (15, REQUESTS), "pings": (60, None)}
+    print(json.dumps({name: second_ms(*world) for name, world in worlds.items()} | {"start": start}))
