@@ -89,7 +89,9 @@ def main() -> int:
     verdicts = [row.verdict(results[name]) for name in results for row in BENCHMARKS[name].rows]
     console.print(f"{took_s:4.0f} s: {page.summary(verdicts)}")
     if chosen.docs:
-        DOCUMENT.write_text(page.page(SECTIONS, results, facts | {"minutes": f"{took_s / 60:.0f}"}))
+        options = f' ARGS="--rounds {chosen.rounds}"' if chosen.rounds else ""
+        facts |= {"minutes": f"{took_s / 60:.0f}", "options": options}
+        DOCUMENT.write_text(page.page(SECTIONS, results, facts))
     return int(MISSED in verdicts or NOT_MEASURED in verdicts)
 
 

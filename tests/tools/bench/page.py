@@ -26,7 +26,7 @@ from tests.tools.bench.versions import RELEASE_COMMIT
 HEAD = f"""\
 # Benchmarks
 
-`make bench DOCS=1 PORCUPINE=FOLDER` writes this page from one run. This one began on {{date}} at a
+`make bench DOCS=1 PORCUPINE=FOLDER{{options}}` wrote this page in one run. It began on {{date}} at a
 load average of {{load}}, and took {{minutes}} minutes. The machine is {{cores}} cores of {{processor}},
 with Python {{python}} and Linux {{kernel}}.
 
@@ -100,7 +100,7 @@ def _section(section: Section, results: dict[str, Measured]) -> Iterator[str]:
 
 
 def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
-    """Return the page. ``facts`` are those of machine(), and the minutes of the run."""
+    """Return the page. ``facts`` are those of machine(), and the run's minutes and options."""
     benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
     verdicts = (row.verdict(results[one.name]) for one in benchmarks for row in one.rows)
     lines = (line for section in sections for line in _section(section, results))
