@@ -426,6 +426,7 @@ def _real_runtimes(agent: Agent) -> Sequence[Runtime]:
     fast_path_policy = FastPathPolicy(
         agent.switchboard, agent.faults, agent.container_faults, deps.clock, agent.address_book, address
     )
+    fast_path_policy.balancers = agent.reconciler.services.balancing.values
     return (deps.new_runtime(agent.clock, agent.rng, agent.counters, fast_path_policy),)
 
 

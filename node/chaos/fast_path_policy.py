@@ -1,9 +1,13 @@
-"""Decides which containers may use the kernel's fast path: those that no observer or fault applies to.
+"""Decides which containers may use the kernel's fast path: those that no switchboard must see.
 
     an observer that is not passive ---------------> no container of this node
     a container fault -----------------------------> no container that it applies to
-    a fault between this node and another one -----> no traffic to that node's containers
+    only plain loss to or from another node -------> that node's containers, and the kernel applies the loss
+    any other fault between the two nodes ---------> no traffic to that node's containers
     otherwise: all containers on the same segment
+
+Loss is plain without bursts and without a filter for packets. A passive observer must see what a fault drops,
+so with one, all loss stays with the switchboard.
 
 The kernel does not encrypt. On an encrypted overlay it connects only hosts that seal with the same key.
 
@@ -14,17 +18,42 @@ but not when nodes join.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
+from typing import NamedTuple
 
+from ..datapath.drops import Drop
 from ..datapath.segment import Segment
 from ..datapath.switchboard import Switchboard
 from ..interfaces import Channel, Clock, Timer
+from ..stack.balancing_sandbox import INTERFACE, BalancingSandbox
+from ..stack.translation.balancer import TrackedConnection
 from .container_ports import ContainerFaults
 from .faults import Direction, IpProtocol, Traffic
-from .kinds import Plane
+from .impairments import Impairment
+from .kinds import Loss, Plane
 from .table import FaultTable
 from .underlay import Names
+
+
+class Losses(NamedTuple):
+    """The plain losses of a segment's frames to and from one node: each fault's sequence number and rate."""
+
+    mtu: int
+    outgoing: tuple[tuple[int, float], ...]
+    incoming: tuple[tuple[int, float], ...]
+
+
+class Offload(NamedTuple):
+    """An offloaded connection, with the places of its ends."""
+
+    sandbox: BalancingSandbox
+    connection: TrackedConnection
+    segment: str
+    task_node: str
+    macs: tuple[bytes, bytes, bytes]
+    """Those of the client, the balancer and the task."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,10 +64,13 @@ class Permission:
     """Segment and hardware address of each port. The name of a segment is the same on all nodes."""
     nodes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """By segment: the nodes with which its ports may exchange frames."""
+    lossy: Mapping[tuple[str, str], Losses] = field(default_factory=dict)
+    """By segment and node: further peers, if the kernel applies these losses."""
 
     def exceeds(self, earlier: Permission) -> bool:
         """Whether any segment allows a node that it did not allow in ``earlier``."""
-        return any(set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
+        more = (set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
+        return any(more) or not self.lossy.keys() <= earlier.lossy.keys()
 
 
 NONE = Permission()
@@ -57,6 +89,8 @@ class FastPathPolicy:
 
     def __post_init__(self) -> None:
         self.listeners: list[Callable[[], None]] = []
+        self.balancers: Callable[[], Iterable[BalancingSandbox]] = tuple
+        """Returns the node's load balancers."""
         self._end: Timer | None = None
         self._faults.listeners.append(self._change)
         self._of_containers.listeners.append(self._notify)
@@ -82,11 +116,38 @@ class FastPathPolicy:
         """Record whether the kernel may still be forwarding under an outdated Permission."""
         self._faults.is_bypassed = is_bypassed
 
+    def count_losses(self, number: int, matched: int, hits: int) -> None:
+        """Count the frames to which the kernel has applied the fault with this sequence number."""
+        self._faults.add_counts(number, matched, hits)
+        if hits:
+            self._board.counters.count(Drop.UNDERLAY_FAULT, "", hits)
+
+    def attach(self, catch_up: Callable[[], None], offloads_changed: Callable[[], None] | None) -> None:
+        """Give the fault table and the current balancers of services' addresses their callbacks."""
+        self._faults.catch_up = catch_up
+        for sandbox in self.balancers():
+            sandbox.balancer.offloads_changed = offloads_changed if sandbox.balancer.virtual else None
+
+    def offloads(self) -> Iterator[Offload]:
+        """Yield the offloaded connections of the balancers. The Permission says which may use the kernel."""
+        for sandbox in self.balancers():
+            if not sandbox.balancer.offloaded:
+                continue
+            own, mac_of = sandbox.stack.interfaces[INTERFACE].mac, cache(sandbox.mac_of)
+            segment = next((one for one in self._board.segments.values() if own in one.bridge.static), None)
+            for one in list(sandbox.balancer.offloaded):
+                client, task = mac_of(one.original.source[0]), mac_of(one.reply.source[0])
+                if segment is not None and client is not None and task is not None:
+                    node = self._node_of(segment, task)
+                    yield Offload(sandbox, one, self._name(segment), node, (client, own, task))
+                else:
+                    sandbox.balancer.end_offload(one)
+
     def permission(self) -> Permission:
         """Return the ports and peers that may use the fast path now."""
         if self._board.observers.need_all:
             return NONE
-        ports, nodes, disturbed = {}, {}, self._of_containers.faulted_ports()
+        ports, nodes, lossy, disturbed = {}, {}, {}, self._of_containers.faulted_ports()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the hosts' LAN, where the switchboard must see frames to learn addresses
@@ -95,18 +156,27 @@ class FastPathPolicy:
                 has_parent = port.macvlan is not None or port.ipvlan is not None
                 if port.up and not port.isolated and not has_parent and port.name not in disturbed:
                     ports[port.name] = name, port.mac
-            others = () if segment.vtep is None else segment.vtep.peers
-            nodes[name] = (self.address, *(one for one in others if not self._is_disturbed(segment, one)))
-        return Permission(ports, nodes)
+            undisturbed = [self.address]
+            for peer in () if segment.vtep is None else segment.vtep.peers:
+                outgoing, incoming = self._faults_of(segment, peer)
+                if not outgoing and not incoming:
+                    undisturbed.append(peer)
+                elif (losses := self._losses(segment, outgoing, incoming)) is not None:
+                    lossy[name, peer] = losses
+            nodes[name] = tuple(undisturbed)
+        return Permission(ports, nodes, lossy)
 
     def destination(self, port_name: str, mac: bytes) -> str:
         """Return the underlay address of the node to which a port's frames for ``mac`` go; "" if none."""
         for segment in self._board.segments.values():
             if port_name in segment.bridge.ports:
-                if mac in segment.bridge.static:
-                    return self.address
-                return segment.vtep.static.get(mac, "") if segment.vtep is not None else ""
+                return self._node_of(segment, mac)
         return ""
+
+    def _node_of(self, segment: Segment, mac: bytes) -> str:
+        if mac in segment.bridge.static:
+            return self.address
+        return segment.vtep.static.get(mac, "") if segment.vtep is not None else ""
 
     def _name(self, segment: Segment) -> str:
         vtep, ring = segment.vtep, self._board.encryption.ring
@@ -116,10 +186,20 @@ class FastPathPolicy:
             return f"vni {vtep.vni} key {ring.sending.tag}"
         return f"{self.address} {segment.id}"
 
-    def _is_disturbed(self, segment: Segment, address: str) -> bool:
-        """Whether a fault may apply to a segment's frames between this node and the one at ``address``."""
+    def _losses(
+        self, segment: Segment, outgoing: Sequence[Impairment], incoming: Sequence[Impairment]
+    ) -> Losses | None:
+        """Return these faults as losses that the kernel can apply; None if it cannot apply them all."""
+        out, back = _plain_losses(outgoing), _plain_losses(incoming)
+        if self._board.observers.emit is not None or (len(out), len(back)) != (len(outgoing), len(incoming)):
+            return None
+        mtu = min((port.mtu for port in segment.bridge.ports.values()), default=0)
+        return Losses(mtu, out, back) if mtu else None
+
+    def _faults_of(self, segment: Segment, address: str) -> list[Sequence[Impairment]]:
+        """Return the faults of a segment's frames to the node at ``address``, and those of frames from it."""
         if self._faults.empty:
-            return False
+            return [(), ()]
         assert segment.vtep is not None, "it has peers"
         vni = segment.vtep.vni
         node, network = self._names.node_at(address), self._names.network_of(Channel.DATA, vni)
@@ -131,5 +211,14 @@ class FastPathPolicy:
             )
             for direction in (Direction.OUTGOING, Direction.INCOMING)
         ]
-        active = self._faults.list(self._clock.now())
-        return any(one.fault.scope.covers(way) for one in active for way in ways)
+        return [self._faults.covering(way, self._clock.now()) for way in ways]
+
+
+def _plain_losses(faults: Sequence[Impairment]) -> tuple[tuple[int, float], ...]:
+    return tuple(
+        (one.number, kind.rate)
+        for one in faults
+        if isinstance(kind := one.fault.kind, Loss)
+        and kind.burst == 1
+        and not one.fault.scope.selects_packets
+    )

@@ -10,7 +10,7 @@ import math
 import random
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import product
 
 from ..errors import Conflict, Unavailable
@@ -90,6 +90,8 @@ class FaultTable:
         """Called after every injection and healing, so that open watches and clocks can react at once."""
         self.is_bypassed = False
         """Whether the kernel's fast path may still bypass the newest faults (fast_path_policy.py)."""
+        self.catch_up: Callable[[], None] = lambda: None
+        """Fetches the counts of the losses that the kernel applies, which otherwise lag by a second."""
         self.ways: set[tuple[Plane, Direction]] = set()
         """The planes and directions that a fault may apply to. Other frames need not be described."""
         self._active: dict[str, Impairment] = {}
@@ -142,9 +144,27 @@ class FaultTable:
 
     def counts(self, now: float) -> tuple[FaultCount, ...]:
         """Return the counts of the faults in force and of the last that have ended, oldest first."""
+        self.catch_up()
         self._expire(now)
         in_force = (_count(active, is_over=False) for active in self._active.values())
         return tuple(sorted((*self._ended, *in_force), key=lambda count: count.number))
+
+    def covering(self, traffic: Traffic, now: float) -> Sequence[Impairment]:
+        """Return the faults whose scope covers this traffic, in the order in which they were injected."""
+        self._expire(now)
+        return [active for active in self._active.values() if active.fault.scope.covers(traffic)]
+
+    def add_counts(self, number: int, matched: int, hits: int) -> None:
+        """Add what the kernel has counted for the fault with this sequence number. It may have ended."""
+        for active in self._active.values():
+            if active.number == number:
+                active.matched += matched
+                active.hits += hits
+                return
+        for place, count in enumerate(self._ended):
+            if count.number == number:
+                self._ended[place] = replace(count, matched=count.matched + matched, hits=count.hits + hits)
+                return
 
     # -- applying ---------------------------------------------------------------------------------
 

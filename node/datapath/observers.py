@@ -32,7 +32,7 @@ class Observers:
         self.current: tuple[float, ObservationPoint, bytes] | None = None
         """The frame that a stack or the underlay processes at this moment."""
         self.listeners: list[Callable[[], None]] = []
-        """Called when ``need_all`` changes."""
+        """Called when ``need_all`` changes, when the first observer comes, and when the last goes."""
         self.need_all = False
         """Whether an observer must see every frame, as it is on a wire. A passive one does not."""
         self.reveal: Callable[[str, bytes], bytes] = lambda source, labelled: b""
@@ -87,7 +87,7 @@ class Observers:
                 self.emit(now, point, one[vxlan.HEADER_BYTES :])
 
     def _set(self, observers: list[Observer]) -> None:
-        has_changed = self.need_all is not bool(self._active)
+        has_changed = (self.need_all, bool(self._observers)) != (bool(self._active), bool(observers))
         self.need_all = bool(self._active)
         self._observers = observers
         if not observers:

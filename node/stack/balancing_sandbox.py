@@ -77,6 +77,12 @@ class BalancingSandbox(Sandbox):
             del self.balancer.virtual[own]
             self.stack.interfaces[INTERFACE].remove_address(f"{address}/32")
 
+    def mac_of(self, address: bytes) -> bytes | None:
+        """Return a neighbour's MAC address, and keep it confirmed as if a packet went there."""
+        mac = self.stack.resolution.neighbors.find(INTERFACE, address, self.clock.now())
+        self._namespace.arm()
+        return mac
+
     def _whole_and_plain(self, data: bytes, now: float) -> bytes:
         """Reassemble, and strip options and padding; empty while fragments are missing. Raises Malformed."""
         packet = ipv4.parse(data)

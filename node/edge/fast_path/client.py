@@ -1,6 +1,7 @@
-"""The node's side of the fast path: the kernel forwards its frames while no fault or capture applies.
+"""The node's side of the fast path: tells the kernel which frames it may forward, and reads its counts.
 
     FastPathPolicy --- what is permitted -------------+
+    Balancers --- offloaded connections --------------+
     Wires --- who has just sent to whom --------------+--> a statement --> the fast path (process.py)
 
 The first frame to a destination always passes the switchboard. When the permission shrinks, the node waits
@@ -30,8 +31,9 @@ from ...datapath.counters import Counters
 from ...stack.interface import TrafficCounter
 from ..keeper import messages
 from ..veth.wire import Wires
-from .pairs import Port, Statement, Wanted
+from .pairs import Statement
 from .process import SOCKET
+from .statements import Statements
 
 BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
@@ -39,8 +41,8 @@ GATHER_S = 0.01
 """How long to collect new pairs before they are sent in one statement."""
 COUNT_S = 1.0
 """Time between two reads of the kernel's traffic counters."""
-DESTINATIONS_MAX = 4096
-"""Limit per node. A full table is cleared, and its entries are learned again."""
+IDLE_TIMES_S = 5.0
+"""Time between two reads of the idle times of connections: well below USED_S in rules.py."""
 
 
 class FastPathConnection:
@@ -49,6 +51,8 @@ class FastPathConnection:
     def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
         self.number: int = greeting["number"]
         self.remedy: str = greeting["lacking"]
+        self.has_ways: bool = greeting.get("has_ways", False)
+        """Whether it can apply loss and NAT. That of an earlier release cannot."""
         self.user, self.network, self._totals = opened
         self.socket = connection
 
@@ -109,7 +113,10 @@ class DirectTraffic:
 
     def __post_init__(self) -> None:
         """Needs the running event loop."""
+        self._statements = Statements(self._fast_path_policy, self._wires, self._fast_path.number)
         self._permitted = NONE
+        self._stated = Statement(0)
+        self._idle_times_due = 0.0
         self._asked = self._answered = self._awaited = 0
         self._giving_up: asyncio.TimerHandle | None = None
         """The timeout, set while the response to statement ``_awaited`` is overdue."""
@@ -124,7 +131,7 @@ class DirectTraffic:
         self._wires.noticed = self._state_soon
 
     def _state_soon(self) -> None:
-        if self._gathering is None:
+        if self._gathering is None and not self.is_closed:
             self._gathering = self._loop.call_later(GATHER_S, self._state)
 
     def _state(self) -> None:
@@ -133,27 +140,15 @@ class DirectTraffic:
             self._gathering.cancel()
             self._gathering = None
         permission = self._permitted = self._fast_path_policy.permission()
-        own = {number: end for number, end in self._wires.ends.items() if end.port in permission.ports}
-        ports = {number: permission.ports[end.port] for number, end in own.items()}
-        if len(self._wires.destinations) > DESTINATIONS_MAX:
-            self._wires.destinations.clear()
-        wanted = []
-        for number, mac in list(self._wires.destinations):
-            if number not in self._wires.ends:
-                del self._wires.destinations[number, mac]
-            elif number not in own or mac[0] & 1:
-                continue  # the policy excludes this port, or the address is multicast
-            elif node := self._fast_path_policy.destination(own[number].port, mac):
-                wanted.append(Wanted(number, mac.hex(":"), node))
-            else:  # unknown destination: a program that invents addresses must not fill the table
-                del self._wires.destinations[number, mac]
         self._asked += 1
-        statement = Statement(
-            number=self._asked,
-            ports={number: Port(segment, mac.hex(":")) for number, (segment, mac) in ports.items()},
-            nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
-            wanted=tuple(wanted),
-        )
+        statement = self._statements.of_pairs(self._asked, permission)
+        if self._fast_path.has_ways:
+            self._fast_path_policy.attach(self._catch_up, self._state_soon)
+            statement = self._statements.with_ways(statement, permission)
+        if statement.connections and self._loop.time() >= self._idle_times_due:
+            self._idle_times_due = self._loop.time() + IDLE_TIMES_S
+            statement = msgspec.structs.replace(statement, asks_idle_times=True)
+        self._stated = statement
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
         except OSError as error:
@@ -166,14 +161,22 @@ class DirectTraffic:
         if self._permitted == before:
             return
         self._awaited = self._asked
-        if self._giving_up is None and not self._wait(BLOCK_S):  # a fast path that is late blocks only once
+        if self._giving_up is None and not self._wait(
+            self._asked
+        ):  # a fast path that is late blocks only once
             self._fast_path_policy.set_bypassed(True)
             self._give_up_at(timeouts.Deadline())
 
-    def _wait(self, seconds: float) -> bool:
-        """Block until the awaited response arrives or the fast path is gone; return False on timeout."""
-        deadline = time.monotonic() + seconds
-        while not self.is_closed and self._answered < self._awaited:
+    def _catch_up(self) -> None:
+        """Block up to BLOCK_S for the counts of the losses that the kernel applies."""
+        if self._stated.lossy and not self.is_closed and self._wait(self._asked):
+            self._state()
+            self._wait(self._asked)
+
+    def _wait(self, number: int) -> bool:
+        """Block until a statement is answered or the fast path is gone; return False after BLOCK_S."""
+        deadline = time.monotonic() + BLOCK_S
+        while not self.is_closed and self._answered < number:
             if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
                 return False
             self._receive()
@@ -202,6 +205,7 @@ class DirectTraffic:
             self._lose("it has ended" if message is None else message["error"])
         elif "number" in message:  # the fast path of an earlier release also reports its direct interfaces
             self._answered = message["number"]
+            self._statements.take_response(message)
             if self._answered >= self._awaited:
                 self._end_waiting()
 
@@ -219,6 +223,9 @@ class DirectTraffic:
         # There is no event when another node gets a network, so poll. Containers that only receive need it.
         if self._wires.ends and self._fast_path_policy.permission().exceeds(self._permitted):
             self._state_soon()
+        is_due = self._stated.connections and self._loop.time() >= self._idle_times_due
+        if (self._stated.lossy or is_due) and self._answered == self._asked:
+            self._state_soon()  # its response has the counts
 
     def count(self) -> None:
         """Add the frames that have bypassed the switchboard to all counters.
@@ -248,6 +255,7 @@ class DirectTraffic:
         if self._gathering is not None:
             self._gathering.cancel()
         self._wires.noticed = None
+        self._fast_path_policy.attach(self._catch_up, None)
         with suppress(ValueError):
             self._fast_path_policy.listeners.remove(self.state_now)
         self._loop.remove_reader(self._fast_path.socket.fileno())

@@ -4,11 +4,11 @@
     eth0 === veth === n1p2 --+-- in the map: straight to ------------> n2p2 === veth === eth0
                              '-- else: packet sockets of node 1 --- its switchboard --- node 2 --^
 
-Each node sends its permissions and wanted pairs (pairs.py). Each change of the nftables map is one kernel
-transaction: no frame is lost, and connections survive it. Frames without an entry in the map go to the nodes.
+Each node sends its permissions, wanted pairs and connections to services (pairs.py). The nftables maps change
+in kernel transactions: no frame is lost, and connections survive. Frames without an entry go to the nodes.
 
 The keepers of all nodes share this process's user namespace, so that they can put interfaces here. When a
-node exits, its pairs are removed. Source: nft(8), "map" and "fwd statement".
+node exits, its pairs are removed.
 """
 
 from __future__ import annotations
@@ -16,18 +16,19 @@ from __future__ import annotations
 import os
 import select
 import socket
-from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from shoal.linux import crun, namespaces, syscalls
 
 from ..keeper import messages, user_ids
-from ..keeper.nftables import Nftables
-from .pairs import Pairs, Statement, agreed, ends
+from .pairs import Statement, agreed
+from .rules import Rules
+from .ways import agreed_ways
 
 SOCKET = "fabric.sock"
 """The socket's name in the cluster's directory. Clusters of earlier releases use it, too."""
@@ -35,26 +36,20 @@ POLL_MS = 1000
 """Time between two checks whether the cluster still exists."""
 NODES_MAX = 32_767
 """A restarted node counts again. A node's interface indexes start at its number << 16."""
-_TABLE = "netdev shoal"
-_MAP = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
 
 
 class FastPath:
-    """Keeps the kernel's nftables map in sync with the pairs that the nodes agree on."""
+    """Answers the nodes, and gives the kernel what they agree on."""
 
     def __init__(self, remedy: str) -> None:
         """Needs a network namespace of its own. Raises OSError."""
         self._remedy = remedy
-        self._filter = Nftables()
-        self._filter.run(_MAP)
-        _try_out(self._filter)
+        self._rules = Rules()
         self._given = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]
         self._number = 0
         self._nodes: dict[socket.socket, str] = {}
         self._statements: dict[str, Statement] = {}
         self._frozen: set[str] = set()
-        self._pairs: Pairs = {}
-        self._chains: set[int] = set()
 
     def answer(self, connection: socket.socket, message: dict[str, Any]) -> None:
         """Process one message. Raises msgspec.ValidationError, OSError."""
@@ -66,7 +61,7 @@ class FastPath:
                 self._nodes[connection] = node
                 self._frozen.discard(node)
                 totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # one per node: it has a file offset
-                greeting = {"number": self._number, "lacking": self._remedy}
+                greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
                 messages.send(connection, greeting, [*self._given, totals])
                 os.close(totals)
             case {"freeze": str(node), "on": bool(is_frozen)}:
@@ -75,63 +70,36 @@ class FastPath:
                 messages.send(connection, {}, ())
             case _:
                 statement = msgspec.convert(message, Statement, str_keys=True)
-                self._statements[self._nodes[connection]] = statement
-                self._settle()
-                messages.send(connection, {"number": statement.number}, ())
+                messages.send(connection, self._take(self._nodes[connection], statement), ())
+
+    def _take(self, node: str, statement: Statement) -> dict[str, Any]:
+        """Apply a node's statement, and return the response."""
+        before, self._statements[node] = self._statements.get(node, Statement(0)), statement
+        if replace(before, number=statement.number, asks_idle_times=statement.asks_idle_times) != statement:
+            self._settle()
+        response: dict[str, Any] = {"number": statement.number}
+        if losses := before.losses | statement.losses:
+            response["losses"] = self._rules.take_counts(losses)
+            self._forget_losses()
+        if statement.asks_idle_times:
+            idle = self._rules.idle_times()
+            flows = (flow for one in statement.connections for flow in one.flows)
+            response["idle"] = {flow: idle[flow] for flow in flows if flow in idle}
+        return response
 
     def leave(self, connection: socket.socket) -> None:
         """Handle a closed connection: if it was a node's last one, remove that node's pairs."""
         if (node := self._nodes.pop(connection, None)) is not None and node not in self._nodes.values():
             self._statements.pop(node, None)
             self._settle()
+            self._forget_losses()
 
     def _settle(self) -> None:
-        wanted = agreed(
-            {node: statement for node, statement in self._statements.items() if node not in self._frozen}
-        )
-        kept = {pair: to for pair, to in self._pairs.items() if wanted.get(pair) == to}
-        if gone := self._pairs.keys() - kept.keys():
-            self._filter.run(f"delete element {_TABLE} direct {{ {_listed(gone)} }}")
-        for interface in [one for one in self._chains if not _exists(one)]:
-            self._chains.remove(interface)
-            with suppress(OSError):  # older kernels have removed it with the interface
-                self._filter.run(f"delete chain {_TABLE} p{interface}")
-        new = {pair: to for pair, to in wanted.items() if pair not in kept}
-        self._pairs = kept
-        if new:
-            with suppress(OSError):  # an interface has just gone; its node will send a new statement
-                for interface in ends(new) - self._chains:
-                    self._filter.run(_chain(interface))
-                    self._chains.add(interface)
-                elements = ", ".join(f"{interface} . {mac} : {to}" for (interface, mac), to in new.items())
-                self._filter.run(f"add element {_TABLE} direct {{ {elements} }}")
-                self._pairs = {**kept, **new}
+        awake = {node: statement for node, statement in self._statements.items() if node not in self._frozen}
+        self._rules.update(agreed(awake), agreed_ways(awake))
 
-
-def _exists(interface: int) -> bool:
-    try:
-        return bool(socket.if_indextoname(interface))
-    except OSError:
-        return False
-
-
-def _listed(pairs: Iterable[tuple[int, str]]) -> str:
-    return ", ".join(f"{interface} . {mac}" for interface, mac in pairs)
-
-
-def _chain(interface: int) -> str:
-    """Return nft commands that look up an interface's frames in the map. Raises OSError if it is gone."""
-    name, chain = socket.if_indextoname(interface), f"{_TABLE} p{interface}"
-    return (
-        f'add chain {chain} {{ type filter hook ingress device "{name}" priority 0; }}\n'
-        f"add rule {chain} fwd to iif . ether daddr map @direct\n"
-    )
-
-
-def _try_out(packet_filter: Nftables) -> None:
-    """Check that the kernel supports these nftables rules. Raises OSError."""
-    packet_filter.run(_chain(socket.if_nametoindex("lo")))
-    packet_filter.run(f"delete chain {_TABLE} p{socket.if_nametoindex('lo')}")
+    def _forget_losses(self) -> None:
+        self._rules.keep_counters({loss for one in self._statements.values() for loss in one.losses})
 
 
 def _enter_namespaces(maps: namespaces.IdMaps) -> None:

@@ -89,10 +89,12 @@ class ChaosService:
         return ""
 
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        counts = self._table.counts(self._clock.now()) if request.with_counts else ()
+        counts = self._table.counts(self._clock.now())  # it also brings the hits of _shown() up to date
         return chaos_pb2.ListResponse(
             faults=[active_fault_message(seen) for seen in self._shown()],
-            counts=[fault_count_message(count) for count in counts if not is_hidden(count.id)],
+            counts=[
+                fault_count_message(one) for one in counts if request.with_counts and not is_hidden(one.id)
+            ],
         )
 
     async def Heal(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name

@@ -47,6 +47,8 @@ def _receive_only(packets: socket.socket, node: int, shortest: int, longest: int
     The filter is classic BPF, which needs no privileges (Linux: networking/filter.rst).
     """
     steps = (
+        (0x20, 0, 0, 0xFFFFF014),  # load the mark
+        (0x15, 0, 7, 0),  # has it none? The fast path marks the frames that its NAT takes
         (0x20, 0, 0, 0xFFFFF008),  # load the interface index
         (0x74, 0, 0, 16),  # shift it right by 16 bits: the node's number is left
         (0x15, 0, 4, node),  # is it this node's?

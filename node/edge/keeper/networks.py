@@ -248,9 +248,9 @@ class Networks:
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
 
     def end_direct_traffic(self) -> None:
-        """Empty the fast path's map (node/edge/fast_path/process.py). Raises OSError."""
+        """Remove the fast path's rules (node/edge/fast_path/rules.py). Raises OSError."""
         if self._filter is not None:
-            self._filter.run("flush map netdev shoal direct")
+            self._filter.run("flush table netdev shoal")
 
     def open_socket(self, name: str, kind: int, family: int = socket.AF_INET) -> int:
         """Open a socket in a container's network namespace; ``kind`` is SOCK_DGRAM or SOCK_STREAM."""

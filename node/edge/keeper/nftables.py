@@ -15,14 +15,17 @@ class Nftables:
         library = self._library = ctypes.CDLL("libnftables.so.1")
         library.nft_ctx_new.restype = ctypes.c_void_p
         library.nft_ctx_get_error_buffer.restype = ctypes.c_char_p
+        library.nft_ctx_get_output_buffer.restype = ctypes.c_char_p
 
-    def run(self, commands: str) -> None:
-        """Run the commands atomically. Raises OSError with nft's error message."""
+    def run(self, commands: str) -> str:
+        """Run the commands atomically, and return their output. Raises OSError with nft's error message."""
         library = self._library
         context = ctypes.c_void_p(library.nft_ctx_new(0))  # it is bound to the current network namespace
         try:
             library.nft_ctx_buffer_error(context)
+            library.nft_ctx_buffer_output(context)
             if library.nft_run_cmd_from_buffer(context, commands.encode()):
                 raise OSError(library.nft_ctx_get_error_buffer(context).decode().strip())
+            return str(library.nft_ctx_get_output_buffer(context).decode())
         finally:
             library.nft_ctx_free(context)

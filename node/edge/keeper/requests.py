@@ -51,7 +51,7 @@ class NetworkRequests:
         reply.send(ends, sockets)
 
     def end_direct_traffic(self, reply: Reply[None]) -> None:
-        """Flush the map of a fast path that has died, so that all frames reach the packet sockets again."""
+        """Flush the rules of a fast path that has died, so that all frames reach the packet sockets again."""
         self._networks.end_direct_traffic()
         reply.send(None)
 

@@ -6,10 +6,14 @@
 The first packet of a connection picks the task; the rest follow it. Each direction is a row in one table,
 keyed by the packet's raw five-tuple. Packets stay raw bytes, because every packet to a service passes through
 here, and parsing and serializing them takes five times as long.
+
+An established TCP connection with many packets is offloaded: the fast path may then rewrite its packets, too
+(node/edge/fast_path/ways.py). SYN, FIN and RST always come here.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -19,12 +23,17 @@ from ...wire.ipv4 import Packet
 from . import rewrite
 from .back_ends import BackEnds
 from .flow import End, Flow, quoted_flow
-from .lifetimes import OPENING, UDP, Lifetime, after
+from .lifetimes import ESTABLISHED, OPENING, UDP, Lifetime, after
 from .translator import MASQUERADE_PORTS, TranslationTableFull
 
 ROWS_MAX = 65_536
 """The table's size limit; a connection has two rows."""
 SWEEP_EVERY_S = 10.0
+OFFLOAD_AFTER = 8
+"""Packets of an established connection. One request and its response have fewer, and would gain nothing."""
+OFFLOADED_MAX = 1024
+OFFLOADED_IDLE_S = 20.0
+"""An offloaded connection that is idle for longer makes room for others."""
 
 _PLAIN_HEADER = 0x45
 """Version 4, and a header without options."""
@@ -57,6 +66,8 @@ class TrackedConnection:
     back_ends: BackEnds
     lifetime: Lifetime
     expiry: float = 0.0
+    packets: int = 0
+    """Counts up to OFFLOAD_AFTER."""
 
 
 @dataclass(slots=True, eq=False)
@@ -84,6 +95,9 @@ class Balancer:
         """Services by virtual address. All their ports lead to the same port of a task."""
         self.published: dict[tuple[int, int], tuple[BackEnds, int]] = {}
         """Services by protocol and published port, with the port of their tasks."""
+        self.offloaded: dict[TrackedConnection, None] = {}
+        self.offloads_changed: Callable[[], None] | None = None
+        """Called when ``offloaded`` changes. While it is None, no connection is offloaded."""
         self._rows: dict[Key, Row] = {}
         self._next_port = 0
         self._swept = 0.0
@@ -106,6 +120,9 @@ class Balancer:
             flags = packet[_TCP_FLAGS_AT]
             if flags & _FIN_SYN_RST or conversation.lifetime is OPENING:
                 conversation.lifetime = after(conversation.lifetime, flags, row.is_from_client)
+                self.end_offload(conversation)
+            elif conversation.packets < OFFLOAD_AFTER and conversation.lifetime is ESTABLISHED:
+                self._count(conversation)
         conversation.expiry = now + conversation.lifetime.seconds
         return _rewritten(packet, row)
 
@@ -137,6 +154,30 @@ class Balancer:
         for one in [row.conversation for row in self._rows.values() if row.is_from_client]:
             if one.back_ends is back_ends and one.reply.source[0] == task:
                 self._end(one)
+
+    # -- offloading -------------------------------------------------------------------------------
+
+    def refresh(self, conversation: TrackedConnection, idle_s: float, now: float) -> None:
+        """Restart an offloaded connection's timeout at its last packet on the fast path, ``idle_s`` ago."""
+        if conversation in self.offloaded:
+            conversation.expiry = max(conversation.expiry, now - idle_s + ESTABLISHED.seconds)
+            if conversation.expiry - ESTABLISHED.seconds < now - OFFLOADED_IDLE_S:
+                self.end_offload(conversation)
+
+    def _count(self, conversation: TrackedConnection) -> None:
+        if self.offloads_changed is not None and len(self.offloaded) < OFFLOADED_MAX:
+            conversation.packets += 1
+            if conversation.packets == OFFLOAD_AFTER:
+                self.offloaded[conversation] = None
+                self.offloads_changed()
+
+    def end_offload(self, conversation: TrackedConnection) -> None:
+        """Take a connection back from the fast path, until it has had OFFLOAD_AFTER more packets."""
+        conversation.packets = 0
+        if conversation in self.offloaded:
+            del self.offloaded[conversation]
+            if self.offloads_changed is not None:
+                self.offloads_changed()
 
     # -- the table --------------------------------------------------------------------------------
 
@@ -194,6 +235,7 @@ class Balancer:
         raise TranslationTableFull
 
     def _end(self, conversation: TrackedConnection) -> None:
+        self.end_offload(conversation)
         for flow in (conversation.original, conversation.reply):
             self._rows.pop(_key(flow), None)
 

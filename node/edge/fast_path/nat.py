@@ -1,0 +1,117 @@
+"""Rewrites and routes the packets of connections to services, in the fast path's own IP stack.
+
+    a marked frame --> conntrack zone --> DNAT --> a route to the receiver's interface --> SNAT --> out
+
+The mark is the number of the frame's way (rules.py). Each way has a conntrack zone of its own, so an entry
+sees only one direction, and can never apply to a later connection that has another task. Entries begin in the
+middle of a connection, and check nothing: any packet may take the switchboard instead.
+
+Setting the fields of a packet directly would be simpler, but newer kernels refuse that in a user namespace.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from ..keeper import interfaces
+from ..keeper.nftables import Nftables
+from .commands import elements, exists
+from .ways import Way, Ways
+
+MARKS = 1 << 16
+"""A mark is above 0 and below this, because it is also a zone."""
+
+_TABLE = "ip shoal_services"
+_RULES = f"""
+table {_TABLE} {{
+    map zones {{ typeof meta mark : ct zone; }}
+    map destinations {{ type mark : ipv4_addr; }}
+    map destinations_with_port {{ type mark : ipv4_addr . inet_service; }}
+    map sources {{ type mark : ipv4_addr; }}
+    map sources_with_port {{ type mark : ipv4_addr . inet_service; }}
+    chain admit {{
+        type filter hook prerouting priority -450;
+        ct zone set meta mark map @zones accept
+        iif != lo drop
+    }}
+    chain arrive {{
+        type nat hook prerouting priority -100;
+        dnat to meta mark map @destinations
+        meta l4proto tcp dnat ip addr . port to meta mark map @destinations_with_port
+    }}
+    chain leave {{
+        type nat hook postrouting priority 100;
+        snat to meta mark map @sources
+        meta l4proto tcp snat ip addr . port to meta mark map @sources_with_port
+    }}
+}}
+"""
+_SETTINGS = {
+    "netfilter/nf_conntrack_tcp_loose": 1,
+    "netfilter/nf_conntrack_tcp_be_liberal": 1,
+    "netfilter/nf_conntrack_checksum": 0,
+    # Entries never see a FIN, and all namespaces share the machine's table. The next packet renews one.
+    "netfilter/nf_conntrack_tcp_timeout_established": 10,
+    **{f"ipv4/conf/{which}/{name}": 0 for which in ("all", "default") for name in ("rp_filter", "proxy_arp")},
+    **{f"ipv4/conf/{which}/send_redirects": 0 for which in ("all", "default")},
+    "ipv4/ip_forward": 1,
+}
+
+
+class Nat:
+    """The routes and the NAT table of the fast path. Raises OSError if the kernel lacks something."""
+
+    def __init__(self, packet_filter: Nftables) -> None:
+        packet_filter.run(_RULES)
+        for name, value in _SETTINGS.items():
+            Path("/proc/sys/net", name).write_text(str(value))
+        self._routes: dict[str, tuple[int, str]] = {}
+        """By address: the interface, and the MAC address behind it."""
+
+    def route(self, ways: Ways) -> Ways:
+        """Add the routes that ways need; return the ways that have theirs, or need none.
+
+        All networks share the routes. If two have the same address, the route stays with the first.
+        """
+        self._routes = {address: hop for address, hop in self._routes.items() if exists(hop[0])}
+        hops: dict[str, set[tuple[int, str]]] = {}
+        for way in ways.values():
+            if way.rewrite is not None:
+                hops.setdefault(way.rewrite.destination, set()).add((way.to, way.rewrite.mac))
+        for address, wanted in hops.items():
+            if self._routes.get(address) not in wanted:
+                self._add_route(address, *min(wanted))
+        return {
+            key: way
+            for key, way in ways.items()
+            if way.rewrite is None or self._routes.get(way.rewrite.destination) == (way.to, way.rewrite.mac)
+        }
+
+    def _add_route(self, address: str, interface: int, mac: str) -> None:
+        self._routes.pop(address, None)
+        try:
+            place = f"{address} dev {socket.if_indextoname(interface)}"
+            interfaces.ip([f"neigh replace {place} lladdr {mac} nud permanent", f"route replace {place}"])
+        except OSError:
+            return  # the interface has just gone; its node will send a new statement
+        self._routes[address] = interface, mac
+
+
+def nat_commands(verb: str, marks: Mapping[Way, int]) -> Iterator[str]:
+    """Yield the commands that add or delete the NAT of ways."""
+    maps: dict[str, list[str]] = {}
+    for way, mark in marks.items():
+        if (new := way.rewrite) is None:
+            continue
+        values = {"zones": str(mark)}
+        for name, address, port in (
+            ("sources", new.source, new.source_port),
+            ("destinations", new.destination, new.destination_port),
+        ):
+            values |= {f"{name}_with_port": f"{address} . {port}"} if port else {name: address}
+        for name, value in values.items():
+            maps.setdefault(name, []).append(f"{mark} : {value}" if verb == "add" else str(mark))
+    for name, listed in maps.items():
+        yield from elements(verb, f"{_TABLE} {name}", listed)

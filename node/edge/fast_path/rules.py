@@ -1,0 +1,202 @@
+"""Keeps the fast path's nftables table in sync with the pairs and ways that the nodes agree on.
+
+    a frame --> in the map `direct`? -------------------------------> forwarded
+                in `connections` or `lossy`? --> the chain of its way: loss, then forwarded, or to nat.py
+                else: to the packet sockets of its node
+
+A frame that no rule forwards, marks or drops goes to the switchboard, which is always right. Source: nft(8).
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from itertools import cycle
+
+from ..keeper.nftables import Nftables
+from .commands import elements, exists, run
+from .nat import MARKS, Nat, nat_commands
+from .pairs import Loss, Pairs
+from .ways import WAYS_MAX, Flow, Pair, Rewrite, Way, Ways
+
+USED_S = 30
+"""How long the kernel remembers the last frame of a connection."""
+BULK_MS = 100
+"""After a super-frame under loss, its flow takes the switchboard for this long, so that it stays in order."""
+
+_TABLE = "netdev shoal"
+_DRAWS = 1 << 31
+_ENDS = "ipv4_addr . ipv4_addr . inet_service . inet_service"
+_ENDS_OF_FRAME = "ip saddr . ip daddr . tcp sport . tcp dport"
+_TIMED = f"flags dynamic, timeout; size {8 * WAYS_MAX}; timeout"
+_DIRECT = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
+_SETS = f"""
+add map {_TABLE} lossy {{ type iface_index . ether_addr : verdict; }}
+add map {_TABLE} connections {{ type iface_index . {_ENDS} : verdict; }}
+add set {_TABLE} used {{ type {_ENDS}; {_TIMED} {USED_S}s; }}
+add set {_TABLE} bulk {{ type iface_index . inet_service . inet_service; {_TIMED} {BULK_MS}ms; }}
+"""
+_FORWARD = "fwd to iif . ether daddr map @direct"
+_NOTE_USE = f"update @used {{ {_ENDS_OF_FRAME} }}"
+_FIND_WAY = (
+    # The balancer must see the flags that change a connection's state.
+    "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 tcp flags & (fin | syn | rst | ack) == ack "
+    f"iif . {_ENDS_OF_FRAME} vmap @connections",
+    "iif . ether daddr vmap @lossy",
+)
+_COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
+_USED = re.compile(r"([\d.]+ \. [\d.]+ \. \d+ \. \d+)(?: timeout \w+)? expires (?:(\d+)s)?(?:(\d+)ms)?")
+
+
+class Rules:
+    """The table in the kernel. Needs a network namespace of its own. Raises OSError if it cannot forward."""
+
+    def __init__(self) -> None:
+        self._filter = Nftables()
+        self._pairs: Pairs = {}
+        self._ways: Ways = {}
+        self._hooked: set[int] = set()
+        self._marks: dict[Way, int] = {}
+        """The number of each way's chain, with which NAT marks its frames."""
+        self._next_marks = cycle(range(1, MARKS))
+        self._counted: dict[int, dict[str, int]] = {}
+        """By loss: its counters in the kernel, as they were last read."""
+        loopback = socket.if_nametoindex("lo")
+        unhook = f"delete chain {_TABLE} p{loopback}"
+        self._run([_DIRECT, *_hook(loopback, [_FORWARD])])
+        self._run([unhook])
+        self.has_ways = True
+        """False if the kernel lacks what loss or NAT needs."""
+        trial = Way(loopback, ((Loss(0, 0.5),),), 1500, Rewrite("", "", "", 0, 0))
+        try:
+            self._run([_SETS, *_hook(loopback, _FIND_WAY), *_counters(0), *_chain(0, trial)])
+        except OSError:
+            self.has_ways = False
+        else:
+            self._run([unhook, f"delete chain {_TABLE} w0", *_counters(0, "delete")])
+        self._nat: Nat | None = None
+        with suppress(OSError):  # then connections to services stay with the switchboards
+            self._nat = Nat(self._filter)
+
+    def update(self, pairs: Pairs, ways: Ways) -> None:
+        """Make these the only pairs and ways, as far as their interfaces still exist. Raises OSError."""
+        self._keep_only(pairs, ways)
+        self._hook_all({key[0] for key in (*pairs, *ways)})
+        if self._nat is None:
+            self._add(pairs, {key: way for key, way in ways.items() if way.rewrite is None})
+        else:
+            self._add(pairs, self._nat.route(ways))
+
+    def _keep_only(self, pairs: Pairs, ways: Ways) -> None:
+        kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
+        kept_ways = {key: way for key, way in self._ways.items() if ways.get(key) == way}
+        unused = {way: self._marks.pop(way) for way in self._marks.keys() - set(kept_ways.values())}
+        self._run(
+            [
+                *elements("delete", f"{_TABLE} direct", map(_key, self._pairs.keys() - kept_pairs.keys())),
+                *_way_elements("delete", dict.fromkeys(self._ways.keys() - kept_ways.keys(), "")),
+                *(f"delete chain {_TABLE} w{mark}" for mark in unused.values()),
+                *nat_commands("delete", unused),
+            ]
+        )
+        self._pairs, self._ways = kept_pairs, kept_ways
+
+    def _hook_all(self, interfaces: set[int]) -> None:
+        for interface in [one for one in self._hooked if not exists(one)]:
+            self._hooked.remove(interface)
+            with suppress(OSError):  # older kernels have removed it with the interface
+                self._run([f"delete chain {_TABLE} p{interface}"])
+        for interface in interfaces - self._hooked:
+            with suppress(OSError):  # it has just gone; its node will send a new statement
+                self._run(_hook(interface, [_FORWARD, *(_FIND_WAY if self.has_ways else ())]))
+                self._hooked.add(interface)
+
+    def _add(self, pairs: Pairs, ways: Ways) -> None:
+        taken = set(self._marks.values())
+        free = (mark for mark in self._next_marks if mark not in taken)
+        marks = {way: next(free) for way in set(ways.values()) - self._marks.keys()}
+        losses = {loss.id for way in marks for side in way.losses for loss in side} - self._counted.keys()
+        self._marks |= marks
+        new_pairs = (f"{_key(pair)} : {pairs[pair]}" for pair in pairs.keys() - self._pairs.keys())
+        new_ways = {key: f" : goto w{self._marks[ways[key]]}" for key in ways.keys() - self._ways.keys()}
+        self._run(
+            [
+                *(line for loss in losses for line in _counters(loss)),
+                *nat_commands("add", marks),
+                *(line for way, mark in marks.items() for line in _chain(mark, way)),
+                *elements("add", f"{_TABLE} direct", new_pairs),
+                *_way_elements("add", new_ways),
+            ]
+        )
+        self._counted |= {loss: {"matched": 0, "hits": 0} for loss in losses}
+        self._pairs, self._ways = pairs, ways
+
+    def take_counts(self, losses: Collection[int]) -> list[tuple[int, int, int]]:
+        """Return each of these losses with the frames that it has matched and hit since the last call."""
+        more = {loss: {"matched": 0, "hits": 0} for loss in losses if loss in self._counted}
+        listed = self._filter.run(f"list counters table {_TABLE}") if more else ""
+        for name, number, total in _COUNTER.findall(listed):
+            if (loss := int(number)) in more:
+                more[loss][name] = int(total) - self._counted[loss][name]
+                self._counted[loss][name] = int(total)
+        return [(loss, one["matched"], one["hits"]) for loss, one in more.items()]
+
+    def keep_counters(self, losses: Collection[int]) -> None:
+        """Remove the counters of all other losses."""
+        ended = [loss for loss in self._counted if loss not in losses]
+        self._run([line for loss in ended for line in _counters(loss, "delete")])
+        for loss in ended:
+            del self._counted[loss]
+
+    def idle_times(self) -> dict[str, float]:
+        """Return the seconds since the last frame of each flow, by pairs.flow_name(), up to USED_S."""
+        found = _USED.findall(self._filter.run(f"list set {_TABLE} used"))
+        return {flow: USED_S - int(seconds or 0) - int(ms or 0) / 1000 for flow, seconds, ms in found}
+
+    def _run(self, commands: list[str]) -> None:
+        run(self._filter, commands)
+
+
+def _key(key: Pair | Flow) -> str:
+    return " . ".join(map(str, key))
+
+
+def _way_elements(verb: str, values: Mapping[Pair | Flow, str]) -> Iterator[str]:
+    for name, fields in (("lossy", 2), ("connections", 5)):
+        listed = (_key(key) + value for key, value in values.items() if len(key) == fields)
+        yield from elements(verb, f"{_TABLE} {name}", listed)
+
+
+def _counters(loss: int, verb: str = "add") -> list[str]:
+    return [f"{verb} counter {_TABLE} {name}{loss}" for name in ("matched", "hits")]
+
+
+def _hook(interface: int, rules: Iterable[str]) -> list[str]:
+    """Return commands that apply rules to an interface's frames. Raises OSError if it is gone."""
+    name, chain = socket.if_indextoname(interface), f"{_TABLE} p{interface}"
+    added = f'add chain {chain} {{ type filter hook ingress device "{name}" priority 0; }}'
+    return [added, *(f"add rule {chain} {rule}" for rule in rules)]
+
+
+def _chain(mark: int, way: Way) -> list[str]:
+    # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
+    to_nat = f"{_NOTE_USE} meta mark set {mark} meta pkttype set host"
+    rules = [*_lose(way), f"fwd to {way.to}" if way.rewrite is None else to_nat]
+    return [f"add chain {_TABLE} w{mark}", *(f"add rule {_TABLE} w{mark} {rule}" for rule in rules)]
+
+
+def _lose(way: Way) -> Iterator[str]:
+    """Yield the rules of a way's losses. They count as apply_all() in node/chaos/impairments.py does."""
+    if not way.losses:
+        return
+    # The kernel would lose a super-frame whole, and cutting it here is slower than the switchboard.
+    flow = "iif . th sport . th dport"
+    yield f"meta length > {way.mtu} update @bulk {{ {flow} }}"
+    yield f"meta length > {way.mtu} accept"
+    yield f"{flow} @bulk accept"
+    for side in way.losses:
+        yield " ".join(f"counter name matched{loss.id}" for loss in side)
+        for loss in side:
+            yield f"numgen random mod {_DRAWS} < {round(loss.rate * _DRAWS)} counter name hits{loss.id} drop"

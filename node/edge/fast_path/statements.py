@@ -1,0 +1,87 @@
+"""Writes a node's statements to the fast path, and passes the counts in its responses on."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass
+from socket import inet_ntoa
+from typing import Any
+
+from msgspec.structs import replace
+
+from ...chaos.fast_path_policy import FastPathPolicy, Offload, Permission
+from ..veth.wire import Wires
+from .pairs import Connection, Loss, LossyLink, Peer, Port, Statement, Wanted
+
+DESTINATIONS_MAX = 4096
+"""Limit per node. A full table is cleared, and its entries are learned again."""
+_FAULT_BITS = 40
+"""The id of a loss is the node's number, followed by so many bits of the fault's sequence number."""
+
+
+@dataclass(eq=False, repr=False)
+class Statements:
+    """Describes a node to the fast path, which knows it by the number ``_node``."""
+
+    _policy: FastPathPolicy
+    _wires: Wires
+    _node: int
+
+    def of_pairs(self, number: int, permission: Permission) -> Statement:
+        """Return a statement of the permitted ports, and of the destinations to which they have sent."""
+        ends, destinations = self._wires.ends, self._wires.destinations
+        ports = {one: permission.ports[end.port] for one, end in ends.items() if end.port in permission.ports}
+        if len(destinations) > DESTINATIONS_MAX:
+            destinations.clear()
+        wanted = []
+        for interface, mac in list(destinations):
+            if interface not in ends:
+                del destinations[interface, mac]
+            elif interface not in ports or mac[0] & 1:
+                continue  # the policy excludes this port, or the address is multicast
+            elif node := self._policy.destination(ends[interface].port, mac):
+                wanted.append(Wanted(interface, mac.hex(":"), node))
+            else:  # unknown destination: a program that invents addresses must not fill the table
+                del destinations[interface, mac]
+        return Statement(
+            number=number,
+            ports={interface: Port(segment, mac.hex(":")) for interface, (segment, mac) in ports.items()},
+            nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
+            wanted=tuple(wanted),
+        )
+
+    def with_ways(self, statement: Statement, permission: Permission) -> Statement:
+        """Add the lossy links and the offloaded connections to a statement."""
+        lossy = (
+            LossyLink(segment, node, one.mtu, self._losses(one.outgoing), self._losses(one.incoming))
+            for (segment, node), one in permission.lossy.items()
+            if segment in statement.nodes
+        )
+        return replace(
+            statement, lossy=tuple(lossy), connections=tuple(map(_connection, self._policy.offloads()))
+        )
+
+    def _losses(self, losses: Iterable[tuple[int, float]]) -> tuple[Loss, ...]:
+        return tuple(Loss(self._node << _FAULT_BITS | number, rate) for number, rate in losses)
+
+    def take_response(self, response: dict[str, Any]) -> None:
+        """Give the faults their counts, and the balancers the idle times of their connections."""
+        for loss, matched, hits in response.get("losses", ()):
+            self._policy.count_losses(loss % (1 << _FAULT_BITS), matched, hits)
+        if "idle" in response:
+            for one in list(self._policy.offloads()):
+                idle_s = min(response["idle"].get(flow, math.inf) for flow in _connection(one).flows)
+                one.sandbox.balancer.refresh(one.connection, idle_s, one.sandbox.clock.now())
+
+
+def _connection(offload: Offload) -> Connection:
+    original, reply = offload.connection.original, offload.connection.reply
+    client, balancer, task = (mac.hex(":") for mac in offload.macs)
+    peers = (
+        Peer(client, inet_ntoa(original.source[0]), original.source[1]),
+        Peer(balancer, inet_ntoa(original.destination[0]), original.destination[1]),
+        Peer(balancer, inet_ntoa(reply.destination[0]), reply.destination[1]),
+        Peer(task, inet_ntoa(reply.source[0]), reply.source[1]),
+    )
+    return Connection(offload.segment, offload.task_node, peers)

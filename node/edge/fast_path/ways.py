@@ -1,0 +1,109 @@
+"""Decides which frames the kernel forwards with loss or with NAT. pairs.py has those that need neither.
+
+    client --> service's address    is rewritten to    balancer --> task
+    task   --> balancer             is rewritten to    service's address --> client
+
+Each direction of a connection is a way of its own. Any frame may take the switchboard instead, whose balancer
+rewrites it alike.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple, TypeAlias
+
+from .pairs import PAIRS_MAX, Connection, Loss, Peer, Statement, Wanted, permits, places_of
+
+WAYS_MAX = PAIRS_MAX // 8
+"""Limit for the whole cluster: the kernel validates all ways in each transaction."""
+
+Pair: TypeAlias = tuple[int, str]
+"""Source interface and destination MAC address."""
+Flow: TypeAlias = tuple[int, str, str, int, int]
+"""Source interface, source and destination address, source and destination port."""
+
+
+class Rewrite(NamedTuple):
+    """The new fields of a frame. A port of 0 stays as it is, so that connections can share a Way."""
+
+    mac: str
+    """The destination's."""
+    source: str
+    destination: str
+    source_port: int
+    destination_port: int
+
+
+class Way(NamedTuple):
+    """What the kernel does with a frame, and the interface that then gets it."""
+
+    to: int
+    losses: tuple[tuple[Loss, ...], ...] = ()
+    """Those of the sending node, then those of the receiving node."""
+    mtu: int = 0
+    """With losses: a longer frame has several segments, and takes the switchboard."""
+    rewrite: Rewrite | None = None
+
+
+Ways: TypeAlias = Mapping[Pair | Flow, Way]
+
+
+def agreed_ways(statements: Mapping[str, Statement]) -> Ways:
+    """Return the ways that both nodes permit. ``statements`` is keyed by node."""
+    if not any(one.lossy or one.connections for one in statements.values()):
+        return {}
+    found = _Agreement(statements)
+    return dict(way for way, _ in zip(found.ways(), range(WAYS_MAX), strict=False))
+
+
+class _Agreement:
+    def __init__(self, statements: Mapping[str, Statement]) -> None:
+        self._statements = statements
+        self._places = places_of(statements)
+        self._wanted = {one for statement in statements.values() for one in statement.wanted}
+        self._lossy = {
+            (node, link.segment, link.node): link
+            for node, statement in statements.items()
+            for link in statement.lossy
+        }
+
+    def ways(self) -> Iterator[tuple[Pair | Flow, Way]]:
+        for node, statement in self._statements.items():
+            for one in statement.wanted if self._lossy else ():
+                port = statement.ports.get(one.interface)
+                way = port and self._way(node, port.segment, one.mac, one.node)
+                if way and way.losses:
+                    yield (one.interface, one.mac), way
+            for connection in statement.connections:
+                yield from self._translated(node, connection)
+
+    def _way(self, node: str, segment: str, mac: str, other: str) -> Way | None:
+        """Return the way from ``node`` to a port of ``other``; None unless both permit it."""
+        found, interface = self._places.get((segment, mac), ("", 0))
+        if found != other:
+            return None
+        out, back = self._lossy.get((node, segment, other)), self._lossy.get((other, segment, node))
+        if not (out or permits(self._statements[node], segment, other)):
+            return None
+        if not (back or permits(self._statements[other], segment, node)):
+            return None
+        losses = tuple(filter(None, (out.outgoing if out else (), back.incoming if back else ())))
+        return Way(interface, losses, min((link.mtu for link in (out, back) if link), default=0))
+
+    def _translated(self, node: str, connection: Connection) -> Iterator[tuple[Flow, Way]]:
+        client, service, balancer, task = connection.peers
+        there = self._way(node, connection.segment, task.mac, connection.task_node)
+        back = there and self._way(connection.task_node, connection.segment, client.mac, node)
+        if there is None or back is None:
+            return
+        if Wanted(back.to, service.mac, node) in self._wanted:
+            yield _rewritten(back.to, (client, service), (balancer, task), there)
+        if Wanted(there.to, balancer.mac, node) in self._wanted:
+            yield _rewritten(there.to, (task, balancer), (service, client), back)
+
+
+def _rewritten(interface: int, old: tuple[Peer, Peer], new: tuple[Peer, Peer], way: Way) -> tuple[Flow, Way]:
+    ports = (0 if before.port == after.port else after.port for before, after in zip(old, new, strict=True))
+    rewrite = Rewrite(new[1].mac, new[0].address, new[1].address, *ports)
+    flow = interface, old[0].address, old[1].address, old[0].port, old[1].port
+    return flow, way._replace(rewrite=rewrite)
