@@ -14,9 +14,11 @@ knows the sender (senders.py, transit.py), so it applies each such fault that th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from itertools import product
+
+from msgspec.structs import replace
 
 from ..datapath.segment import Port
 from ..datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on

@@ -5,26 +5,41 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable
 
-from ..interfaces import Clock
+from ..interfaces import Clock, Timer
 
 
 class DelayLine:
     """Runs callbacks at their due times; those with the same time in the order in which they were added.
 
     Timers alone cannot guarantee that: an event loop rounds their times, and fires equal ones in any order.
-    So each entry has a timer, but a timer runs whichever entry is earliest. Callers must bound the length.
+    So there is one timer, for the earliest entry, and it runs all that are due. Callers must bound the length.
     """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._waiting: list[tuple[float, int, Callable[[], None]]] = []
         self._added = 0
+        self._timer: Timer | None = None
 
     def add(self, due: float, callback: Callable[[], None]) -> None:
         """Run ``callback`` when the clock reaches ``due``."""
         self._added += 1
         heapq.heappush(self._waiting, (due, self._added, callback))
-        self._clock.call_at(due, self._release)
+        if self._waiting[0][1] == self._added:
+            self._arm()
+
+    def _arm(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._clock.call_at(self._waiting[0][0], self._release) if self._waiting else None
 
     def _release(self) -> None:
-        heapq.heappop(self._waiting)[2]()
+        waiting, self._timer = self._waiting, None
+        until = max(self._clock.now(), waiting[0][0])  # a timer may fire a rounding error too early
+        try:
+            for _ in range(len(waiting)):  # not for ever, if callbacks add entries that are due at once
+                if waiting[0][0] > until:
+                    break
+                heapq.heappop(waiting)[2]()
+        finally:
+            self._arm()

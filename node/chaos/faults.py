@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+import msgspec
+
 from ..errors import InvalidParameter
 from .kinds import BETWEEN_NODES, Flows, Kind, Plane
 
@@ -45,8 +47,7 @@ class IpProtocol(StrEnum):
     ESP = "esp"
 
 
-@dataclass(frozen=True, slots=True)
-class Traffic:
+class Traffic(msgspec.Struct, frozen=True, gc=False):
     """The attributes of one datagram, call, operation, query or connection that faults match on."""
 
     plane: Plane

@@ -5,8 +5,10 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
 from typing import NamedTuple, assert_never, get_args
+
+import msgspec
+from msgspec.structs import replace
 
 from . import kinds
 from .faults import Fault, Traffic
@@ -22,8 +24,7 @@ LinkKey = tuple[str, str, tuple[str, ...]]
 """Plane, direction, and peer or containers: they identify one direction of one link."""
 
 
-@dataclass(frozen=True, slots=True)
-class Treatment:
+class Treatment(msgspec.Struct, frozen=True, gc=False):
     """The combined effect of all faults on one packet, call or operation."""
 
     mode: Mode | None = None
@@ -32,7 +33,7 @@ class Treatment:
     copies: int = 1
     flipped_bit: int | None = None
     """The number of the bit to flip in the carried frame, modulo the frame's length in bits."""
-    due: float = field(default=0.0, compare=False)
+    due: float = 0.0
     """When the delay ends. Packets are ordered by this, because now + delay_s has rounding errors."""
 
     def until(self, due: float, now: float) -> Treatment:

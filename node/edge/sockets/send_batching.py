@@ -4,7 +4,7 @@
     those that follow        --> queued for one loop iteration  --> one call for each flow (UDP_SEGMENT)
 
 So a lone datagram is not delayed, and a busy node needs one system call for up to 64. On the wire each is a
-datagram of its own.
+datagram of its own. All leave in the order in which they were sent.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ TOGETHER_MAX = 64
 """Datagrams in one call: UDP_MAX_SEGMENTS of Linux before 6.9."""
 TOGETHER_BYTES_MAX = 65_000
 CLOSE_S = 0.00005
-"""A datagram that follows the previous one by more than this is sent at once."""
+"""A datagram that follows the previous one by more than this is sent at once, unless others are queued."""
 
 # Values of Linux that Python's socket module does not name.
 _SOL_UDP = 17
@@ -45,7 +45,7 @@ Address = tuple[str, int]
 
 
 class SendBatcher:
-    """Queues the datagrams of one flow until the next iteration of the event loop.
+    """Queues datagrams until the next iteration of the event loop.
 
     ``refused_late`` is called for each queued datagram that the kernel refuses.
     """
@@ -53,57 +53,51 @@ class SendBatcher:
     def __init__(self, loop: asyncio.AbstractEventLoop, refused_late: Callable[[], None]) -> None:
         self._loop = loop
         self._refused_late = refused_late
-        self._waiting: list[bytes] = []
-        self._sender: socket.socket | None = None
-        self._address: Address = "", 0
-        self._room = 0
-        """How many more datagrams fit into the current batch."""
-        self._next_bytes_max = 0
-        """All datagrams of one call have the same length; only the last may be shorter."""
+        self._waiting: list[tuple[socket.socket, Address, list[bytes]]] = []
         self._last_s = 0.0
 
     def send(self, sender: socket.socket, address: Address, datagram: bytes) -> bool:
         """Send a datagram now or soon; return False if it is refused at once."""
-        size, now = len(datagram), monotonic()
-        is_alone = now - self._last_s > CLOSE_S
-        self._last_s = now
-        if (
-            self._room
-            and not is_alone
-            and 0 < size <= self._next_bytes_max
-            and sender is self._sender
-            and address == self._address
-        ):
-            self._waiting.append(datagram)
-            self._room = self._room - 1 if size == self._next_bytes_max else 0
-            return True
-        if self._waiting:
-            self.flush()
-        if is_alone or size == 0:  # the kernel would leave out an empty one
-            return send(sender, address, datagram)
-        self._waiting.append(datagram)
-        self._sender, self._address, self._next_bytes_max = sender, address, size
-        self._room = min(TOGETHER_MAX, TOGETHER_BYTES_MAX // size) - 1
-        self._loop.call_soon(self.flush)
+        if not self._waiting:
+            if monotonic() - self._last_s > CLOSE_S:
+                is_sent = send(sender, address, datagram)
+                self._last_s = monotonic()  # the call takes long enough to make the next one seem alone, too
+                return is_sent
+            self._loop.call_soon(self.flush)
+        else:
+            last_sender, last_address, batch = self._waiting[-1]
+            if sender is last_sender and address == last_address and _fits(batch, len(datagram)):
+                batch.append(datagram)
+                return True
+        self._waiting.append((sender, address, [datagram]))
         return True
 
     def flush(self) -> None:
         """Send the queued datagrams."""
-        waiting, self._waiting, self._room = self._waiting, [], 0
-        if not waiting:
-            return
-        assert self._sender is not None
-        if len(waiting) > 1:
-            segments = _SOL_UDP, _UDP_SEGMENT, len(waiting[0]).to_bytes(2, sys.byteorder)
+        waiting, self._waiting = self._waiting, []
+        for sender, address, batch in waiting:
+            self._send_together(sender, address, batch)
+        if waiting:
+            self._last_s = monotonic()
+
+    def _send_together(self, sender: socket.socket, address: Address, batch: list[bytes]) -> None:
+        if len(batch) > 1:
+            segments = _SOL_UDP, _UDP_SEGMENT, len(batch[0]).to_bytes(2, sys.byteorder)
             try:
-                self._sender.sendmsg(waiting, (segments,), 0, self._address)
+                sender.sendmsg(batch, (segments,), 0, address)
             except OSError:
                 pass  # too long for the path, or an old kernel: one by one it may work
             else:
                 return
-        for datagram in waiting:
-            if not send(self._sender, self._address, datagram):
+        for datagram in batch:
+            if not send(sender, address, datagram):
                 self._refused_late()
+
+
+def _fits(batch: list[bytes], size: int) -> bool:
+    """All datagrams of one call have the same length. Only the last may be shorter, but not empty."""
+    full, count = len(batch[0]), len(batch) + 1
+    return 0 < size <= full == len(batch[-1]) and count <= TOGETHER_MAX and count * full <= TOGETHER_BYTES_MAX
 
 
 def send(sender: socket.socket, address: Address, datagram: bytes) -> bool:

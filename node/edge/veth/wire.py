@@ -116,6 +116,7 @@ class Wires:
         is_large = len(frame) > SENT_BYTES_MAX or type(frame) is SuperFrame
         if name == self._waiting_for and not is_large and self._ring.write(frame):
             return
+        is_busy = bool(self._waiting_for)
         self._flush()
         if self._is_closed:
             self._refuse(segments(frame))
@@ -124,7 +125,7 @@ class Wires:
         elif not self._ring.write(frame):
             self._drop(Drop.INTERFACE_REFUSED)
         else:
-            is_alone = now - self._last_s > CLOSE_S
+            is_alone = not is_busy and now - self._last_s > CLOSE_S
             self._waiting_for, self._last_s = name, now
             if is_alone:
                 self._flush()
