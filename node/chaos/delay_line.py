@@ -12,7 +12,7 @@ class DelayLine:
     """Runs callbacks at their due times; those with the same time in the order in which they were added.
 
     Timers alone cannot guarantee that: an event loop rounds their times, and fires equal ones in any order.
-    So there is one timer, for the earliest entry, and it runs all that are due. Callers must bound the length.
+    So one timer, for the earliest entry, runs all that are due. Callers must bound the length.
     """
 
     def __init__(self, clock: Clock) -> None:

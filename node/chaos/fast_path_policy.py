@@ -30,7 +30,7 @@ from ..interfaces import Channel, Clock, Timer
 from ..stack.balancing_sandbox import INTERFACE, BalancingSandbox
 from ..stack.translation.balancer import TrackedConnection
 from .container_ports import ContainerFaults
-from .faults import Direction, IpProtocol, Traffic
+from .faults import Direction, IpProtocol, Traffic, is_plain_loss
 from .impairments import Impairment
 from .kinds import Loss, Plane
 from .table import FaultTable
@@ -123,10 +123,10 @@ class FastPathPolicy:
             self._board.counters.count(Drop.UNDERLAY_FAULT, "", hits)
 
     def attach(self, catch_up: Callable[[], None], offloads_changed: Callable[[], None] | None) -> None:
-        """Give the fault table and the current balancers of services' addresses their callbacks."""
+        """Give the fault table and the current balancers their callbacks."""
         self._faults.catch_up = catch_up
         for sandbox in self.balancers():
-            sandbox.balancer.offloads_changed = offloads_changed if sandbox.balancer.virtual else None
+            sandbox.balancer.offloads_changed = offloads_changed
 
     def offloads(self) -> Iterator[Offload]:
         """Yield the offloaded connections of the balancers. The Permission says which may use the kernel."""
@@ -218,7 +218,5 @@ def _plain_losses(faults: Sequence[Impairment]) -> tuple[tuple[int, float], ...]
     return tuple(
         (one.number, kind.rate)
         for one in faults
-        if isinstance(kind := one.fault.kind, Loss)
-        and kind.burst == 1
-        and not one.fault.scope.selects_packets
+        if isinstance(kind := one.fault.kind, Loss) and is_plain_loss(kind, one.fault.scope)
     )

@@ -12,7 +12,7 @@ from enum import StrEnum
 import msgspec
 
 from ..errors import InvalidParameter
-from .kinds import BETWEEN_NODES, Flows, Kind, Plane
+from .kinds import BETWEEN_NODES, Flows, Kind, Loss, Plane
 
 FAULT_S_MAX = 3600.0
 """The longest duration, so that a forgotten fault ends within an hour."""
@@ -231,6 +231,12 @@ class Fault:
 def is_hidden(fault_id: str) -> bool:
     """Return whether this is the id of a hidden fault."""
     return fault_id.startswith("hidden")
+
+
+def is_plain_loss(kind: Kind, scope: Scope) -> bool:
+    """Return whether this is loss between hosts without bursts or filters, which the kernel can apply."""
+    is_of_hosts = Plane.CONTAINERS not in scope.planes and not scope.selects_packets
+    return isinstance(kind, Loss) and kind.burst == 1 and is_of_hosts
 
 
 def cut_from(node: str, groups: Sequence[Sequence[str]]) -> tuple[str, ...]:

@@ -111,12 +111,14 @@ class Impairment:
     ) -> Treatment:
         """Return a new treatment, or the same object if the fault does nothing to this traffic."""
         comes = max(now, treatment.due)  # after the delays of the faults before this one
-        match self.fault.kind:
-            case kinds.Delay(delay_s, jitter_s):
-                wait = delay_s + (rng.uniform(-jitter_s, jitter_s) if jitter_s else 0.0)
-                due = max(comes + wait, self._known(traffic))  # jitter must not reorder
-                self._remember(traffic, due)
-                return treatment.until(due, now)
+        kind = self.fault.kind
+        if isinstance(kind, kinds.Delay):  # it meets every frame, and a class pattern is slow
+            wait = kind.delay_s + (rng.uniform(-kind.jitter_s, kind.jitter_s) if kind.jitter_s else 0.0)
+            link = self._link(traffic)
+            due = max(comes + wait, self._links.get(link, 0.0))  # jitter must not reorder
+            self._remember(link, due)
+            return treatment.until(due, now)
+        match kind:
             case kinds.Partition(mode, flows):
                 wanted = flows is Flows.ESTABLISHED  # if it is unknown, it is neither
                 if (flows is Flows.ALL or traffic.established is wanted) and self.next_cut(now) <= now:
@@ -139,7 +141,7 @@ class Impairment:
                 if wait * bits_per_s / 8 + size > queue_bytes:
                     return replace(treatment, mode=Mode.DROP)
                 leaves = comes + wait + size * 8 / bits_per_s
-                self._remember(traffic, leaves)
+                self._remember(self._link(traffic), leaves)
                 return treatment.until(leaves, now)
             case kinds.Reorder(rate, hold_s):
                 if self in run.hit_by if run else rng.random() < rate:
@@ -157,14 +159,13 @@ class Impairment:
         bad = bool(self._known(traffic))
         leave = 1 / burst if bad else rate / ((1 - rate) * burst)
         bad = bad is not (rng.random() < leave)
-        self._remember(traffic, bad)
+        self._remember(self._link(traffic), bad)
         return bad
 
     def _known(self, traffic: Traffic) -> float:
         return self._links.get(self._link(traffic), 0.0)
 
-    def _remember(self, traffic: Traffic, state: float) -> None:
-        link = self._link(traffic)
+    def _remember(self, link: LinkKey, state: float) -> None:
         if link not in self._links and len(self._links) >= LINKS_MAX:
             del self._links[next(iter(self._links))]
         self._links[link] = state

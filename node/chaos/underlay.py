@@ -95,6 +95,8 @@ class FaultyUnderlay:
         treated = self._treat(
             channel, Direction.OUTGOING, destination, datagram, established=flow in self._established
         )
+        if len(treated) == 1:
+            return self._send_treated(flow, *treated[0])
         refused = [part for part, treatment in treated if not self._send_treated(flow, part, treatment)]
         if len(refused) == len(treated):
             return False

@@ -32,7 +32,7 @@ from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NOD
 from shoal.cluster.engine_client import Engine, EngineError, containers_of, name_of, task_names
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
 from shoal.node.chaos.durations import span
-from shoal.node.chaos.faults import Direction, Injection, IpProtocol
+from shoal.node.chaos.faults import Direction, Injection, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.config import DATA_PORT
 from shoal.node.errors import InvalidParameter
@@ -178,7 +178,8 @@ def inject(
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
-        warn_of_slow_path(cluster)
+        is_plain = all(is_plain_loss(one.kind, one.scope) for _, one in node_injections)
+        warn_of_slow_path(cluster, is_plain_loss=is_plain)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     next_step(command if command.startswith("docker ") else suggested(command, name), why)
 

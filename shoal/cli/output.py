@@ -105,9 +105,13 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int) ->
     return shown
 
 
-def warn_of_slow_path(cluster: Cluster) -> None:
+def warn_of_slow_path(cluster: Cluster, *, is_plain_loss: bool = False) -> None:
     """Warn that container traffic is slower during a capture or a fault."""
-    if not cluster.is_simulated:
+    if cluster.is_simulated:
+        return
+    if is_plain_loss:
+        click.echo("Under loss, large transfers leave the fast path, and are slower now.", err=True)
+    else:
         click.echo(
             "Captured or faulted traffic leaves the fast path: large transfers are slower now.", err=True
         )

@@ -41,7 +41,7 @@ class Way(NamedTuple):
     losses: tuple[tuple[Loss, ...], ...] = ()
     """Those of the sending node, then those of the receiving node."""
     mtu: int = 0
-    """With losses: a longer frame has several segments, and takes the switchboard."""
+    """0 unless the link has losses, in either direction. A longer frame has several segments."""
     rewrite: Rewrite | None = None
 
 
@@ -72,7 +72,7 @@ class _Agreement:
             for one in statement.wanted if self._lossy else ():
                 port = statement.ports.get(one.interface)
                 way = port and self._way(node, port.segment, one.mac, one.node)
-                if way and way.losses:
+                if way and way.mtu:  # else it is a pair
                     yield (one.interface, one.mac), way
             for connection in statement.connections:
                 yield from self._translated(node, connection)

@@ -66,7 +66,6 @@ class InspectionService:
         return rpc.OverviewResponse(overview=msgspec.json.encode(self._overview()), faults=faults, now=now)
 
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        self._faults.catch_up()
         status = msgspec.structs.replace(
             self._status.read(), memory_bytes=resident_bytes(), now=self._clock.now()
         )
@@ -80,6 +79,7 @@ class InspectionService:
         return response
 
     async def Drops(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        self._faults.catch_up()
         drops = [*self._status.drops()]
         if overrun := self._overrun():
             drops.append(DropCount(name=OVERRUN, count=overrun))

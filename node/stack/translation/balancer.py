@@ -167,7 +167,8 @@ class Balancer:
     def _count(self, conversation: TrackedConnection) -> None:
         if self.offloads_changed is not None and len(self.offloaded) < OFFLOADED_MAX:
             conversation.packets += 1
-            if conversation.packets == OFFLOAD_AFTER:
+            # A published port has no container as its client, so the kernel never sees its packets.
+            if conversation.packets == OFFLOAD_AFTER and conversation.original.destination[0] in self.virtual:
                 self.offloaded[conversation] = None
                 self.offloads_changed()
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import replace
 
-from shoal.node.chaos.fast_path_policy import NONE, FastPathPolicy, Permission
-from shoal.node.chaos.faults import Injection, Scope
-from shoal.node.chaos.kinds import Delay, Partition, Plane
+from shoal.node.chaos.fast_path_policy import NONE, FastPathPolicy, Losses, Permission
+from shoal.node.chaos.faults import Direction, Injection, Scope
+from shoal.node.chaos.kinds import Delay, Loss, Partition, Plane
+from shoal.node.datapath.drops import Drop
 from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.network import NetworkSpec
 from shoal.simulator.loop import VirtualClock
@@ -138,5 +140,39 @@ def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard(
         isolated = {port.name for port in apart.bridge.ports.values() if port.isolated}
         assert isolated
         assert not isolated & set(policy.permission().ports)
+
+    play(scenario, nodes=3)
+
+
+def test_only_plain_loss_that_nobody_records_is_left_to_the_kernel() -> None:
+    async def scenario(world: World) -> None:
+        policy, (one, two, three), app = await swarm(world)
+        agent = world.agent("node-1")
+        faults, now = agent.faults, agent.deps.clock.now()
+        heard: list[Permission] = []
+        policy.listeners.append(lambda: heard.append(policy.permission()))
+        scope = Scope(("node-2",), Direction.OUTGOING, (Plane.DATA,), networks=("app",))
+        loss = faults.inject(Injection(Loss(0.1), scope, 5.0), now)
+        plain = {(app, two): Losses(1450, ((1, 0.1),), ())}
+        assert (heard[-1].nodes[app], heard[-1].lossy) == ((one, three), plain)
+
+        stop = agent.switchboard.observers.add(lambda *_: None, is_passive=True)
+        assert not heard[-1].lossy
+        stop()
+        for kind, where in (
+            (Loss(0.1, burst=2), scope),
+            (Loss(0.1), replace(scope, ports=(4789,))),
+            (Delay(0.1), scope),
+        ):
+            assert heard[-1].lossy == plain
+            other = faults.inject(Injection(kind, where, 5.0), now)
+            assert not heard[-1].lossy
+            faults.heal([other.id], now)
+
+        policy.count_losses(1, 100, 9)
+        faults.heal([loss.id], now)
+        policy.count_losses(1, 10, 1)  # the kernel's last counts come after the end
+        assert (faults.counts(now)[0].matched, faults.counts(now)[0].hits) == (110, 10)
+        assert agent.counters.dropped(Drop.UNDERLAY_FAULT) == 10
 
     play(scenario, nodes=3)

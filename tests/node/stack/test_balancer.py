@@ -318,3 +318,32 @@ def test_a_packet_shorter_than_its_header_is_a_counted_drop(packet: bytes) -> No
         assert service.counters.drops == {("", Drop.MALFORMED_PACKET): 1}
 
     with_service(scenario)
+
+
+def offloaded() -> tuple[Balancer, BackEnds]:
+    """A balancer with one connection, which has sent enough packets at time 0."""
+    balancer, back_ends = table("10.0.1.5")
+    balancer.offloads_changed = lambda: None
+    for flags in ["S"] + ["A"] * (balancer_module.OFFLOAD_AFTER + 1):
+        assert not balancer.offloaded
+        balancer.translate(packet(TCP(sport=5000, dport=80, flags=flags), CLIENT, SERVICE), 0.0)
+    return balancer, back_ends
+
+
+def test_an_offloaded_connection_expires_900_s_after_its_last_packet_in_the_kernel() -> None:
+    balancer, _ = offloaded()
+    (connection,) = balancer.offloaded
+    balancer.refresh(connection, 3.0, 503.0)
+    assert balancer.offloaded
+    balancer.refresh(connection, float("inf"), 540.0)
+    assert not balancer.offloaded
+    assert (balancer.connections(1399.0), balancer.connections(1400.0)) == ([connection], [])
+
+
+def test_an_offload_ends_with_its_connection_or_its_task() -> None:
+    balancer, _ = offloaded()
+    balancer.translate(packet(TCP(sport=5000, dport=80, flags="FA"), CLIENT, SERVICE), 1.0)
+    assert not balancer.offloaded
+    balancer, back_ends = offloaded()
+    balancer.forget(back_ends, parse_ipv4("10.0.1.5"))
+    assert not balancer.offloaded

@@ -25,6 +25,7 @@ KERNEL_TESTS = (
     "tests/e2e/test_disks.py::test_a_disk_is_slow_full_or_failing",
     "tests/e2e/test_disks.py::test_a_data_folder_behaves_as_a_file_system",
     "tests/e2e/test_direct_traffic.py::test_a_transfer_lives_through_being_watched_cut_and_delayed",
+    "tests/e2e/test_service_traffic.py",
 )
 
 

@@ -1,0 +1,55 @@
+"""Which frames the kernel forwards with loss or NAT: only what both nodes permit."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from shoal.node.edge.fast_path.pairs import Connection, Loss, LossyLink, Peer, Statement, Wanted
+from shoal.node.edge.fast_path.ways import Rewrite, Way, agreed_ways
+from tests.node.edge.fast_path.test_pairs import MAC, ONE, PORT, SAID, TWO
+
+LOSS, OTHER_LOSS = Loss(1, 0.1), Loss(2, 0.2)
+BALANCER = "02:42:0a:00:01:09"
+PEERS = (
+    Peer(MAC[ONE], "10.0.1.7", 5000),
+    Peer(BALANCER, "10.0.1.2", 80),
+    Peer(BALANCER, "10.0.1.9", 32768),
+    Peer(MAC[TWO], "10.0.1.3", 80),
+)
+CLIENT = replace(
+    SAID[ONE], wanted=(Wanted(PORT[ONE], BALANCER, ONE),), connections=(Connection("app", TWO, PEERS),)
+)
+TASK = replace(SAID[TWO], wanted=(Wanted(PORT[TWO], BALANCER, ONE),))
+
+
+def lossy(said: Statement, node: str, outgoing: tuple[Loss, ...], incoming: tuple[Loss, ...]) -> Statement:
+    return replace(said, nodes={"app": ()}, lossy=(LossyLink("app", node, 1450, outgoing, incoming),))
+
+
+def test_a_frame_meets_the_losses_of_its_sender_and_then_of_its_receiver() -> None:
+    said = {ONE: lossy(SAID[ONE], TWO, (LOSS,), ()), TWO: lossy(SAID[TWO], ONE, (), (OTHER_LOSS,))}
+    assert agreed_ways(said) == {
+        (PORT[ONE], MAC[TWO]): Way(PORT[TWO], ((LOSS,), (OTHER_LOSS,)), 1450),
+        (PORT[TWO], MAC[ONE]): Way(PORT[ONE], (), 1450),
+    }
+
+
+def test_loss_leaves_the_kernel_if_the_other_node_has_another_fault() -> None:
+    assert agreed_ways({ONE: lossy(SAID[ONE], TWO, (LOSS,), ()), TWO: replace(SAID[TWO], nodes={})}) == {}
+
+
+def test_a_connection_is_rewritten_as_by_the_balancer() -> None:
+    to_task = Rewrite(MAC[TWO], "10.0.1.9", "10.0.1.3", 32768, 0)
+    to_client = Rewrite(MAC[ONE], "10.0.1.2", "10.0.1.7", 0, 5000)
+    assert agreed_ways({ONE: CLIENT, TWO: TASK}) == {
+        (PORT[ONE], "10.0.1.7", "10.0.1.2", 5000, 80): Way(PORT[TWO], rewrite=to_task),
+        (PORT[TWO], "10.0.1.3", "10.0.1.9", 80, 32768): Way(PORT[ONE], rewrite=to_client),
+    }
+
+
+@pytest.mark.parametrize("node", [ONE, TWO])
+@pytest.mark.parametrize("change", [{"ports": {}}, {"nodes": {}}], ids=["its-port", "the-link"])
+def test_either_node_can_take_a_connection_back(node: str, change: dict[str, object]) -> None:
+    said = {ONE: CLIENT, TWO: TASK}
+    assert agreed_ways(said | {node: replace(said[node], **change)}) == {}
