@@ -156,14 +156,14 @@ class FastPathPolicy:
                 has_parent = port.macvlan is not None or port.ipvlan is not None
                 if port.up and not port.isolated and not has_parent and port.name not in disturbed:
                     ports[port.name] = name, port.mac
-            undisturbed = [self.address]
+            fault_free = [self.address]
             for peer in () if segment.vtep is None else segment.vtep.peers:
                 outgoing, incoming = self._faults_of(segment, peer)
                 if not outgoing and not incoming:
-                    undisturbed.append(peer)
+                    fault_free.append(peer)
                 elif (losses := self._losses(segment, outgoing, incoming)) is not None:
                     lossy[name, peer] = losses
-            nodes[name] = tuple(undisturbed)
+            nodes[name] = tuple(fault_free)
         return Permission(ports, nodes, lossy)
 
     def destination(self, port_name: str, mac: bytes) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import random
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
 
@@ -79,6 +79,13 @@ def _ways(scope: Scope) -> list[tuple[Plane, Direction]]:
     return list(product(planes, both if scope.direction is Direction.BOTH else (scope.direction,)))
 
 
+def _draw_id(rng: random.Random, taken: Container[str]) -> str:
+    while True:
+        identity = "".join(rng.choice(_DIGITS) for _ in range(ID_LENGTH))
+        if identity not in taken:
+            return identity
+
+
 class FaultTable:
     """Holds the faults in force. ``now`` is always in seconds of the node's true Clock."""
 
@@ -111,7 +118,9 @@ class FaultTable:
             raise Unavailable(f"{FAULTS_MAX} faults are in force already: heal some first")
         if injection.id in self._active:
             raise Conflict(f"fault {injection.id} is in force already: heal it first, or choose another id")
-        identity = injection.id or keep(self._rng, numbered(self._rng, "id of a fault"), self._draw_id())
+        identity = injection.id or keep(
+            self._rng, numbered(self._rng, "id of a fault"), _draw_id(self._rng, self._active)
+        )
         fault = Fault(identity, injection.kind, injection.scope, now, now + injection.duration_s)
         self._injected += 1
         self._active[identity] = Impairment(fault, self._injected)
@@ -119,12 +128,6 @@ class FaultTable:
         self.ways.update(_ways(fault.scope))
         self._notify()
         return fault
-
-    def _draw_id(self) -> str:
-        while True:
-            identity = "".join(self._rng.choice(_DIGITS) for _ in range(ID_LENGTH))
-            if identity not in self._active:
-                return identity
 
     def heal(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
         """End faults early, and return the ids of those that were in force; unknown ids are no error."""
