@@ -9,8 +9,8 @@ from __future__ import annotations
 import math
 import random
 from collections import deque
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Container, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import product
 
 from ..errors import Conflict, Unavailable
@@ -79,6 +79,13 @@ def _ways(scope: Scope) -> list[tuple[Plane, Direction]]:
     return list(product(planes, both if scope.direction is Direction.BOTH else (scope.direction,)))
 
 
+def _draw_id(rng: random.Random, taken: Container[str]) -> str:
+    while True:
+        identity = "".join(rng.choice(_DIGITS) for _ in range(ID_LENGTH))
+        if identity not in taken:
+            return identity
+
+
 class FaultTable:
     """Holds the faults in force. ``now`` is always in seconds of the node's true Clock."""
 
@@ -90,6 +97,8 @@ class FaultTable:
         """Called after every injection and healing, so that open watches and clocks can react at once."""
         self.is_bypassed = False
         """Whether the kernel's fast path may still bypass the newest faults (fast_path_policy.py)."""
+        self.catch_up: Callable[[], None] = lambda: None
+        """Fetches the counts of the losses that the kernel applies, which otherwise lag by a second."""
         self.ways: set[tuple[Plane, Direction]] = set()
         """The planes and directions that a fault may apply to. Other frames need not be described."""
         self._active: dict[str, Impairment] = {}
@@ -109,7 +118,9 @@ class FaultTable:
             raise Unavailable(f"{FAULTS_MAX} faults are in force already: heal some first")
         if injection.id in self._active:
             raise Conflict(f"fault {injection.id} is in force already: heal it first, or choose another id")
-        identity = injection.id or keep(self._rng, numbered(self._rng, "id of a fault"), self._draw_id())
+        identity = injection.id or keep(
+            self._rng, numbered(self._rng, "id of a fault"), _draw_id(self._rng, self._active)
+        )
         fault = Fault(identity, injection.kind, injection.scope, now, now + injection.duration_s)
         self._injected += 1
         self._active[identity] = Impairment(fault, self._injected)
@@ -117,12 +128,6 @@ class FaultTable:
         self.ways.update(_ways(fault.scope))
         self._notify()
         return fault
-
-    def _draw_id(self) -> str:
-        while True:
-            identity = "".join(self._rng.choice(_DIGITS) for _ in range(ID_LENGTH))
-            if identity not in self._active:
-                return identity
 
     def heal(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
         """End faults early, and return the ids of those that were in force; unknown ids are no error."""
@@ -142,9 +147,27 @@ class FaultTable:
 
     def counts(self, now: float) -> tuple[FaultCount, ...]:
         """Return the counts of the faults in force and of the last that have ended, oldest first."""
+        self.catch_up()
         self._expire(now)
         in_force = (_count(active, is_over=False) for active in self._active.values())
         return tuple(sorted((*self._ended, *in_force), key=lambda count: count.number))
+
+    def covering(self, traffic: Traffic, now: float) -> Sequence[Impairment]:
+        """Return the faults whose scope covers this traffic, in the order in which they were injected."""
+        self._expire(now)
+        return [active for active in self._active.values() if active.fault.scope.covers(traffic)]
+
+    def add_counts(self, number: int, matched: int, hits: int) -> None:
+        """Add what the kernel has counted for the fault with this sequence number. It may have ended."""
+        for active in self._active.values():
+            if active.number == number:
+                active.matched += matched
+                active.hits += hits
+                return
+        for place, count in enumerate(self._ended):
+            if count.number == number:
+                self._ended[place] = replace(count, matched=count.matched + matched, hits=count.hits + hits)
+                return
 
     # -- applying ---------------------------------------------------------------------------------
 

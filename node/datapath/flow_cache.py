@@ -45,7 +45,7 @@ class FlowCache:
 
     def __init__(self, observers: Observers) -> None:
         self._observers = observers
-        observers.on_add = self.clear
+        observers.listeners.append(self.clear)
         self.outgoing: dict[bytes, Flow] = {}
         self.incoming: dict[bytes, Port] = {}
 

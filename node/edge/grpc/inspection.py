@@ -79,6 +79,7 @@ class InspectionService:
         return response
 
     async def Drops(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        self._faults.catch_up()
         drops = [*self._status.drops()]
         if overrun := self._overrun():
             drops.append(DropCount(name=OVERRUN, count=overrun))
