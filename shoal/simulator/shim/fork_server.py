@@ -1,8 +1,10 @@
 """The fork server: preloads the shim and common modules once, then forks each container's program.
 
-    simulation --"start this", and a socket--> fork server --fork--> the program, which has the socket now
+    fork server --fork--> a child, which waits <--"start this", and a socket-- simulation
+         ^                   |  it becomes the program, in a jail of its own (shoal/linux/jail.py)
+         '--"fork the next"--'
 
-Each program lives in a jail of its own (shoal/linux/jail.py).
+The fork server reads no request itself. So each program starts with the same heap, whatever ran before.
 """
 
 from __future__ import annotations
@@ -11,9 +13,11 @@ import _socket as real
 import array
 import json
 import os
+import posix
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 
 from . import patching  # first: it replaces threads, and ctypes imports threading in newer Pythons
 
@@ -65,13 +69,28 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
             jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
             _skip_small_inodes(f"{folder}/disk")
     _send_handshake(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
-    # Only fork here, so that each program starts with the same heap, whatever ran before.
-    while _wait_for_helper(helper := os.fork()):
-        if helper == 0:
-            os._exit(_start_program(link, template, become))
-    if os.getpid() != 1:  # the exit of PID 1 kills all programs, even a hung one
-        _reap()
-    os._exit(0)
+    serve = partial(_start_program, link, template, become)
+    _fork_child(template, _acknowledge)  # the first round leaves another heap than it has found
+    while _fork_child(template, serve):
+        pass
+    os._exit(0)  # the exit of PID 1 kills all programs, even a hung one
+
+
+def _fork_child(template: jail.Template, run: Callable[[int], None]) -> bool:
+    """Call ``run`` with a pipe in a child. Return True once it writes to the pipe, False if it exits."""
+    reading, writing = posix.pipe()
+    if not jail.fork(template):
+        run(writing)
+        os._exit(0)
+    posix.close(writing)
+    is_acknowledged = bool(posix.read(reading, 1))
+    posix.close(reading)
+    _reap()
+    return is_acknowledged
+
+
+def _acknowledge(pipe: int) -> None:
+    posix.write(pipe, b"1")
 
 
 def _skip_small_inodes(disk: str) -> None:
@@ -102,42 +121,29 @@ def _send_handshake(link: real.socket, **fields: object) -> None:
         os._exit(0)  # the simulation has ended meanwhile
 
 
-def _wait_for_helper(helper: int) -> bool:
-    """Wait for ``helper``, reaping programs meanwhile. Return True if it succeeded, and in the helper."""
-    if helper == 0:
-        return True
-    while True:
-        child, status = os.waitpid(-1, 0)
-        if child == helper:
-            return status == 0
-
-
-def _start_program(link: real.socket, template: jail.Template, become: Callable[..., object]) -> int:
-    """Wait for one request and start its program. Return 0, or 1 if the simulation has closed the socket."""
+def _start_program(
+    link: real.socket, template: jail.Template, become: Callable[..., None], pipe: int
+) -> None:
+    """Wait for one request, and become its program. Return only if the simulation has closed the socket."""
     try:
         request, control_data, _, _ = link.recvmsg(REQUEST_BYTES_MAX, real.CMSG_SPACE(4 * FILES_MAX))
-    except ConnectionResetError:  # it was interrupted before it had read our last message
-        return 1
-    if not request:
-        return 1
+        if not request:
+            return
+        process = array.array("i", [syscalls.pidfd_open(posix.getpid())])
+        link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, process)])
+    except ConnectionError:  # the simulation was interrupted
+        return
+    _acknowledge(pipe)
     connection, errors, *files = array.array("i", control_data[0][2])
-    child = jail.fork(template)
-    if child == 0:
-        os.dup2(errors, 1)
-        description = json.loads(request)
-        given = dict(zip(description.get("numbers", ()), files))  # noqa: B905 - Python 3.9 has no strict
-        os.dup2(given.get(2, errors), 2)
-        jail.enter(template, jail.read(description["jail"]), keep=[connection, *files])
-        if "command" in description:
-            executable.run(description, connection, files)
-        unsent_output.begin(files[0])
-        become(description, connection)
-    process = syscalls.pidfd_open(child)
-    try:
-        link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, array.array("i", [process]))])
-    except ConnectionError:
-        return 1
-    return 0
+    posix.dup2(errors, 1)
+    description = json.loads(request)
+    given = dict(zip(description.get("numbers", ()), files))  # noqa: B905 - Python 3.9 has no strict
+    posix.dup2(given.get(2, errors), 2)
+    jail.enter(template, jail.read(description["jail"]), keep=[connection, *files])
+    if "command" in description:
+        executable.run(description, connection, files)
+    unsent_output.begin(files[0])
+    become(description, connection)
 
 
 def _import(modules: list[str]) -> None:
@@ -150,10 +156,10 @@ def _import(modules: list[str]) -> None:
 
 
 def _reap() -> None:
-    """Wait for the programs that still run."""
+    """Reap the programs that have exited."""
     try:
-        while True:
-            os.waitpid(-1, 0)
+        while posix.waitpid(-1, os.WNOHANG)[0]:
+            pass
     except ChildProcessError:
         pass
 
