@@ -18,13 +18,16 @@ from shoal.maelstrom.programs.choice import Choice
 from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import make_root, remove
-from shoal.simulator.kernel.fork_server import ExecRequest, fork_server
+from shoal.simulator.kernel.fork_server import CompileRequest, ExecRequest, fork_server
 from shoal.simulator.kernel.processes import ChildProcess, JailedProcess
 
 APP = "/app"
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": "/", "LANG": "C.UTF-8"}
 COPY_BYTES_MAX = 128 << 20
 """The largest program folder that is copied for a jail."""
+
+_last_compiled: dict[object, Mapping[str, str]] = {}
+"""The bytecode of the last Python program, by the interpreter and the state of its files."""
 
 
 class Jails:
@@ -77,6 +80,22 @@ class Jails:
                 "counts_addresses": shown is None,
             },
         }
+
+    def bytecode(self) -> Mapping[str, str]:
+        """Return the bytecode of a Python program. It is compiled again only after a change of its files."""
+        files = {self._program, *filter(os.path.isfile, self._program.parent.glob("*.py"))}
+        key = (
+            self._choice.interpreter,
+            self._program,
+            frozenset((one, one.stat().st_ctime_ns) for one in files),
+        )
+        if key not in _last_compiled:
+            start = Start((str(self._program),), "compiler", self.root / ".compiler", "")
+            start.directory.mkdir()
+            request = CompileRequest(program=self.inside(start.command)[0], jail=self.describe(start))
+            _last_compiled.clear()
+            _last_compiled[key] = self.server.compile(request, self.limits.timeout_s)
+        return _last_compiled[key]
 
     def execute(
         self, start: Start, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]

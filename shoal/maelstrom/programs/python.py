@@ -30,6 +30,7 @@ class PythonLauncher:
         self._jails = jails
         self._inodes: defaultdict[str, Inodes] = defaultdict(Inodes)
         """An inode counter per node: a shared one would be a covert channel between nodes."""
+        self._bytecode = jails.bytecode()
 
     async def start(self, start: Start, output: Output) -> Program:
         """Start a program. ``start.command[0]`` is its Python file."""
@@ -44,6 +45,7 @@ class PythonLauncher:
             now=clock.now(),
             wall=clock.wall(),
             is_stepped=start.is_stepped,
+            bytecode=self._bytecode,
         )
         running = jails.server.start(description, jails.limits.timeout_s)
         return VirtualPython(clock, start, output, running, self._inodes[start.name])

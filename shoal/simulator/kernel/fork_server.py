@@ -36,6 +36,8 @@ PRELOADED = (
     "typing",
     "pathlib",
     "concurrent.futures.thread",
+    "urllib.request",
+    "http.server",
 )
 """Modules that the fork server imports once, so that programs get them at no cost."""
 
@@ -61,6 +63,16 @@ class PythonRequest(msgspec.Struct, frozen=True, kw_only=True):
     disk_error: int = 0
     is_stepped: bool = False
     """Whether it makes the call Step after each line of stdout and each rename."""
+    bytecode: Mapping[str, str] = {}
+    """The result of ``ForkServer.compile`` for this program."""
+
+
+class CompileRequest(msgspec.Struct, frozen=True, kw_only=True):
+    """A request to compile a Python program in a jail, without running it (../shim/bytecode.py)."""
+
+    program: str
+    """The absolute path of its file inside the jail."""
+    jail: Mapping[str, object]
 
 
 class ExecRequest(msgspec.Struct, frozen=True, kw_only=True):
@@ -153,13 +165,17 @@ class ForkServer:
         """The jail features that this machine forbids, with reasons (shoal/linux/jail.py)."""
         self.hidden: Sequence[str] = started.hidden
         """Paths at which programs see files of this machine."""
+        self._link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
         self._view = f"/proc/{started.pid}/root" if "files" not in self.missing else ""
         """The path prefix under which this process sees the fork server's root directory."""
         self.disk = Path(f"{self._view}{self._folder}/disk")
         """The size-limited tmpfs for the files of all programs. It lives as long as the fork server."""
 
     def start(
-        self, description: PythonRequest | ExecRequest, timeout_s: float, files: Sequence[int] = ()
+        self,
+        description: PythonRequest | ExecRequest | CompileRequest,
+        timeout_s: float,
+        files: Sequence[int] = (),
     ) -> ProgramProcess:
         """Start a program. Its connection has a timeout of ``timeout_s`` seconds. Raises Failed.
 
@@ -197,6 +213,16 @@ class ForkServer:
         finally:
             theirs.close()
             os.close(its_errors)
+
+    def compile(self, request: CompileRequest, timeout_s: float) -> Mapping[str, str]:
+        """Return a program's bytecode; none if the compiler crashes or hangs. Raises Failed."""
+        compiler = self.start(request, timeout_s)
+        try:
+            return msgspec.json.decode(compiler.connection.recv(BUFFER_BYTES), type=dict[str, str])
+        except (BlockingIOError, ConnectionError, msgspec.DecodeError):
+            return {}  # each run then compiles the program itself, and shows what goes wrong
+        finally:
+            compiler.end()
 
     def new_folder(self) -> Path:
         """Create an empty directory on ``disk`` that programs can traverse, but not list."""

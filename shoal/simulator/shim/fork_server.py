@@ -23,7 +23,7 @@ from . import patching  # first: it replaces threads, and ctypes imports threadi
 
 # isort: split
 from ...linux import jail, syscalls
-from . import executable, futures, threads, unsent_output
+from . import bytecode, executable, futures, preloading, threads, unsent_output
 
 CONTROL = 200
 """The descriptor of the socket to the simulation."""
@@ -51,7 +51,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     import site
 
     site.main()
-    _import(["asyncio", "concurrent.futures", "http.client", "logging", "queue", *preloaded])
+    preloading.install(preloaded)
     futures.install()
     unsent_output.install()
     import gc
@@ -142,17 +142,10 @@ def _start_program(
     jail.enter(template, jail.read(description["jail"]), keep=[connection, *files])
     if "command" in description:
         executable.run(description, connection, files)
+    if "program" in description:
+        bytecode.compile_all(description["program"], connection)
     unsent_output.begin(files[0])
     become(description, connection)
-
-
-def _import(modules: list[str]) -> None:
-    """Preload modules. A missing one is skipped: a program that needs it gets the error itself."""
-    for name in modules:
-        try:
-            __import__(name)
-        except ImportError:
-            continue
 
 
 def _reap() -> None:

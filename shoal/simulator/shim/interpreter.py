@@ -16,10 +16,12 @@ import types
 from typing import Any
 
 from . import (
+    bytecode,
     file_locks,
     file_times,
     full_disk,
     names,
+    preloading,
     processes,
     randomness,
     signals,
@@ -38,7 +40,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     """Run the program to completion and report its exit code. Does not return.
 
     ``description`` has: arguments (after "python"), environment, directory, hostname, seed, now, wall, jail,
-    is_terminal, is_stepped, disk_error.
+    is_terminal, is_stepped, disk_error, bytecode.
     """
     processes.begin()
     Clock.now, Clock.wall = description["now"], description["wall"]
@@ -57,6 +59,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     faulthandler.enable(file=2)
     signals.begin()
     full_disk.change(description["disk_error"])
+    bytecode.begin(description["bytecode"])
     code = _run(description["arguments"])
     code = _finish() or code
     simulation.end(code)
@@ -134,33 +137,36 @@ def _start(arguments: list[str]) -> None:
     kind = rest.pop(0) if rest else "-"
     if kind == "-m":
         sys.argv = rest
-        sys.path.insert(0, os.getcwd())
+        preloading.search_first(os.getcwd())
         runpy._run_module_as_main(rest[0])  # type: ignore[attr-defined]
         return
     main = types.ModuleType("__main__")
     sys.modules["__main__"] = main
+    code: str | bytes | types.CodeType
     if kind == "-c":
         sys.argv = ["-c", *rest[1:]]
-        sys.path.insert(0, "")
+        preloading.search_first("")
         code, name = rest[0], "<string>"
     elif kind == "-":
         sys.argv = ["-", *rest]
-        sys.path.insert(0, "")
+        preloading.search_first("")
         if sys.stdin.isatty():
             code_module.interact(f"Python {sys.version}", local=main.__dict__, exitmsg="")
             return
         code, name = sys.stdin.read(), "<stdin>"
     elif os.path.isdir(kind):
         sys.argv = [kind, *rest]
-        sys.path.insert(0, kind)
+        preloading.search_first(kind)
         runpy._run_module_as_main("__main__", alter_argv=False)  # type: ignore[attr-defined]
         return
     else:
         sys.argv = [kind, *rest]
-        sys.path.insert(0, os.path.dirname(os.path.abspath(kind)))
+        preloading.search_first(os.path.dirname(os.path.abspath(kind)))
         main.__file__, name = os.path.abspath(kind), kind
-        code = _source(kind)
-    exec(compile(code, name, "exec"), main.__dict__)
+        code = bytecode.of_main(kind) or _source(kind)
+    if not isinstance(code, types.CodeType):
+        code = compile(code, name, "exec", dont_inherit=True)
+    exec(code, main.__dict__)
 
 
 def _source(path: str) -> Any:

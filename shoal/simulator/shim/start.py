@@ -23,10 +23,25 @@ def _disable_aslr() -> None:
         return
     import ctypes
 
+    _write_bytecode()
     os.environ[REEXECUTED] = "1"
     if ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE) >= 0:
         os.execv(sys.executable, [sys.executable, "-S", "-s", *sys.argv])  # noqa: S606 - it is this very program
     del os.environ[REEXECUTED]
+
+
+def _write_bytecode() -> None:
+    """Fill the __pycache__ of the shim, which nothing else imports, if its directory is writable.
+
+    This comes before the exec, because a process that compiles gets other addresses than one that loads.
+    """
+    from importlib.machinery import SourceFileLoader
+
+    sys.dont_write_bytecode = False
+    for folder in (sys.path[0], os.path.join(sys.path[0], "..", "..", "linux")):
+        for name in os.listdir(folder) if os.access(folder, os.W_OK) else ():
+            if name.endswith(".py"):
+                SourceFileLoader(name, os.path.join(folder, name)).get_code(name)
 
 
 if __name__ == "__main__":

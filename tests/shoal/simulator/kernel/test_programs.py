@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import shoal
-from tests.shoal.simulator.kernel.conftest import Computers, Play
+from tests.shoal.simulator.kernel.conftest import Computers, Play, printed
 
 SERVER = """
     import socketserver
@@ -106,3 +106,14 @@ def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
 
 def test_what_c_code_prints_is_in_the_log_at_the_end(box: shoal.Container) -> None:
     assert box.execute("python", "-c", "import ctypes; ctypes.CDLL(None).write(2, b'in C', 4)").text == "in C"
+
+
+def test_a_file_of_the_program_shadows_a_preloaded_module(box: shoal.Container) -> None:
+    printed(box, "open('/html.py', 'w').write('WORD = 7')")
+    assert printed(box, "import html; print(html.WORD)") == "7"
+
+
+def test_annotations_are_evaluated(box: shoal.Container) -> None:
+    assert (
+        printed(box, "def double(number: int): ...\nprint(double.__annotations__['number'] is int)") == "True"
+    )

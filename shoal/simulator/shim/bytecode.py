@@ -1,0 +1,67 @@
+"""Compiles a program once for all its runs. Its folder is read-only, so Python cannot write __pycache__.
+
+    a jail that runs nothing: `compile_all` --> the simulation --> each run of the program: `begin`
+
+The files are checked hash-based pycs (PEP 552): Python ignores one that does not match its source.
+"""
+
+from __future__ import annotations
+
+import binascii
+import json
+import marshal
+import os
+import posix
+import warnings
+from importlib.machinery import SourceFileLoader
+from importlib.util import MAGIC_NUMBER, cache_from_source, source_hash
+from types import CodeType
+from typing import NoReturn
+
+from .simulation import encoded
+
+BYTES_MAX = 1 << 17
+"""The limit on the bytecode of one program. Each run compiles the files that do not fit."""
+CHECKED_HASH = b"\3\0\0\0"
+
+_pycs: dict[str, str] = {}
+"""The contents in base64, by the path at which Python looks for them."""
+
+
+def compile_all(program: str, connection: int) -> NoReturn:
+    """Send the pycs of a program, and of the files beside it that it names at its top level. Then exit."""
+    warnings.simplefilter("error")
+    folder, paths, size = os.path.dirname(program), [program], 0
+    for path in paths:
+        try:
+            with open(path, "rb") as file:
+                source = file.read(BYTES_MAX + 1)
+            code = compile(source, path, "exec", dont_inherit=True)
+            pyc = MAGIC_NUMBER + CHECKED_HASH + source_hash(source) + marshal.dumps(code)
+        except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
+            continue  # each run compiles it, and shows the error or the warning
+        if (size := size + len(path) + len(pyc)) > BYTES_MAX:
+            break
+        _pycs[cache_from_source(path)] = encoded(pyc)
+        named = (f"{folder}/{name}.py" for name in code.co_names)
+        paths += [other for other in named if other not in paths and os.path.isfile(other)]
+    posix.write(connection, json.dumps(_pycs).encode())
+    posix._exit(0)
+
+
+def begin(pycs: dict[str, str]) -> None:
+    """Let imports find these results of `compile_all`."""
+    read = SourceFileLoader.get_data
+
+    def get_data(loader: SourceFileLoader, path: str) -> bytes:
+        return binascii.a2b_base64(pycs[path]) if path in pycs else read(loader, path)
+
+    _pycs.update(pycs)
+    SourceFileLoader.get_data = get_data  # type: ignore[assignment,method-assign]
+
+
+def of_main(path: str) -> CodeType | None:
+    """Return the code of the program's own file, if it has a pyc."""
+    return (
+        SourceFileLoader("__main__", path).get_code("__main__") if cache_from_source(path) in _pycs else None
+    )

@@ -1,0 +1,40 @@
+"""Imports modules in the fork server, so that programs get them at no cost."""
+
+from __future__ import annotations
+
+import posix
+import sys
+from collections.abc import Sequence
+
+NEEDED = ("asyncio", "concurrent.futures", "http.client", "logging", "queue")
+
+_optional: list[str] = []
+"""The public top-level modules that are imported only to save time."""
+
+
+def install(modules: Sequence[str]) -> None:
+    """Import NEEDED and these. A missing one is skipped: a program that needs it gets the error itself."""
+    _import(NEEDED)
+    before = set(sys.modules)
+    _import(modules)
+    _optional.extend(
+        name for name in sys.modules if name not in before and name[0] != "_" and "." not in name
+    )
+
+
+def _import(modules: Sequence[str]) -> None:
+    for name in modules:
+        try:
+            __import__(name)
+        except ImportError:
+            continue
+
+
+def search_first(folder: str) -> None:
+    """Put a program's folder on sys.path. Forget the preloaded modules that its files shadow."""
+    sys.path.insert(0, folder)
+    for name in _optional:  # a listing would let unrelated files move the addresses of objects
+        path = f"{folder or '.'}/{name}"
+        if posix.access(f"{path}.py", posix.F_OK) or posix.access(f"{path}/__init__.py", posix.F_OK):
+            for module in [module for module in sys.modules if module.partition(".")[0] == name]:
+                del sys.modules[module]

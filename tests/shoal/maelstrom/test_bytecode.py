@@ -1,0 +1,50 @@
+"""A Python program is compiled once for all its nodes, and behaves as if each had compiled it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from shoal.maelstrom.settings import Limits
+from tests.shoal.maelstrom.runs import run
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
+
+MAIN = """
+import sys
+sys.addaudithook(lambda event, _: event == "compile" and print("compiles", file=sys.stderr))
+import helper
+sys.exit(helper.WORD)
+"""
+
+
+def errors(folder: Path, helper: str, jail: Limits | None = None) -> str:
+    """Run MAIN beside this helper.py, and return the end of its standard error."""
+    (folder / "main.py").write_text(MAIN)
+    (folder / "helper.py").write_text(helper)
+    (mistake,) = run("echo", str(folder / "main.py"), nodes=1, jail=jail).mistakes
+    return mistake.sentence.partition("standard error:")[2].strip()
+
+
+@pytest.mark.parametrize("jail", [None, Limits()], ids=["trusted", "untrusted"])
+def test_no_node_compiles_also_after_an_edit(tmp_path: Path, jail: Limits | None) -> None:
+    assert errors(tmp_path, "WORD = 'one'", jail) == "one"
+    assert errors(tmp_path, "WORD = 'two'", jail) == "two"
+    assert not (tmp_path / "__pycache__").exists()
+
+
+@pytest.mark.parametrize(
+    ("helper", "shown"),
+    [
+        ("WORD = (", "SyntaxError: '(' was never closed"),
+        ("WORD = 'one' is 'two'", "SyntaxWarning"),
+        ("\nWORD = 1 / 0", 'File "/app/helper.py", line 2'),
+    ],
+)
+def test_errors_and_warnings_are_shown(tmp_path: Path, helper: str, shown: str) -> None:
+    assert shown in errors(tmp_path, helper)
+
+
+def test_a_file_beyond_the_limit_is_compiled_by_the_node(tmp_path: Path) -> None:
+    assert errors(tmp_path, f"LONG = '{'x' * 300_000}'\nWORD = 'one'").split() == ["compiles", "one"]
