@@ -28,7 +28,8 @@ class Pipe:
         self._ended = False
         self._ended_once = False
         self._abandoned = False
-        self._changed = asyncio.Event()
+        self._changed: asyncio.Event | None = None
+        """Set by the next change; None if no task waits for one."""
         self._since_turn = 0
 
     def feed(self, data: bytes) -> None:
@@ -88,10 +89,13 @@ class Pipe:
         return self._ended or self._ended_once
 
     def _wake(self) -> None:
-        changed, self._changed = self._changed, asyncio.Event()
-        changed.set()
+        if self._changed is not None:
+            self._changed.set()
+            self._changed = None
 
     async def _wait(self) -> None:
+        if self._changed is None:
+            self._changed = asyncio.Event()
         await self._changed.wait()
 
 

@@ -195,8 +195,14 @@ def _wake(future: asyncio.Future[None]) -> None:
 
 def run(main: Coroutine[Any, Any, Result]) -> Result:
     """Run a coroutine to its end in a new loop on virtual time. Raises Deadlock."""
+    results: list[Result] = []
+
+    async def keep_result() -> None:
+        results.append(await main)  # Runner would compute the repr of a large result twice, for SIGINT
+
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
-        return runner.run(main)
+        runner.run(keep_result())
+    return results[0]
 
 
 class VirtualClock:

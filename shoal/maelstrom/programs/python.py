@@ -62,14 +62,13 @@ class VirtualPython:
         self._userland = Userland(
             Sandbox(start.name, clock, rng, Counters()), clock, rng, start.name, Files()
         )
-        self._stdin = Pipe()
         lines = Lines(output.take_line, self._break_off)
         process = Process(
             userland=self._userland,
             arguments=start.command,
             environment={},
             working_directory="/",
-            stdin=self._stdin,
+            stdin=Pipe(),  # unused: `give` saves the detour through a task
             stdout=Writer(lines.feed),
             stderr=Writer(output.take_errors),
             tty=False,
@@ -77,12 +76,13 @@ class VirtualPython:
             signals=Handlers(),
         )
         guest = Guest(process, running, inodes, _goes_on=output.goes_on)
+        self._stdin = guest.stdin
         self._is_over = False
         self._task = process.start(guest.run)
         self._task.add_done_callback(self._ended)
 
     def give(self, line: bytes) -> None:
-        self._stdin.feed(line)
+        self._stdin.put(line)
 
     async def pause(self) -> None:
         self._userland.pause_switch.freeze()

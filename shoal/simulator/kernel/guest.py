@@ -17,6 +17,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from shoal.node.interfaces import Timer
 from shoal.node.programs.files import Files
 from shoal.node.programs.process import Process
 from shoal.node.programs.resolve import NoAddress, addresses_of, name_of
@@ -59,6 +60,10 @@ class Guest:
         self._channels = ChannelTable(self._wake)
         self._signals: list[int] = []
         self._waiting: asyncio.Future[None] | None = None
+        self._timer: Timer | None = None
+        self._until: float | None = None
+        """When ``_timer`` is due."""
+        self.stdin = self._channels.add(0, StdinChannel(self._channels.changes(0)))
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
         self._streams = GuestOutput(self._process, self._running)
@@ -81,13 +86,13 @@ class Guest:
     async def run(self) -> int:
         """Run the program until it exits, and return its exit code."""
         self._loop = asyncio.get_running_loop()  # once: each call makes the system call getpid
-        received = self._channels.add(0, StdinChannel(self._channels.changes(0)))
-        self._start(lambda: self._read_input(received))
+        self._start(lambda: self._read_input(self.stdin))
         try:
             return await self._serve()
         finally:
             for task in self._tasks:
                 task.cancel()
+            self._set_timer(None)
             self._running.end()
             self._channels.close()
 
@@ -98,7 +103,7 @@ class Guest:
 
     async def _serve(self) -> int:
         """Respond to the program's messages until it exits. Return its exit code."""
-        connection = self._running.connection
+        connection, clock = self._running.connection, self._process.clock
         buffer = bytearray(MESSAGE_BYTES_MAX + 1)
         view = memoryview(buffer)
         while True:
@@ -137,18 +142,17 @@ class Guest:
             else:
                 if type(call) is calls.Synced and (delay_s := self._disk_fault().delay_s):
                     self._disk_fault().count(is_delay=True)
-                    await self._process.clock.sleep(delay_s)
+                    await clock.sleep(delay_s)
                 number, result = self._answer(call)
-            now = self._process.clock.now()
+            now = clock.now()
             if reason := self._livelock_reason(now):
                 return self._fail(reason)
             signals, self._signals = self._signals, []
-            wall = self._process.clock.wall()
             answer: Any = (
                 number,
                 result,
                 now,
-                wall,
+                clock.wall(),
                 self._channels.events(),
                 signals,
                 self._disk_fault().error,
@@ -190,14 +194,20 @@ class Guest:
         """Wait for a channel event or a signal, or until this time on the host's clock."""
         if self._signals or self._channels.has_events:
             return
+        if until != self._until:  # after an event, a program mostly waits for the same time again
+            self._set_timer(until)
         self._waiting = self._loop.create_future()
-        timer = None if until is None else self._process.clock.call_at(until, self._wake)
-        try:
-            await self._waiting
-        finally:
-            self._waiting = None
-            if timer is not None:
-                timer.cancel()
+        await self._waiting
+
+    def _set_timer(self, until: float | None) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._until = until
+        self._timer = None if until is None else self._process.clock.call_at(until, self._time_is_up)
+
+    def _time_is_up(self) -> None:
+        self._timer = self._until = None
+        self._wake()
 
     def _wake(self) -> None:
         if self._waiting is not None and not self._waiting.done():

@@ -28,6 +28,8 @@ from .threads import count_poll
 WRITING = os.O_WRONLY | os.O_RDWR
 WATCHED_MAX = 4096
 CHANGE_TIMES_MAX = 65_536
+SHIM_FDS = 4
+"""The real descriptors of a program without open files: 0, 1, 2 and the connection."""
 
 _real_ns = time.time_ns
 _FIRST_REAL_NS = _real_ns() - NANOSECONDS
@@ -144,6 +146,8 @@ def _settle_names() -> None:
 def _open_for_writing() -> dict[str, None]:
     """Return the present paths of the files that are open for writing."""
     try:
+        if posix.stat("/proc/self/fd").st_size == SHIM_FDS:  # since Linux 6.2; the listing is slow
+            return {}
         fds = posix.listdir("/proc/self/fd")
     except OSError:  # there is no /proc, or no free descriptor
         return dict.fromkeys(list(Watched.written)[-WATCHED_MAX // 16 :])

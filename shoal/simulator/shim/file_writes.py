@@ -93,15 +93,13 @@ class Unbuffered(io.FileIO):
 
 def _wrap_methods(raw: Any) -> None:
     """Give ``raw`` the methods of Unbuffered. Their reference is weak, so GC can close the file."""
-    weak, same = ref(raw), Unbuffered(raw.fileno(), "w", closefd=False)
+    weak, fd = ref(raw), raw.fileno()
 
-    def call(method: Callable[..., Any], *arguments: Any) -> Any:
-        if (file := weak()) is not None and file.closed:
-            raise ValueError("I/O operation on closed file")
-        return method(*arguments)
+    def file() -> Any:
+        return weak() or _FileIO(fd, "w", closefd=False)  # GC clears the reference before the last flush
 
-    raw.write = lambda data: call(same.write, data)  # the buffered layer looks up these attributes
-    raw.truncate = lambda size=None: call(same.truncate, size)
+    raw.write = lambda data: Unbuffered.write(file(), data)  # the buffered layer looks up these attributes
+    raw.truncate = lambda size=None: Unbuffered.truncate(file(), size)
 
 
 def install() -> None:

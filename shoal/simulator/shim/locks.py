@@ -1,4 +1,4 @@
-"""Replaces the locks of _thread. Acquiring one sometimes switches threads, as the seeded rng decides.
+"""Replaces the locks of _thread, and SimpleQueue. They sometimes switch threads, as the seeded rng decides.
 
 This exposes code that relies on a particular thread order.
 """
@@ -6,6 +6,9 @@ This exposes code that relies on a particular thread order.
 from __future__ import annotations
 
 import _thread
+import sys
+from collections import deque
+from types import GenericAlias
 from typing import Any
 
 from .simulation import Clock
@@ -42,13 +45,12 @@ class Lock:
                 raise OverflowError("timeout value is too large")
         if Threads.waiting:
             count_poll()
-        if self._is_held:
-            if not blocking:
-                return False
-            if not wait_for(None if timeout < 0 else Clock.now + timeout, self._is_free):
-                return False
-        elif Threads.waiting and blocking and Threads.rng.random() < PREEMPT_PROBABILITY:
-            wait_for(None, self._is_free)
+            if blocking and not self._is_held and Threads.rng.random() < PREEMPT_PROBABILITY:
+                wait_for(None, self._is_free)
+        if self._is_held and not (
+            blocking and wait_for(None if timeout < 0 else Clock.now + timeout, self._is_free)
+        ):
+            return False
         self._is_held = True
         return True
 
@@ -61,15 +63,13 @@ class Lock:
         count_thread_poll()
         return self._is_held
 
-    def __enter__(self) -> bool:
-        return self.acquire()
-
     def __exit__(self, *_: object) -> None:
         self.release()
 
     def _at_fork_reinit(self) -> None:
         self._is_held = False
 
+    __enter__ = acquire
     acquire_lock, release_lock, locked_lock = acquire, release, locked
 
 
@@ -99,13 +99,12 @@ class RLock:
         self._count -= 1
         if not self._count:
             self._owner = None
-            self._lock.release()
+            self._lock._is_held = False
 
     def locked(self) -> bool:
         return self._lock.locked()
 
-    def __enter__(self) -> bool:
-        return self.acquire()
+    __enter__ = acquire
 
     def __exit__(self, *_: object) -> None:
         self.release()
@@ -138,12 +137,52 @@ def _set_sentinel() -> Lock:
     return lock
 
 
-def _polled(method: Any) -> Any:
-    def ask(self: Any) -> Any:
-        count_thread_poll()
-        return method(self)
+class SimpleQueue:
+    """Replaces queue.SimpleQueue. The one in C would block the process, and the one in Python is slow.
 
-    return ask
+    Each executor passes its work through one. Like a lock, it sometimes switches threads.
+    """
+
+    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+
+    def __init__(self) -> None:
+        self._items: deque[Any] = deque()
+
+    def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
+        _preempt()
+        self._items.append(item)
+
+    def get(self, block: bool = True, timeout: float | None = None) -> Any:
+        if block and timeout is not None and timeout < 0:
+            raise ValueError("'timeout' must be a non-negative number")
+        _preempt()
+        if block and not self._items:
+            wait_for(None if timeout is None else Clock.now + timeout, self._items.__len__)
+        if not self._items:
+            raise sys.modules["queue"].Empty
+        return self._items.popleft()
+
+    def put_nowait(self, item: Any) -> None:
+        self.put(item)
+
+    def get_nowait(self) -> Any:
+        return self.get(block=False)
+
+    def empty(self) -> bool:
+        return not self.qsize()
+
+    def qsize(self) -> int:
+        count_thread_poll()
+        return len(self._items)
+
+
+def _preempt() -> None:
+    """Count a poll, and sometimes yield to other threads."""
+    if Threads.waiting:
+        count_poll()
+        # A finalizer may put an item while its thread waits.
+        if Threads.rng.random() < PREEMPT_PROBABILITY and Threads.current not in Threads.waiting:
+            wait_for(Clock.now)
 
 
 def install() -> None:
@@ -157,13 +196,15 @@ def install() -> None:
 
 
 def install_polls() -> None:
-    """Count Event.is_set and SimpleQueue.empty/qsize as polls: they take no lock, so a loop would hang."""
+    """Replace SimpleQueue, and count Event.is_set as a poll: it takes no lock, so a loop would hang."""
     import queue
     import threading
 
-    for kind, name in (
-        (threading.Event, "is_set"),
-        (queue.SimpleQueue, "empty"),
-        (queue.SimpleQueue, "qsize"),
-    ):
-        setattr(kind, name, _polled(getattr(kind, name)))
+    is_set = threading.Event.is_set
+
+    def poll(event: threading.Event) -> bool:
+        count_thread_poll()
+        return is_set(event)
+
+    threading.Event.is_set = poll  # type: ignore[method-assign,assignment]
+    queue.SimpleQueue = SimpleQueue  # type: ignore[misc,assignment]

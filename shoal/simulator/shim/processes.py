@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import _posixsubprocess
 import os
+from contextlib import suppress
 from typing import Any
 
 from . import simulation
@@ -36,6 +37,8 @@ def install() -> None:
 
 def begin() -> None:
     """Patch the fork, exec, exit and PID functions of os, once this process has become a program."""
+    with suppress(OSError):  # it only saves time: a woken thread would preempt the one that holds the GIL
+        os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     for name in SPAWN_FUNCTIONS:
         setattr(os, name, _refuse_to_start)
     os._exit = _exit  # type: ignore[assignment]

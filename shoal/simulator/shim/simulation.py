@@ -55,17 +55,20 @@ class ChannelState:
         queue_call(f'["taken",{self.number}]')
 
 
-class Clock:
+class _Clock:
     """The virtual time of the container's host, in seconds, as of the last response."""
 
-    now = 0.0
-    """Monotonic time since the start of the simulation."""
-    wall = 0.0
-    """Wall-clock time since the epoch."""
-    alarm: float | None = None
-    """When SIGALRM is due, on the monotonic clock."""
+    def __init__(self) -> None:
+        self.now = 0.0
+        """Monotonic time since the start of the simulation."""
+        self.wall = 0.0
+        """Wall-clock time since the epoch."""
+        self.alarm: float | None = None
+        """When SIGALRM is due, on the monotonic clock."""
 
 
+Clock = _Clock()
+"""An instance, because each write to an attribute of a class makes Python drop its caches for that class."""
 connection = -1
 """The descriptor of the socket to the simulation; below 0 while no program runs."""
 channels: dict[int, ChannelState] = {}

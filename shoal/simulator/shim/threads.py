@@ -58,20 +58,25 @@ class Thread:
         """Whether the thread is inside a callback from a C library."""
 
 
-class Threads:
+class _Threads:
     """The global state of the thread scheduler."""
 
-    main = current = Thread()
-    waiting: dict[Thread, None] = {}  # noqa: RUF012 - one program, one table
-    polled: set[object] = set()  # noqa: RUF012
-    """The files that must be polled, because another process can make them ready."""
-    rng = _random.Random(0)
-    busy_polls = 0
-    ticks = 0
-    """How many ticks of TICK_S have passed in busy waits."""
-    ended: Callable[[], object] | None = None
-    """If the previous thread has finished, a function that waits until its real thread has exited."""
-    handle_signals: Callable[[], None] = staticmethod(lambda: None)
+    def __init__(self) -> None:
+        self.main = self.current = Thread()
+        self.waiting: dict[Thread, None] = {}
+        self.polled: set[object] = set()
+        """The files that must be polled, because another process can make them ready."""
+        self.rng = _random.Random(0)
+        self.busy_polls = 0
+        self.ticks = 0
+        """How many ticks of TICK_S have passed in busy waits."""
+        self.ended: Callable[[], object] | None = None
+        """If the previous thread has finished, a function that waits until its real thread has exited."""
+        self.handle_signals: Callable[[], None] = lambda: None
+
+
+Threads = _Threads()
+"""An instance, for the same reason as Clock."""
 
 
 def wait_for(until: float | None = None, condition: Callable[[], Any] | None = None) -> Any:
@@ -162,10 +167,13 @@ def _next() -> Thread:
             simulation.signals.append(14)
             Clock.alarm = until = None
         for thread in Threads.waiting:
-            thread.value = thread.condition() if thread.condition is not None else None
-            due = thread.until
-            has_signal = simulation.signals and thread is Threads.main and not thread.is_in_c
-            if thread.value or has_signal or (due is not None and due <= now):
+            condition, due = thread.condition, thread.until
+            thread.value = value = None if condition is None else condition()
+            if (
+                value
+                or (due is not None and due <= now)
+                or (simulation.signals and thread is Threads.main and not thread.is_in_c)
+            ):
                 runnable.append(thread)
             elif due is not None and (until is None or due < until):
                 until = due
@@ -301,4 +309,4 @@ def install() -> None:
         }
     for name, value in replaced.items():
         setattr(_thread, name, value)
-    sys.modules["_queue"] = None  # type: ignore[assignment]  # its SimpleQueue blocks in C; queue has another one
+    sys.modules["_queue"] = None  # type: ignore[assignment]  # its SimpleQueue blocks in C (locks.py)

@@ -183,3 +183,19 @@ def test_the_thread_that_never_waits_is_named(box: shoal.Container, monkeypatch:
     monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 0.5)
     program = "import threading\nthreading.Timer(1, print).start()\nwhile True: pass"
     assert "it is in <module>, <string> line 3" in box.execute("python", "-c", program).text
+
+
+def test_a_simple_queue_waits_on_virtual_time(box: shoal.Container) -> None:
+    program = """
+        import queue, threading, time
+        items, begun = queue.SimpleQueue(), time.monotonic()
+        for number in (1, 2):
+            threading.Timer(5 * number, items.put, [number]).start()
+        for get in (items.get_nowait, lambda: items.get(timeout=2), lambda: items.get(timeout=9), items.get):
+            try:
+                print(get(), end=" ")
+            except queue.Empty:
+                print("empty", end=" ")
+            print(round(time.monotonic() - begun))
+    """
+    assert printed(box, program).splitlines() == ["empty 0", "empty 2", "1 5", "2 10"]
