@@ -15,6 +15,8 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Protocol
 
+import msgspec
+
 OPERATIONS_MAX = 128
 """Compares or operations in one transaction (etcd's own default limit)."""
 
@@ -22,8 +24,7 @@ VALUE_BYTES_MAX = 1_048_576
 """Bytes of all values of one transaction together: below etcd's request limit of 1.5 MiB."""
 
 
-@dataclass(frozen=True, slots=True)
-class KeyValue:
+class KeyValue(msgspec.Struct, frozen=True, gc=False):
     """Holds one stored key. ``modified`` is the revision of its last put; ``lease`` is 0 if it has none."""
 
     key: str
@@ -33,8 +34,7 @@ class KeyValue:
     lease: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Compare:
+class Compare(msgspec.Struct, frozen=True, gc=False):
     """Requires that the key was last modified at this revision; 0: that it does not exist."""
 
     key: str
@@ -46,8 +46,7 @@ def absent(key: str) -> Compare:
     return Compare(key, 0)
 
 
-@dataclass(frozen=True, slots=True)
-class Put:
+class Put(msgspec.Struct, frozen=True, gc=False):
     """Sets a key. With a lease, the key is deleted when the lease ends."""
 
     key: str
@@ -55,8 +54,7 @@ class Put:
     lease: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Delete:
+class Delete(msgspec.Struct, frozen=True, gc=False):
     """Deletes a key. If the key does not exist, this is no error and makes no event."""
 
     key: str
@@ -106,8 +104,7 @@ class Listing:
     items: tuple[KeyValue, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Event:
+class Event(msgspec.Struct, frozen=True, gc=False):
     """Describes one change of one key. ``item`` is None for a deletion."""
 
     key: str

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import random
 from dataclasses import dataclass
+from functools import cached_property
 
 from ..dns.resolver import Resolver, ZoneLink
 from ..dns.zone import Zone
@@ -17,7 +18,7 @@ from .name_server import NameServer
 EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Attachment:
     """A sandbox's connection to one network: its endpoint, the user's settings for it, and the DNS zone."""
 
@@ -31,7 +32,7 @@ class Attachment:
     on_link: bool = False
     """Whether its default routes need no gateway."""
 
-    @property
+    @cached_property
     def routed_families(self) -> tuple[Family, ...]:
         """The address families for which it offers a default route."""
         own = self.endpoint

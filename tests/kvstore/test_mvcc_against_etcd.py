@@ -140,7 +140,7 @@ class Play:
 
     def translated(self, item: KeyValue) -> KeyValue:
         """Our item with their lease."""
-        return replace(item, lease=self.theirs[item.lease])
+        return KeyValue(item.key, item.value, item.created, item.modified, self.theirs[item.lease])
 
     async def look_back(self, prefix: str, revision: int) -> None:
         """What a watch sees from there, up to a last put."""

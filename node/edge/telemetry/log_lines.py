@@ -22,6 +22,8 @@ UNREADABLE = "log.unreadable"
 
 _PLAIN = re.compile(r"[!#-<>-[\]-~]+")
 """Printable ASCII without space, quotes, equals sign and backslash."""
+_JSON_START = re.compile(r"[-0-9\[{]|true|false|null|NaN|Infinity")
+"""A plain word that begins otherwise is no JSON. A failed attempt to parse it is slow."""
 _FIELD = r' [^\s="]+=(?:"(?:[^"\\]|\\.)*"|[^\s"]+)'
 _FIELDS = re.compile(_FIELD)
 _LINE = re.compile(rf'(\S+) ({"|".join(LOG_LEVELS)}) ([^\s="]+)((?:{_FIELD})*)')
@@ -54,7 +56,8 @@ def json_line(line: Mapping[str, Any]) -> str:
 def _word(value: object) -> str:
     if not isinstance(value, str):
         return json.dumps(value)
-    return value if _PLAIN.fullmatch(value) and _read(value) == value else json.dumps(value)
+    is_plain = _PLAIN.fullmatch(value) and (not _JSON_START.match(value) or _read(value) == value)
+    return value if is_plain else json.dumps(value)
 
 
 def _read(word: str) -> Any:
