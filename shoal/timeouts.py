@@ -36,6 +36,8 @@ LOAD_MAX = 4
 NOTICE_S = 15.0
 """The interval of the messages about a long wait, in real seconds."""
 
+_CORES = os.cpu_count() or 1
+
 listeners: list[Callable[[str], None]] = []
 """Called with what was waited for, when a deadline that has a ``what`` is over."""
 
@@ -57,8 +59,8 @@ def _parsed(text: str) -> float:
 def load() -> float:
     """Return the number of runnable threads for each core at this moment (proc(5), loadavg)."""
     try:
-        with open("/proc/loadavg") as file:
-            return int(file.read().split()[3].partition("/")[0]) / (os.cpu_count() or 1)
+        with open("/proc/loadavg", "rb", buffering=0) as file:
+            return int(file.read(128).split()[3].partition(b"/")[0]) / _CORES
     except (OSError, ValueError, IndexError):
         return 0.0
 
@@ -153,7 +155,10 @@ def timeout_at(when: float) -> contextlib.AbstractAsyncContextManager[object]:
     """Like asyncio.timeout_at, for a time of ``now``."""
     import asyncio
 
-    return asyncio.timeout_at(when) if _virtual_loop() else timeout(when - now())
+    if _virtual_loop():
+        return asyncio.timeout_at(when)
+    seconds = when - _clock.now()
+    return _until(Deadline(seconds), min(STEP_S, seconds))
 
 
 @contextlib.asynccontextmanager

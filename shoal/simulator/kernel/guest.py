@@ -17,7 +17,6 @@ from typing import Any, Literal
 
 import msgspec
 
-from shoal.node.interfaces import Timer
 from shoal.node.programs.files import Files
 from shoal.node.programs.process import Process
 from shoal.node.programs.resolve import NoAddress, addresses_of, name_of
@@ -29,6 +28,7 @@ from shoal.simulator.kernel.disk import HEALTHY, DiskFault
 from shoal.simulator.kernel.fork_server import ProgramProcess
 from shoal.simulator.kernel.guest_output import GuestOutput
 from shoal.simulator.kernel.inodes import Inodes
+from shoal.simulator.kernel.sleeper import Sleeper
 from shoal.simulator.kernel.socket_calls import CallHandler, SocketCalls
 
 BUSY_MESSAGES_MAX = 100_000
@@ -57,12 +57,9 @@ class Guest:
     def __post_init__(self) -> None:
         self.aborted = ""
         """Why the program was aborted; "" if it exited normally or was stopped."""
-        self._channels = ChannelTable(self._wake)
+        self._sleeper = Sleeper(self._process.clock)
+        self._channels = ChannelTable(self._sleeper.wake)
         self._signals: list[int] = []
-        self._waiting: asyncio.Future[None] | None = None
-        self._timer: Timer | None = None
-        self._until: float | None = None
-        """When ``_timer`` is due."""
         self.stdin = self._channels.add(0, StdinChannel(self._channels.changes(0)))
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
@@ -85,14 +82,13 @@ class Guest:
 
     async def run(self) -> int:
         """Run the program until it exits, and return its exit code."""
-        self._loop = asyncio.get_running_loop()  # once: each call makes the system call getpid
         self._start(lambda: self._read_input(self.stdin))
         try:
             return await self._serve()
         finally:
             for task in self._tasks:
                 task.cancel()
-            self._set_timer(None)
+            self._sleeper.close()
             self._running.end()
             self._channels.close()
 
@@ -132,10 +128,11 @@ class Guest:
             if type(call) is calls.Wait:
                 self._streams.forward_c_output()
                 await self._process.stdout.drain()
-                await self._wait(call.until)
+                if not (self._signals or self._channels.has_events):
+                    await self._sleeper.sleep(call.until)
             elif type(call) is calls.Step:
                 if not self._goes_on(call.moment):
-                    await self._loop.create_future()  # until it is killed
+                    await asyncio.Event().wait()  # until it is killed
             elif type(call) is calls.Synced and self._disk_fault().error == errno.EIO:
                 self._disk_fault().count()
                 number = self._disk_fault().error
@@ -188,31 +185,6 @@ class Guest:
         self._streams.log(f"{reason}, at {self._process.clock.now():.6f} s")
         return KILLED_CODE
 
-    # -- waiting ----------------------------------------------------------------------------------
-
-    async def _wait(self, until: float | None) -> None:
-        """Wait for a channel event or a signal, or until this time on the host's clock."""
-        if self._signals or self._channels.has_events:
-            return
-        if until != self._until:  # after an event, a program mostly waits for the same time again
-            self._set_timer(until)
-        self._waiting = self._loop.create_future()
-        await self._waiting
-
-    def _set_timer(self, until: float | None) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-        self._until = until
-        self._timer = None if until is None else self._process.clock.call_at(until, self._time_is_up)
-
-    def _time_is_up(self) -> None:
-        self._timer = self._until = None
-        self._wake()
-
-    def _wake(self) -> None:
-        if self._waiting is not None and not self._waiting.done():
-            self._waiting.set_result(None)
-
     # -- calls ------------------------------------------------------------------------------------
 
     def _on_file(self, act: Callable[[Files, str], None]) -> CallHandler:
@@ -229,7 +201,7 @@ class Guest:
     def _handles(self, call: calls.Handles) -> None:
         def arrive() -> None:
             self._signals.append(call.signal)
-            self._wake()
+            self._sleeper.wake()
 
         if call.is_handled:
             self._process.signals.on(call.signal, arrive)
