@@ -69,7 +69,8 @@ class NetworkIndex:
 
     def with_same_subnet(self, network: NetworkRecord) -> list[str]:
         """Return the ids of other networks with one of this network's subnets: they share its addresses."""
-        found = (user for subnet, _ in _counted(network) for user in self._users.get(subnet.subnet, {}))
+        subnets = network.used_subnets if network.ipam_driver == DEFAULT_IPAM else ()
+        found = (user for subnet in subnets for user in self._users.get(subnet.subnet, {}))
         return [user for user in dict.fromkeys(found) if user != network.id]
 
 

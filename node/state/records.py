@@ -9,7 +9,7 @@ A value may come from another version, or from a person with etcdctl. It is vali
 from __future__ import annotations
 
 from functools import lru_cache
-from ipaddress import IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
 
 from ..model.address import parse_cidr, parse_ip, parse_ipv4, parse_mac
 from ..model.compensation import CompensationRecord
@@ -74,6 +74,7 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.CONFIGS, ConfigRecord, ("id",)),
 )
 """(key prefix, record type, the record's fields that make up the rest of the key)."""
+_PREFIXES = tuple(prefix for prefix, _, _ in _KINDS)
 
 PORT_MAX = 65_535
 PUBLIC_KEY_BYTES = 32
@@ -82,7 +83,7 @@ PUBLIC_KEY_BYTES = 32
 @lru_cache(REMEMBERED_MAX)
 def read(key: str, value: bytes) -> Record | str:
     """Decode a stored value: a record, or plain text for keys that hold none. Raises Undecodable."""
-    for prefix, kind, fields in _KINDS:
+    for prefix, kind, fields in _KINDS if key.startswith(_PREFIXES) else ():
         if key.startswith(prefix):
             record = decode(value, kind)
             try:
@@ -133,7 +134,7 @@ def _check(record: Record) -> None:
                 raise ValueError("a VXLAN network identifier is out of range")
         case EndpointRecord():
             if record.address:
-                IPv4Interface(parse_cidr(record.address))
+                IPv4Address(parse_cidr(record.address)[0])
             if record.address6:
                 IPv6Interface(parse_cidr(record.address6))
             if record.gateway6:
