@@ -30,6 +30,7 @@ class PythonLauncher:
         self._jails = jails
         self._inodes: defaultdict[str, Inodes] = defaultdict(Inodes)
         """An inode counter per node: a shared one would be a covert channel between nodes."""
+        self._bytecode = jails.bytecode()
 
     async def start(self, start: Start, output: Output) -> Program:
         """Start a program. ``start.command[0]`` is its Python file."""
@@ -44,6 +45,7 @@ class PythonLauncher:
             now=clock.now(),
             wall=clock.wall(),
             is_stepped=start.is_stepped,
+            bytecode=self._bytecode,
         )
         running = jails.server.start(description, jails.limits.timeout_s)
         return VirtualPython(clock, start, output, running, self._inodes[start.name])
@@ -60,14 +62,13 @@ class VirtualPython:
         self._userland = Userland(
             Sandbox(start.name, clock, rng, Counters()), clock, rng, start.name, Files()
         )
-        self._stdin = Pipe()
         lines = Lines(output.take_line, self._break_off)
         process = Process(
             userland=self._userland,
             arguments=start.command,
             environment={},
             working_directory="/",
-            stdin=self._stdin,
+            stdin=Pipe(),  # unused: `give` saves the detour through a task
             stdout=Writer(lines.feed),
             stderr=Writer(output.take_errors),
             tty=False,
@@ -75,12 +76,13 @@ class VirtualPython:
             signals=Handlers(),
         )
         guest = Guest(process, running, inodes, _goes_on=output.goes_on)
+        self._stdin = guest.stdin
         self._is_over = False
         self._task = process.start(guest.run)
         self._task.add_done_callback(self._ended)
 
     def give(self, line: bytes) -> None:
-        self._stdin.feed(line)
+        self._stdin.put(line)
 
     async def pause(self) -> None:
         self._userland.pause_switch.freeze()
