@@ -259,39 +259,11 @@ class Switchboard:
         try:
             if type(frame) is SuperFrame and _needs_cut(self, frame):
                 for one in frame.cut():
-                    self._arrive(segment, source, one, now)
+                    _arrive(self, segment, source, one, now)
             else:
-                self._arrive(segment, source, frame, now)
+                _arrive(self, segment, source, frame, now)
         finally:
             self._move(now)
-
-    def _arrive(self, segment: Segment, source: str, frame: bytes, now: float) -> None:
-        """Move a frame from a tunnel to the ports of this node, never back into a tunnel (split horizon)."""
-        vtep = segment.vtep
-        assert vtep is not None, "only segments with a tunnel are found by VNI"
-        if self.observers.emit is not None:
-            point = segment.inward.get(source) or segment.point("receive", source)
-            self.observers.hand_over(now, point, frame)
-        if vtep.peers_only and source not in vtep.peers:
-            self._drop(Drop.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
-            return
-        if vtep.learning:
-            vtep.addresses.learn(frame[6:12], source, now)
-        if not frame[0] & 1:
-            out = segment.bridge.addresses.find(frame[0:6], now)
-            if out is None:
-                self._drop(Drop.NO_FORWARDING_ENTRY, segment, "", frame, now)
-            else:
-                self._flows.add_incoming(segment, frame, out)
-                self._deliver(segment, out, frame, now)
-            return
-        outs = segment.bridge.flooded_ports()
-        if not outs:
-            self._drop(Drop.NO_RECEIVER, segment, "", frame, now)
-            return
-        self.counters.copies += len(outs) - 1
-        for out in outs:
-            self._deliver(segment, out, frame, now)
 
     # -- to a sandbox -----------------------------------------------------------------------------
 
@@ -320,6 +292,35 @@ class Switchboard:
         self.observers.current = None
 
 
+def _arrive(board: Switchboard, segment: Segment, source: str, frame: bytes, now: float) -> None:
+    """Move a frame from a tunnel to the ports of this node, never back into a tunnel (split horizon)."""
+    vtep = segment.vtep
+    assert vtep is not None, "only segments with a tunnel are found by VNI"
+    if board.observers.emit is not None:
+        point = segment.inward.get(source) or segment.point("receive", source)
+        board.observers.hand_over(now, point, frame)
+    if vtep.peers_only and source not in vtep.peers:
+        board._drop(Drop.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
+        return
+    if vtep.learning:
+        vtep.addresses.learn(frame[6:12], source, now)
+    if not frame[0] & 1:
+        out = segment.bridge.addresses.find(frame[0:6], now)
+        if out is None:
+            board._drop(Drop.NO_FORWARDING_ENTRY, segment, "", frame, now)
+        else:
+            board._flows.add_incoming(segment, frame, out)
+            board._deliver(segment, out, frame, now)
+        return
+    outs = segment.bridge.flooded_ports()
+    if not outs:
+        board._drop(Drop.NO_RECEIVER, segment, "", frame, now)
+        return
+    board.counters.copies += len(outs) - 1
+    for out in outs:
+        board._deliver(segment, out, frame, now)
+
+
 def _refused(board: Switchboard, segment: Segment, vtep: Vtep, peer: str, frame: bytes, now: float) -> None:
     board._drop(Drop.UNDERLAY_REFUSED, segment, "", frame, now, (peer, vtep.vni, segment.channel, vtep.vlan))
 
@@ -340,7 +341,7 @@ def _receive_other(board: Switchboard, channel: Channel, source: str, datagram: 
     elif (opened := board._sealed.receive(source, datagram, now)) is not None:
         board._moving = True
         try:
-            board._arrive(opened[0], source, opened[1], now)
+            _arrive(board, opened[0], source, opened[1], now)
         finally:
             board._move(now)
 
