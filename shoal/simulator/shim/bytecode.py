@@ -28,6 +28,11 @@ _pycs: dict[str, str] = {}
 """The contents in base64, by the path at which Python looks for them."""
 
 
+def compile_main(source: str | bytes, name: str) -> CodeType:
+    """Compile a main program with postponed annotations (PEP 563), which existing programs rely on."""
+    return compile(source, name, "exec")  # inherits this module's future import
+
+
 def compile_all(program: str, connection: int) -> NoReturn:
     """Send the pycs of a program, and of the files beside it that it names at its top level. Then exit."""
     warnings.simplefilter("error")
@@ -36,7 +41,8 @@ def compile_all(program: str, connection: int) -> NoReturn:
         try:
             with open(path, "rb") as file:
                 source = file.read(BYTES_MAX + 1)
-            code = compile(source, path, "exec", dont_inherit=True)
+            is_main = path == program
+            code = compile_main(source, path) if is_main else compile(source, path, "exec", dont_inherit=True)
             pyc = MAGIC_NUMBER + CHECKED_HASH + source_hash(source) + marshal.dumps(code)
         except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
             continue  # each run compiles it, and shows the error or the warning

@@ -165,7 +165,7 @@ def _start(arguments: list[str]) -> None:
         main.__file__, name = os.path.abspath(kind), kind
         code = bytecode.of_main(kind) or _source(kind)
     if not isinstance(code, types.CodeType):
-        code = compile(code, name, "exec", dont_inherit=True)
+        code = bytecode.compile_main(code, name)
     exec(code, main.__dict__)
 
 

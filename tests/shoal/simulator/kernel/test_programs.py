@@ -113,7 +113,5 @@ def test_a_file_of_the_program_shadows_a_preloaded_module(box: shoal.Container) 
     assert printed(box, "import html; print(html.WORD)") == "7"
 
 
-def test_annotations_are_evaluated(box: shoal.Container) -> None:
-    assert (
-        printed(box, "def double(number: int): ...\nprint(double.__annotations__['number'] is int)") == "True"
-    )
+def test_an_annotation_of_the_main_program_may_name_a_later_class(box: shoal.Container) -> None:
+    assert printed(box, "def first(node: Node): ...\nclass Node: ...\nprint('ran')") == "ran"
