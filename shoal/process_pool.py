@@ -6,8 +6,10 @@ could spread them, they would lose time on cache misses.
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import os
+import signal
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
@@ -17,6 +19,7 @@ from contextlib import contextmanager
 from functools import partial
 from itertools import chain, cycle, islice
 from multiprocessing.queues import SimpleQueue
+from multiprocessing.util import Finalize
 from typing import TypeVar
 
 from shoal.node.errors import Failed
@@ -40,7 +43,7 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
     later = iter(seeds)
     first = list(islice(later, processes or len(processors_for())))
     workers = max(1, len(first))
-    context = multiprocessing.get_context("spawn")
+    context = multiprocessing.get_context(_start_method())
     with safe_imports():
         free: SimpleQueue[int] = context.SimpleQueue()
         pool = ProcessPoolExecutor(workers, context, initializer=_start_worker, initargs=(free,))
@@ -92,10 +95,24 @@ def _alone(play: Callable[[int], Outcome], seed: int) -> Outcome:
         return play(seed)
 
 
+def _start_method() -> str:
+    """Fork, unless other threads may hold locks: the imports of a new interpreter cost several seeds."""
+    return "fork" if len(os.listdir("/proc/self/task")) == 1 else "spawn"
+
+
 def _start_worker(free: SimpleQueue[int]) -> None:
     """Pin this process and its children to one CPU."""
     end_with_parent()
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if callable(signal.getsignal(number)):  # the parent's handler; the pool ends its workers by SIGTERM
+            signal.signal(number, signal.SIG_DFL)
+    gc.freeze()  # collections would search all modules, and copy the pages that are shared with the parent
     os.sched_setaffinity(0, {free.get()})
+
+
+def at_exit(callback: Callable[[], None]) -> None:
+    """Call back when this process ends. Unlike atexit, this also works in a forked worker."""
+    Finalize(None, callback, exitpriority=0)
 
 
 @contextmanager

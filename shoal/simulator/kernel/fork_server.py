@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 import select
 import signal
@@ -18,6 +17,7 @@ import msgspec
 
 from shoal.linux import syscalls
 from shoal.node.errors import Failed
+from shoal.process_pool import at_exit
 from shoal.simulator.kernel import fork_server_start
 from shoal.simulator.kernel.folders import new_folder, remove
 
@@ -240,6 +240,11 @@ class ForkServer:
         self._process.wait()
         remove(self._folder)
 
+    def leave(self) -> None:
+        """Close a forked child's copy of the link. The fork server stays its parent's."""
+        self._link.close()
+        self._process.poll()  # finds no such child, and so stops Popen from warning that it still runs
+
 
 _fork_servers: dict[str, ForkServer] = {}
 
@@ -247,17 +252,30 @@ _fork_servers: dict[str, ForkServer] = {}
 def fork_server(python: str) -> ForkServer:
     """Return the fork server of an interpreter. All worlds of this process share it. Raises Failed."""
     if python not in _fork_servers:
-        _fork_servers[python] = ForkServer(python)
+        _share(python, ForkServer(python))
     return _fork_servers[python]
 
 
 def enable_debugger(python: str) -> None:
     """Let `breakpoint()` in programs of this interpreter open a debugger on this terminal. Raises Failed."""
-    _fork_servers[python] = ForkServer(python, debugs=True)
+    _share(python, ForkServer(python, debugs=True))
 
 
-@atexit.register
+def _share(python: str, server: ForkServer) -> None:
+    if not _fork_servers:
+        at_exit(end_fork_servers)
+    _fork_servers[python] = server
+
+
 def end_fork_servers() -> None:
     """Stop all fork servers of this process."""
     while _fork_servers:
         _fork_servers.popitem()[1].close()
+
+
+def _leave_fork_servers() -> None:
+    while _fork_servers:
+        _fork_servers.popitem()[1].leave()
+
+
+os.register_at_fork(after_in_child=_leave_fork_servers)

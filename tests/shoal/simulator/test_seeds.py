@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
+import subprocess
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -21,6 +24,45 @@ def test_outcomes_come_in_the_order_of_the_seeds(tmp_path: Path) -> None:
 def test_a_killed_process_is_told() -> None:
     with pytest.raises(Failed, match="a process that plays seeds was killed"):
         list(play_seeds(os._exit, range(2), processes=1))
+
+
+SCRIPT = """
+import json, os, signal, sys, threading
+from pathlib import Path
+
+from shoal.process_pool import play_seeds
+from shoal.simulator.kernel.fork_server import fork_server
+
+is_parent = False
+
+
+def play(seed):
+    server = fork_server(sys.executable)
+    folder = server.inside(server.new_folder().parents[1])
+    return is_parent, folder, signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+
+
+if __name__ == "__main__":
+    is_parent = True
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    if sys.argv[1] == "threads":
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+    print(json.dumps([play(0), *play_seeds(play, range(1), 1), play(0)]))
+"""
+
+
+@pytest.mark.parametrize("parent", ["alone", "threads"])
+def test_a_worker_has_its_own_fork_server_and_removes_it(parent: str, tmp_path: Path) -> None:
+    (tmp_path / "script.py").write_text(SCRIPT)
+    command = [sys.executable, "-W", "error", tmp_path / "script.py", parent]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert done.stderr == ""
+    before, (is_forked, folder, can_be_ended), after = json.loads(done.stdout)
+    assert is_forked == (parent == "alone")
+    assert can_be_ended
+    assert before[1] == after[1] != folder
+    assert not os.path.exists(folder)
+    assert not os.path.exists(before[1])
 
 
 def _play(pipe: str, seed: int) -> int:
