@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import errno
-import gc
 import signal
 import sys
 from importlib import import_module
-from types import FrameType, ModuleType
+from types import FrameType
 
 import click
 
@@ -24,17 +23,6 @@ SHARED_MODULES = {
 """Subcommands that share a module. Every other one is ``command`` in a module of its own name."""
 OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", "nodes": "status"}
 """Names that other tools use for a subcommand, to suggest ours in the error message."""
-
-
-def _import(name: str) -> ModuleType:
-    """Import a module with the garbage collector off: imports make many objects, and hardly any garbage."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        return import_module(name)
-    finally:
-        if was_enabled:
-            gc.enable()
 
 
 class LazyGroup(click.Group):
@@ -55,7 +43,7 @@ class LazyGroup(click.Group):
         """Import and return a subcommand; None if the name is unknown."""
         if name not in COMMANDS:
             return None
-        module = _import(f"shoal.cli.commands.{SHARED_MODULES.get(name, name)}")
+        module = import_module(f"shoal.cli.commands.{SHARED_MODULES.get(name, name)}")
         command = getattr(module, name if name in SHARED_MODULES else "command")
         assert isinstance(command, click.Command)
         command.short_help = COMMANDS[name]

@@ -29,10 +29,9 @@ def main() -> None:
     """Run the command. An error is one line on stderr, and sets the exit code."""
     if sys.argv[1:] in (["--help"], ["-h"]) and _print_help():
         sys.exit(0)
-    gc.disable()  # imports make many objects, and hardly any garbage
+    gc.set_threshold(100_000)  # imports and simulated worlds make many objects, and hardly any garbage
     from shoal.cli.group import run
 
-    gc.enable()
     atexit.register(gc.freeze)  # or Python searches all modules for garbage, several times, as it exits
     run()
 

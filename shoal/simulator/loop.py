@@ -200,6 +200,7 @@ def run(main: Coroutine[Any, Any, Result]) -> Result:
     async def keep_result() -> None:
         results.append(await main)  # Runner would compute the repr of a large result twice, for SIGINT
 
+    gc.collect(1)  # earlier worlds; during a run, collections are too rare to free them
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         runner.run(keep_result())
     return results[0]
