@@ -7,6 +7,7 @@ import pytest
 
 from tests.checks.markdown import sections
 from tests.checks.test_tidy import ROOT, errors_in_text
+from tests.tools.bench import __main__ as bench
 from tests.tools.bench import page, rounds
 from tests.tools.bench.figures import Benchmark, Measured, Row
 from tests.tools.bench.sections import SECTIONS
@@ -34,6 +35,12 @@ def test_a_row_shows_its_ratio_spread_and_values():
     measured = Measured({"checkout": [1000, 3000, 8000], "release": [1000, 1000, 2000]})
     shown = "rate", "3", "1 to 4", "at least 2", "unclear", "3,000 Hz", "1,000 Hz"
     assert Row("rate", "Hz", least=2).cells(measured) == shown
+
+
+def test_the_names_and_options_of_earlier_releases_work(monkeypatch):
+    monkeypatch.setattr("sys.argv", ["bench", "--brief", "datapath", *bench.ALIASES])
+    chosen = bench.arguments()
+    assert (chosen.rounds, chosen.only[:2], chosen.only.count("frames")) == (1, ["frames", "up"], 1)
 
 
 def test_the_order_of_the_ways_alternates():

@@ -23,6 +23,20 @@ from tests.tools.bench.sections import SECTIONS
 RESULTS = versions.CHECKOUT.root / "bench-results/latest.json"
 DOCUMENT = versions.CHECKOUT.root / "docs/benchmarks.md"
 BENCHMARKS = {benchmark.name: benchmark for section in SECTIONS for benchmark in section.benchmarks}
+ALIASES = {
+    "cluster": ("up",),
+    "datapath": ("frames",),
+    "direct": ("overhead", "tcp"),
+    "disks": ("fsync-always", "fsync-no"),
+    "judge": ("judge-etcd", "judge-kv"),
+    "paths": ("tcp", "ports", "ipv6", "overhead"),
+    "ping": ("overhead",),
+    "run": ("containers",),
+    "services": ("requests", "ports"),
+    "sim": ("scenarios", "hosts", "virtual-time"),
+    "workload": ("redis-workload", "psql-workload"),
+}
+"""The names of earlier releases, and the benchmarks that have their rows."""
 STYLES = {MISSED: "red", NOT_MEASURED: "red", UNCLEAR: "yellow"}
 
 
@@ -62,7 +76,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("only", nargs="*", metavar="NAME", help=f"of {', '.join(BENCHMARKS)}")
     parser.add_argument("--docs", action="store_true", help="run all, and write docs/benchmarks.md")
     parser.add_argument("--rounds", type=int, help="the number of rounds, instead of each benchmark's own")
+    parser.add_argument("--brief", action="store_const", const=1, dest="rounds", help="one round")
     chosen = parser.parse_args()
+    chosen.only = list(dict.fromkeys(new for name in chosen.only for new in ALIASES.get(name, (name,))))
     if unknown := [name for name in chosen.only if name not in BENCHMARKS]:
         parser.error(f"there is no benchmark {unknown[0]}: choose from {', '.join(BENCHMARKS)}")
     if chosen.rounds is not None and chosen.rounds < 1:
