@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from ipaddress import ip_interface, ip_network
 from itertools import chain, islice, repeat
+from typing import TypeAlias
 
 import msgspec
 
@@ -45,6 +46,10 @@ SWARM_POOLS: Pools = (("10.0.0.0/8", 24),)
 """Pools of overlay networks."""
 SUBNETS_REMEMBERED_MAX = 1024
 ADDRESSES_REMEMBERED_MAX = 4096
+
+Lane: TypeAlias = tuple[int, int]
+"""A remainder and a modulus, which select addresses by their numbers (reservations.py)."""
+WHOLE: Lane = 0, 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,9 +196,15 @@ def is_serial(network: NetworkRecord) -> bool:
 
 
 def choose_address(
-    network: NetworkRecord, taken: Container[str], cursors: str, *, serial: bool, family: Family = 4
+    network: NetworkRecord,
+    taken: Container[str],
+    cursors: str,
+    *,
+    serial: bool,
+    family: Family = 4,
+    lane: Lane = WHOLE,
 ) -> str:
-    """Return a free address: the lowest or, with ``serial``, the next after its subnet's cursor.
+    """Return a free address of a lane: the lowest or, with ``serial``, the next after its subnet's cursor.
 
     ``cursors`` holds the last address allocated in each subnet, separated by spaces (swarmkit: one serial
     allocator for each pool). Raises Failed if all addresses are taken.
@@ -202,7 +213,7 @@ def choose_address(
     for subnet in network.subnets_of(family):
         whole, block = _parsed(subnet.subnet), _parsed(subnet.range or subnet.subnet)
         cursor = next((address for address in given_last if subnet_of(network, address) is subnet), "")
-        for candidate in _candidates(whole, block, cursor):
+        for candidate in _candidates(whole, block, cursor, lane):
             if candidate not in taken:
                 return candidate
     raise Failed(
@@ -280,14 +291,17 @@ def _is_usable(network: Block, address: str) -> bool:
     return first <= _number(address) <= last
 
 
-def _candidates(subnet: Block, block: Block, last: str) -> Iterator[str]:
+def _candidates(subnet: Block, block: Block, last: str, lane: Lane = WHOLE) -> Iterator[str]:
     """Return the usable addresses of ``block``: from its start, or after ``last`` and wrapping around."""
     low, high = _bounds(subnet)
     low, high = max(low, int(block.network_address)), min(high, int(block.broadcast_address))
     start = low
     if last and low <= (after := _number(last) + 1) <= high:
         start = after
-    return map(_text, chain(range(start, high + 1), range(low, start)), repeat(subnet.max_prefixlen // 8))
+    remainder, modulus = lane
+    parts = (start, high + 1), (low, start)
+    numbers = (range(first + (remainder - first) % modulus, end, modulus) for first, end in parts)
+    return map(_text, chain(*numbers), repeat(subnet.max_prefixlen // 8))
 
 
 @lru_cache(ADDRESSES_REMEMBERED_MAX)

@@ -18,7 +18,6 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from ..errors import Failed
-from ..model.address import parse_ip
 from ..model.network import FAMILIES, Family, NetworkRecord
 from . import ipam
 from .view import View
@@ -43,17 +42,13 @@ class _Race:
 
 @dataclass(frozen=True, slots=True)
 class _Unavailable:
-    """The addresses that are committed, reserved, or outside of a lane."""
+    """The addresses that are committed or reserved."""
 
     taken: Container[str]
     reserved: Container[str]
-    lane: int = 0
-    lanes: int = 1
 
     def __contains__(self, address: object) -> bool:
-        if address in self.taken or address in self.reserved:
-            return True
-        return int.from_bytes(parse_ip(str(address)), "big") % self.lanes != self.lane
+        return address in self.taken or address in self.reserved
 
 
 class AddressReservations:
@@ -83,16 +78,16 @@ class AddressReservations:
         # First, so that a full network is searched once. A transaction in flight may fail, so its address is
         # worth a try if no other is free.
         address = choose(taken, last)
-        for lane, lanes in (*self._lanes(view, race, endpoint), (0, 1)):
+        for lane in (*self._lanes(view, race, endpoint), ipam.WHOLE):
             with contextlib.suppress(Failed):  # the lane is full
-                if lanes > 1 or address in reserved:
-                    address = choose(_Unavailable(taken, reserved, lane, lanes), last)
+                if lane != ipam.WHOLE or address in reserved:
+                    address = choose(_Unavailable(taken, reserved), last, lane=lane)
                 break
         race.addresses[endpoint] = address
         return address
 
-    def _lanes(self, view: View, race: _Race, endpoint: str) -> list[tuple[int, int]]:
-        """Return the lanes to try as (remainder, modulus), the thinnest first; none without contention."""
+    def _lanes(self, view: View, race: _Race, endpoint: str) -> list[ipam.Lane]:
+        """Return the lanes to try, the thinnest first; none without contention."""
         if race.all_losses < LOSSES_BEFORE_LANE:
             return []
         nodes = sorted({*view.members, self._node})

@@ -83,9 +83,7 @@ def released_twice(stack: ExitStack) -> None:
     swap(stack, EndpointLifecycle, "_release", make)
 
     def lowest(choose: Any) -> Any:
-        return lambda network, taken, last, serial, family=4: choose(
-            network, taken, "", serial=False, family=family
-        )
+        return lambda network, taken, last, serial, **rest: choose(network, taken, "", serial=False, **rest)
 
     swap(stack, transactions.ipam, "choose_address", lowest)
 
