@@ -44,19 +44,29 @@ FIRST_STEPS, FIRST_STEPS_PER_OPERATION = 5_000, 50
 """The steps of a key's first turn. They decide a key of any length if few of its operations overlap."""
 PAUSED_BYTES_MAX = BYTES_MAX // 4
 """The limit on the memory of the searches that wait for their turn. A search beyond it starts again."""
+STOPPED_EARLY = (
+    "the search stopped early because another key had failed: "
+    "fix that failure first, or call linearizable with every_key=True"
+)
 _CONTAINERS = (list, tuple, dict, set)
 
 
 def linearizable(
-    operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX, must_read: bool = False
+    operations: Iterable[Operation],
+    model: Model,
+    *,
+    steps_max: int = STEPS_MAX,
+    must_read: bool = False,
+    every_key: bool = False,
 ) -> Verdict:
     """Check whether a history, or any iterable of operations, is linearizable under a model.
 
     ``steps_max`` limits the general search for each key. Failed operations are ignored. An unanswered one may
     take effect at any time after it began, or never. The verdict is undecided if nothing was answered, or if
     clients tried to read, but no response could have been wrong. With ``must_read``, it is undecided also if
-    they never tried. Once a key has failed, keys that need a much longer search are listed as undecided.
-    Raises ValueError if the model does not know a function.
+    they never tried. Once a key has failed, keys that need a much longer search are listed as undecided, and
+    may hide earlier findings. With ``every_key``, their search goes on. Raises ValueError if the model does
+    not know a function.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
@@ -74,7 +84,8 @@ def linearizable(
         key: Verdict((*wrong,)) for key, found in by_key.items() if (wrong := check(found)) is not None
     }
     left = {key: found for key, found in by_key.items() if key not in verdicts}
-    verdicts |= _search_in_turns(model, left, steps_max, any(one.findings for one in verdicts.values()))
+    has_failed = any(one.findings for one in verdicts.values())
+    verdicts |= _search_in_turns(model, left, steps_max, has_failed=has_failed, every_key=every_key)
     findings = [finding for key in by_key for finding in verdicts[key].findings]
     undecided += (reason for key in by_key for reason in verdicts[key].undecided)
     if needs_read and not findings and not undecided and _is_never_read(by_key, blind):
@@ -116,9 +127,17 @@ def _check_of(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | N
 
 
 def _search_in_turns(
-    model: Model, by_key: Mapping[Hashable, Sequence[Operation]], steps_max: int, has_failed: bool
+    model: Model,
+    by_key: Mapping[Hashable, Sequence[Operation]],
+    steps_max: int,
+    *,
+    has_failed: bool,
+    every_key: bool,
 ) -> dict[Hashable, Verdict]:
-    """Search all keys in rounds, with four times the steps in each. A round with a failed key is the last."""
+    """Search all keys in rounds, with four times the steps in each.
+
+    A round with a failed key is the last, unless ``every_key`` is set.
+    """
     verdicts: dict[Hashable, Verdict] = {}
     paused: dict[Hashable, Search] = {}
     left, factor = dict(by_key), 1
@@ -129,11 +148,10 @@ def _search_in_turns(
                 verdicts[key] = verdict
                 has_failed |= bool(verdict.findings)
         left, factor = {key: found for key, found in left.items() if key not in verdicts}, 4 * factor
-        if has_failed:
+        if has_failed and not every_key:
             break
-    reason = "and the search stopped early because another key had failed: judge this key alone to decide it"
     for key, found in left.items():
-        verdicts[key] = Verdict(undecided=(f"{_subject(key, len(found))}, {reason}",))
+        verdicts[key] = Verdict(undecided=(f"{_subject(key, len(found))}, and {STOPPED_EARLY}",))
     return verdicts
 
 

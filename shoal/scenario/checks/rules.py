@@ -110,8 +110,8 @@ def _in_own_order(rule: ScenarioRule, printed: Printed, late_s: float) -> Verdic
             if line.who != client
         ]
         history = read_history([*own, *others])
-        steps_max = STEPS_FOR_EACH * len(history)
-        if findings := linearizable(history, MODELS[rule.model].checker(), steps_max=steps_max).findings:
+        model, steps_max = MODELS[rule.model].checker(), STEPS_FOR_EACH * len(history)
+        if findings := linearizable(history, model, steps_max=steps_max, every_key=True).findings:
             return Verdict(findings)
     return Verdict()
 
@@ -122,7 +122,8 @@ def _modelled(rule: ScenarioRule, history: History) -> Verdict:
         return Verdict(undecided=(f"{who} printed no operation",))
     if not any(operation.outcome is Outcome.OK for operation in history):
         return Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",))
-    return linearizable(history, MODELS[rule.model].checker(), must_read=True)
+    # An unplanned fault excuses the findings after it, so the earliest one must be found.
+    return linearizable(history, MODELS[rule.model].checker(), must_read=True, every_key=True)
 
 
 def _reads(model: type[WorkloadModel], operation: Operation) -> bool:

@@ -123,7 +123,8 @@ class WorkloadModel:
 
     def judge(self, history: Sequence[Operation]) -> Judged:
         """Judge all operations, with the final reads if they have all writes."""
-        return Judged(linearizable(history, self.checker(), must_read=True))
+        # An unplanned fault excuses the findings after it, so the earliest one must be found.
+        return Judged(linearizable(history, self.checker(), must_read=True, every_key=True))
 
     def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         """Learn how an operation has ended, and return what to record. ``is_refused``: the system said no."""

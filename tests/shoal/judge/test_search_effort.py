@@ -108,9 +108,17 @@ def test_an_easy_wrong_key_is_found_without_searching_a_hard_one_to_its_end() ->
     verdict = linearizable([*appends("hard", "abcdefghi", "ihgfedcba"), *appends("easy", "ab", "a")], model)
     assert [finding.operations[-1].key for finding in verdict.findings] == ["easy"]
     assert verdict.undecided == (
-        f"key hard has 10 operations, and {STOPPED}: judge this key alone to decide it",
+        f"key hard has 10 operations, and {STOPPED}: "
+        "fix that failure first, or call linearizable with every_key=True",
     )
     assert model.calls < 10_000
+
+
+def test_every_key_searches_a_hard_key_after_a_failure() -> None:
+    history = [*appends("hard", "abcdefg", ""), *appends("easy", "ab", "a")]
+    assert len(linearizable(history, Text()).findings) == 1
+    verdict = linearizable(history, Text(), every_key=True)
+    assert (len(verdict.findings), verdict.undecided) == (2, ())
 
 
 def test_each_easy_wrong_key_has_its_finding_however_long_it_is() -> None:
