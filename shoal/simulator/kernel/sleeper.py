@@ -16,12 +16,16 @@ class Sleeper:
         self._woken: asyncio.Future[None] | None = None
         self._timer: Timer | None = None
         self._until: float | None = None
+        self._lead_s = 0.0
+        """How far the clock was ahead of the loop's when the timer was set."""
 
     def sleep(self, until: float | None) -> asyncio.Future[None]:
         """Return a future that is done at the next ``wake``, or at this time."""
-        if until != self._until:
+        # A timer keeps the rate at which it was set, so a skewed clock needs a new one for each wait.
+        lead_s = 0.0 if until is None else self._clock.now() - self._loop.time()
+        if until != self._until or lead_s != self._lead_s:
             self.close()
-            self._until = until
+            self._until, self._lead_s = until, lead_s
             self._timer = None if until is None else self._clock.call_at(until, self._ring)
         self._woken = self._loop.create_future()
         return self._woken

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Iterator
 
 import pytest
@@ -199,3 +200,22 @@ def test_a_simple_queue_waits_on_virtual_time(box: shoal.Container) -> None:
             print(round(time.monotonic() - begun))
     """
     assert printed(box, program).splitlines() == ["empty 0", "empty 2", "1 5", "2 10"]
+
+
+def test_a_wait_after_an_event_follows_a_new_rate_of_the_clock(jails: None) -> None:
+    program = """
+        import select, socket, time
+        receiver, begun = socket.socket(type=socket.SOCK_DGRAM), time.monotonic()
+        receiver.bind(("", 9))
+        while select.select([receiver], [], [], max(0, begun + 60 - time.monotonic()))[0]:
+            receiver.recv(1)
+        print(round(time.monotonic() - begun))
+    """
+    with shoal.simulated(nodes=1) as swarm:
+        box = swarm.run("box", "python", "-c", textwrap.dedent(program), image="python")
+        swarm.sleep(2)
+        swarm.do("clock-skew", on=["node-1"], rate=2, seconds=200)
+        swarm.sleep(1)
+        printed(box, "import socket; socket.socket(type=socket.SOCK_DGRAM).sendto(b'x', ('127.0.0.1', 9))")
+        box.wait(70)
+        assert [line.text for line in swarm.logs] == ["60"]
