@@ -37,11 +37,12 @@ def _write_bytecode() -> None:
     """
     from importlib.machinery import SourceFileLoader
 
-    sys.dont_write_bytecode = False
+    before, sys.dont_write_bytecode = sys.dont_write_bytecode, False
     for folder in (sys.path[0], os.path.normpath(f"{sys.path[0]}/../../linux")):
         for name in os.listdir(folder) if os.access(folder, os.W_OK) else ():
             if name.endswith(".py"):
                 SourceFileLoader(name, os.path.join(folder, name)).get_code(name)
+    sys.dont_write_bytecode = before  # if the exec is refused, programs inherit it
 
 
 if __name__ == "__main__":

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
 import shoal
@@ -115,3 +118,25 @@ def test_a_file_of_the_program_shadows_a_preloaded_module(box: shoal.Container) 
 
 def test_an_annotation_of_the_main_program_may_name_a_later_class(box: shoal.Container) -> None:
     assert printed(box, "def first(node: Node): ...\nclass Node: ...\nprint('ran')") == "ran"
+
+
+WITHOUT_PERSONALITY = """
+import ctypes, os, struct
+import shoal
+
+number = {"x86_64": 135, "aarch64": 92}[os.uname().machine]
+steps = [(0x20, 0, 0, 0), (0x15, 0, 1, number), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)]  # EPERM, or allow
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+prctl, NO_NEW_PRIVS, SECCOMP, FILTER = ctypes.CDLL(None).prctl, 38, 22, 2
+assert not prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
+assert not prctl(SECCOMP, FILTER, struct.pack("HP", len(steps), ctypes.addressof(code)))
+with shoal.simulated(nodes=1) as swarm:
+    program = "open('/own.py', 'w').close(); import os, own; print(os.path.exists('/__pycache__'))"
+    print(swarm.run("box", image="python").execute("python", "-c", program).text)
+"""
+
+
+@pytest.mark.slow
+def test_a_program_writes_no_bytecode_where_address_randomization_must_stay_on(jails: None) -> None:
+    """Docker's default seccomp profile is such a place."""
+    assert subprocess.check_output([sys.executable, "-c", WITHOUT_PERSONALITY], text=True).strip() == "False"
