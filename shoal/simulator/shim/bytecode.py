@@ -23,14 +23,24 @@ from .simulation import encoded
 BYTES_MAX = 1 << 17
 """The limit on the bytecode of one program. Each run compiles the files that do not fit."""
 CHECKED_HASH = b"\3\0\0\0"
+MAIN = "__main__"
+"""The key of the main program. An import of its file must not find it, because its annotations differ."""
 
 _pycs: dict[str, str] = {}
-"""The contents in base64, by the path at which Python looks for them."""
+"""The contents in base64, by the path at which Python looks for them, or by MAIN."""
 
 
-def compile_main(source: str | bytes, name: str) -> CodeType:
-    """Compile a main program with postponed annotations (PEP 563), which existing programs rely on."""
+def of_main(source: str | bytes, name: str) -> CodeType:
+    """Return a main program's code, with postponed annotations (PEP 563), which existing programs rely on."""
+    if MAIN in _pycs and isinstance(source, bytes):
+        pyc, header = binascii.a2b_base64(_pycs[MAIN]), _header(source)
+        if pyc.startswith(header):
+            return marshal.loads(pyc[len(header) :])  # type: ignore[no-any-return]
     return compile(source, name, "exec")  # inherits this module's future import
+
+
+def _header(source: bytes) -> bytes:
+    return MAGIC_NUMBER + CHECKED_HASH + source_hash(source)
 
 
 def compile_all(program: str, connection: int) -> NoReturn:
@@ -42,13 +52,13 @@ def compile_all(program: str, connection: int) -> NoReturn:
             with open(path, "rb") as file:
                 source = file.read(BYTES_MAX + 1)
             is_main = path == program
-            code = compile_main(source, path) if is_main else compile(source, path, "exec", dont_inherit=True)
-            pyc = MAGIC_NUMBER + CHECKED_HASH + source_hash(source) + marshal.dumps(code)
+            code = of_main(source, path) if is_main else compile(source, path, "exec", dont_inherit=True)
+            pyc = _header(source) + marshal.dumps(code)
         except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
             continue  # each run compiles it, and shows the error or the warning
         if (size := size + len(path) + len(pyc)) > BYTES_MAX:
             break
-        _pycs[cache_from_source(path)] = encoded(pyc)
+        _pycs[MAIN if is_main else cache_from_source(path)] = encoded(pyc)
         named = (f"{folder}/{name}.py" for name in code.co_names)
         paths += [other for other in named if other not in paths and os.path.isfile(other)]
     posix.write(connection, json.dumps(_pycs).encode())
@@ -64,10 +74,3 @@ def begin(pycs: dict[str, str]) -> None:
 
     _pycs.update(pycs)
     SourceFileLoader.get_data = get_data  # type: ignore[assignment,method-assign]
-
-
-def of_main(path: str) -> CodeType | None:
-    """Return the code of the program's own file, if it has a pyc."""
-    return (
-        SourceFileLoader("__main__", path).get_code("__main__") if cache_from_source(path) in _pycs else None
-    )

@@ -142,7 +142,6 @@ def _start(arguments: list[str]) -> None:
         return
     main = types.ModuleType("__main__")
     sys.modules["__main__"] = main
-    code: str | bytes | types.CodeType
     if kind == "-c":
         sys.argv = ["-c", *rest[1:]]
         preloading.search_first("")
@@ -163,10 +162,8 @@ def _start(arguments: list[str]) -> None:
         sys.argv = [kind, *rest]
         preloading.search_first(os.path.dirname(os.path.abspath(kind)))
         main.__file__, name = os.path.abspath(kind), kind
-        code = bytecode.of_main(kind) or _source(kind)
-    if not isinstance(code, types.CodeType):
-        code = bytecode.compile_main(code, name)
-    exec(code, main.__dict__)
+        code = _source(kind)
+    exec(bytecode.of_main(code, name), main.__dict__)
 
 
 def _source(path: str) -> Any:

@@ -19,9 +19,9 @@ sys.exit(helper.WORD)
 """
 
 
-def errors(folder: Path, helper: str, jail: Limits | None = None) -> str:
-    """Run MAIN beside this helper.py, and return the end of its standard error."""
-    (folder / "main.py").write_text(MAIN)
+def errors(folder: Path, helper: str, jail: Limits | None = None, main: str = MAIN) -> str:
+    """Run main.py beside this helper.py, and return the end of its standard error."""
+    (folder / "main.py").write_text(main)
     (folder / "helper.py").write_text(helper)
     (mistake,) = run("echo", str(folder / "main.py"), nodes=1, jail=jail).mistakes
     return mistake.sentence.partition("standard error:")[2].strip()
@@ -48,3 +48,18 @@ def test_errors_and_warnings_are_shown(tmp_path: Path, helper: str, shown: str) 
 
 def test_a_file_beyond_the_limit_is_compiled_by_the_node(tmp_path: Path) -> None:
     assert errors(tmp_path, f"LONG = '{'x' * 300_000}'\nWORD = 'one'").split() == ["compiles", "one"]
+
+
+ANNOTATED = """
+import sys
+def add(number: int): ...
+if __name__ == "__main__":
+    import main
+    sys.exit(f"{add.__annotations__} {main.add.__annotations__}")
+"""
+
+
+@pytest.mark.parametrize("comment", ["", "#" * 300_000], ids=["short", "beyond the limit"])
+def test_only_the_main_module_has_postponed_annotations(tmp_path: Path, comment: str) -> None:
+    shown = errors(tmp_path, "", main=ANNOTATED + comment)
+    assert shown == "{'number': 'int'} {'number': <class 'int'>}"
