@@ -46,8 +46,19 @@ def test_errors_and_warnings_are_shown(tmp_path: Path, helper: str, shown: str) 
     assert shown in errors(tmp_path, helper)
 
 
-def test_a_file_beyond_the_limit_is_compiled_by_the_node(tmp_path: Path) -> None:
-    assert errors(tmp_path, f"LONG = '{'x' * 300_000}'\nWORD = 'one'").split() == ["compiles", "one"]
+@pytest.mark.parametrize(
+    "long", [f"LONG = '{'x' * 300_000}'\n", "a = 0\n" + "a = a * a\n" * 10_000], ids=["source", "bytecode"]
+)
+def test_a_file_beyond_the_limit_is_compiled_by_the_node(tmp_path: Path, long: str) -> None:
+    assert errors(tmp_path, f"{long}WORD = 'one'").split() == ["compiles", "one"]
+
+
+def test_the_next_program_gets_nothing_of_the_last(tmp_path: Path) -> None:
+    for name in "ab":
+        (tmp_path / name).mkdir()
+    assert errors(tmp_path / "a", "WORD = 'of a'", Limits()) == "of a"
+    lists = "import sys; sys.exit(str([*sys.modules['_shoal.simulator.shim.bytecode']._pycs]))"
+    assert errors(tmp_path / "b", "", Limits(), lists) == "['__main__']"
 
 
 ANNOTATED = """
