@@ -23,7 +23,8 @@ def read_all(history):
 
 
 def one_store(history):
-    return linearizable([as_register(one) for one in history if one.key], CasRegister(), must_read=True)
+    operations = [as_register(one) for one in history if one.key]
+    return linearizable(operations, CasRegister(), must_read=True, every_key=True)
 
 
 def as_register(one):

@@ -25,7 +25,7 @@ class Account(Model):
 
 
 def exactly_once(history):
-    return linearizable([plain(one) for one in history if one.client != "nemesis"], Account())
+    return linearizable([plain(one) for one in history if one.client != "nemesis"], Account(), every_key=True)
 
 
 def plain(one):

@@ -19,7 +19,9 @@ def read_all(history):
 
 
 def one_register(history):
-    return linearizable([plain(one) for one in history if one.key], Register(), must_read=True)
+    return linearizable(
+        [plain(one) for one in history if one.key], Register(), must_read=True, every_key=True
+    )
 
 
 def plain(one):

@@ -52,7 +52,7 @@ class LinearizableStore(Workload):
         )
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        verdict = linearizable(operations, CasRegister(), must_read=True)
+        verdict = linearizable(operations, CasRegister(), must_read=True, every_key=True)
         return Judgement(verdict.findings, verdict.undecided, {"keys": f"{len(self._requests)}"})
 
     def _choose_key(self) -> int:

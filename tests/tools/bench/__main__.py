@@ -32,7 +32,7 @@ ALIASES = {
     "paths": ("tcp", "ports", "ipv6", "overhead"),
     "ping": ("overhead",),
     "run": ("containers",),
-    "services": ("requests", "ports"),
+    "services": ("requests", "ports", "update"),
     "sim": ("scenarios", "hosts", "virtual-time"),
     "workload": ("redis-workload", "psql-workload"),
 }

@@ -14,7 +14,7 @@ from tests.tools.bench import cpu
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
 from tests.tools.bench.versions import RELEASE, Version, both
 
-STUDENTS = 2
+STUDENTS, SEEDS = 2, 4
 
 
 @contextmanager
@@ -25,7 +25,8 @@ def grading() -> Iterator[Ways]:
         hand_in(Path(folder), {f"s{number}": answer(lab, f"s{number}") for number in range(STUDENTS)})
 
         def grade(version: Version) -> None:
-            grades = json.loads(version.run("shoal", "grade", lab, f"{folder}/class", "--json"))["grades"]
+            words = "grade", lab, f"{folder}/class", "--seeds", str(SEEDS), "--json"
+            grades = json.loads(version.run("shoal", *words))["grades"]
             full = [one for one in grades.values() if one["points"] == one["points_max"]]
             assert len(full) == STUDENTS, "a solution does not get all points"
 
@@ -46,7 +47,9 @@ falls with the number of cores.
             grading,
             (
                 Row(
-                    f"{STUDENTS} submissions of a program lab (broadcast), one seed each", "s", most=600 / 788
+                    f"{STUDENTS} submissions of a program lab (broadcast), with `--seeds {SEEDS}`",
+                    "s",
+                    most=600 / 788,
                 ),
             ),
         ),

@@ -66,17 +66,19 @@ def cases(checkout: Path, call: str, file: str, count: int) -> Cases:
     return {test: (checkout / "test_data" / file.format(name), said == "true") for test, name, said in tests}
 
 
-def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases) -> None:
+def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases, *, every_key: bool) -> None:
     """Read and judge the histories. Each must get its published verdict."""
     for path, is_linearizable in chosen.values():
-        word = linearizable(*read(path.read_text())).word
+        word = linearizable(*read(path.read_text()), every_key=every_key).word
         assert word == ("passed" if is_linearizable else "failed"), (
             f"{path.name} gets the wrong verdict: {word}"
         )
 
 
 @contextmanager
-def against_porcupine(read: Callable[[str], tuple[History, Model]], *kind: str | int) -> Iterator[Ways]:
+def against_porcupine(
+    read: Callable[[str], tuple[History, Model]], *kind: str | int, every_key: bool = False
+) -> Iterator[Ways]:
     """Build Porcupine's tests outside its checkout. ``kind`` are the arguments of cases()."""
     checkout = Path(os.environ.get("PORCUPINE", "")).expanduser().resolve()
     assert (checkout / "porcupine_test.go").is_file(), "name a checkout of Porcupine: PORCUPINE=FOLDER"
@@ -86,7 +88,7 @@ def against_porcupine(read: Callable[[str], tuple[History, Model]], *kind: str |
         run("go", "test", "-c", "-o", f"{folder}/porcupine", cwd=checkout)
         theirs = partial(run, f"{folder}/porcupine", "-test.run", f"^({'|'.join(chosen)})$", cwd=checkout)
         yield {
-            "shoal": partial(cpu.spent_s, partial(judge, read, chosen)),
+            "shoal": partial(cpu.spent_s, partial(judge, read, chosen, every_key=every_key)),
             "porcupine": partial(cpu.spent_s, theirs),
         }
 
@@ -98,7 +100,9 @@ SECTION = Section(
     """
 Each row compares CPU time with [Porcupine](https://github.com/anishathalye/porcupine), a checker in Go, on
 the histories of its own tests. `PORCUPINE=FOLDER` names a checkout of it. Both sides read the files, and must
-give every published verdict. The start of Python is not counted.
+give every published verdict. The start of Python is not counted. Porcupine stops at the first key that fails,
+and so does `linearizable` by default. Scenarios and `shoal judge` search every key, to find the earliest
+violation.
 """,
     (
         Benchmark(
@@ -118,6 +122,11 @@ give every published verdict. The start of Python is not counted.
                     most=10,
                 ),
             ),
+        ),
+        Benchmark(
+            "judge-every-key",
+            partial(against_porcupine, *_KV, every_key=True),
+            (Row("the same with `every_key=True`", "s", "shoal", "porcupine"),),
         ),
     ),
 )

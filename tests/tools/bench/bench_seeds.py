@@ -43,9 +43,9 @@ SECTION = Section(
     "Simulations",
     """
 Each row compares CPU time with the release. The rows in seconds are whole commands, with their start: `shoal
-sim` and `shoal maelstrom test`. The rows in milliseconds run in a script on one core, and leave out the start
-of the world. Programs on virtual time spend most of their time in the interpreter, so an optimised Python,
-such as Debian's, is faster.
+sim` and `shoal maelstrom test`. The start weighs less with more seeds, so a long search comes closer to the
+rows in milliseconds. Those run in a script, and leave out the start of the world. Programs on virtual time
+spend most of their time in the interpreter, so an optimised Python, such as Debian's, is faster.
 """,
     (
         Benchmark(
@@ -67,6 +67,11 @@ such as Debian's, is faster.
             ),
         ),
         Benchmark("hosts", hosts, (Row("the start of 1,000 simulated hosts", "s", most=0.5),)),
+        Benchmark(
+            "update",
+            lambda: nullcontext(both(lambda version: version.script("script_update.py"))),
+            (Row("a virtual second: a rolling update of 1,000 tasks on 50 hosts", "ms", most=47.9 / 50),),
+        ),
         Benchmark(
             "virtual-time",
             lambda: nullcontext(both(lambda version: version.script("script_virtual_time.py"))),
