@@ -7,6 +7,9 @@
 The first frame to a destination always passes the switchboard. When the permission shrinks, the node waits
 until the kernel's map is updated, so that a later capture misses no frame. The wait blocks the event loop, so
 it is short. If the fast path takes longer, faults are marked as bypassed.
+
+At most one statement is unanswered. Connections can come and go faster than the kernel's maps change, and a
+queue of outdated statements would hold up faults, and fill the socket.
 """
 
 from __future__ import annotations
@@ -39,6 +42,8 @@ BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
 """How long to collect new pairs before they are sent in one statement."""
+GATHER_FACTOR, GATHER_S_MAX = 4, 0.5
+"""Or so many times as long as the last response took, so that the fast path leaves the cores to containers."""
 COUNT_S = 1.0
 """Time between two reads of the kernel's traffic counters."""
 IDLE_TIMES_S = 5.0
@@ -118,6 +123,9 @@ class DirectTraffic:
         self._stated = Statement(0)
         self._idle_times_due = 0.0
         self._asked = self._answered = self._awaited = 0
+        self._is_due = False
+        """Whether a statement waits for the response to the previous one."""
+        self._asked_at = self._response_s = 0.0
         self._giving_up: asyncio.TimerHandle | None = None
         """The timeout, set while the response to statement ``_awaited`` is overdue."""
         self._loop = asyncio.get_running_loop()
@@ -132,13 +140,17 @@ class DirectTraffic:
 
     def _state_soon(self) -> None:
         if self._gathering is None and not self.is_closed:
-            self._gathering = self._loop.call_later(GATHER_S, self._state)
+            gather_s = min(max(GATHER_S, GATHER_FACTOR * self._response_s), GATHER_S_MAX)
+            self._gathering = self._loop.call_later(gather_s, self._state)
 
-    def _state(self) -> None:
-        """Send the fast path a statement of all current permissions and wanted pairs."""
+    def _state(self) -> int:
+        """Send a statement of all permissions and wanted pairs, as soon as possible; return its number."""
         if self._gathering is not None:
             self._gathering.cancel()
             self._gathering = None
+        self._is_due = self._answered < self._asked
+        if self._is_due:
+            return self._asked + 1
         permission = self._permitted = self._fast_path_policy.permission()
         self._asked += 1
         statement = self._statements.of_pairs(self._asked, permission)
@@ -148,30 +160,27 @@ class DirectTraffic:
         if statement.connections and self._loop.time() >= self._idle_times_due:
             self._idle_times_due = self._loop.time() + IDLE_TIMES_S
             statement = msgspec.structs.replace(statement, asks_idle_times=True)
-        self._stated = statement
+        self._stated, self._asked_at = statement, time.monotonic()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
         except OSError as error:
             self._lose(f"it takes no messages: {error.strerror}")
+        return self._asked
 
     def state_now(self) -> None:
         """Send a statement. If the permission has changed, block up to BLOCK_S for the kernel to apply it."""
-        before = self._permitted
-        self._state()
-        if self._permitted == before:
+        before, number = self._permitted, self._state()
+        if before == (self._fast_path_policy.permission() if self._is_due else self._permitted):
             return
-        self._awaited = self._asked
-        if self._giving_up is None and not self._wait(
-            self._asked
-        ):  # a fast path that is late blocks only once
+        self._awaited = number
+        if self._giving_up is None and not self._wait(number):  # a fast path that is late blocks only once
             self._fast_path_policy.set_bypassed(True)
             self._give_up_at(timeouts.Deadline())
 
     def _catch_up(self) -> None:
         """Block up to BLOCK_S for the counts of the losses that the kernel applies."""
-        if self._stated.lossy and not self.is_closed and self._wait(self._asked):
-            self._state()
-            self._wait(self._asked)
+        if self._stated.lossy and not self.is_closed:
+            self._wait(self._state())
 
     def _wait(self, number: int) -> bool:
         """Block until a statement is answered or the fast path is gone; return False after BLOCK_S."""
@@ -204,10 +213,12 @@ class DirectTraffic:
         if message is None or "error" in message:
             self._lose("it has ended" if message is None else message["error"])
         elif "number" in message:  # the fast path of an earlier release also reports its direct interfaces
-            self._answered = message["number"]
+            self._answered, self._response_s = message["number"], time.monotonic() - self._asked_at
             self._statements.take_response(message)
             if self._answered >= self._awaited:
                 self._end_waiting()
+            if self._is_due:
+                self._state()
 
     def _lose(self, reason: str) -> None:
         if not self.is_closed:
@@ -224,7 +235,7 @@ class DirectTraffic:
         if self._wires.ends and self._fast_path_policy.permission().exceeds(self._permitted):
             self._state_soon()
         is_due = self._stated.connections and self._loop.time() >= self._idle_times_due
-        if (self._stated.lossy or is_due) and self._answered == self._asked:
+        if self._stated.lossy or is_due:
             self._state_soon()  # its response has the counts
 
     def count(self) -> None:

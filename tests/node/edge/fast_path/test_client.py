@@ -1,0 +1,52 @@
+"""A node never sends statements faster than the fast path answers them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from shoal.node.chaos.fast_path_policy import NONE, FastPathPolicy, Permission
+from shoal.node.datapath.counters import Counters
+from shoal.node.edge.fast_path import client
+from shoal.node.edge.fast_path.client import DirectTraffic, FastPathConnection
+from shoal.node.edge.keeper import messages
+from tests.support.waiting import TIMEOUT_S
+
+
+def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(client, "GATHER_S", 0.0)
+    monkeypatch.setattr(client, "BLOCK_S", 0.0)
+    near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    far.settimeout(TIMEOUT_S)
+    policy = Mock(FastPathPolicy, listeners=[], permission=lambda: NONE)
+    end = SimpleNamespace(port="web")
+    wires = SimpleNamespace(ends={1: end}, destinations={}, noticed=None)
+    lost: list[str] = []
+
+    async def scenario() -> None:
+        files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
+        connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
+        direct = DirectTraffic(connection, policy, wires, Counters(), lost.append)
+        for _ in range(2000):  # as when connections come and go; far more than the socket holds
+            assert not lost
+            wires.noticed()
+            await asyncio.sleep(0)
+        policy.permission = lambda: Permission({"web": ("app", bytes(6))}, {"app": ("127.0.0.2",)})
+        direct.state_now()
+
+        assert messages.receive(far)[0] == {"number": 1}
+        messages.send(far, {"number": 1}, ())
+        statement, _ = await asyncio.to_thread(messages.receive, far)
+        assert statement["nodes"] == {"app": ["127.0.0.2"]}
+        policy.set_bypassed.assert_called_once_with(True)
+        direct.close()
+
+    with far:
+        asyncio.run(scenario())
