@@ -82,12 +82,14 @@ class Rules:
 
     def update(self, pairs: Pairs, ways: Ways) -> None:
         """Make these the only pairs and ways, as far as their interfaces still exist. Raises OSError."""
-        self._keep_only(pairs, ways)
+        self._keep_only(pairs, ways)  # before a route changes, so that no old way can take it
         self._hook_all({key[0] for key in (*pairs, *ways)})
         if self._nat is None:
-            self._add(pairs, {key: way for key, way in ways.items() if way.rewrite is None})
+            ways = {key: way for key, way in ways.items() if way.rewrite is None}
         else:
-            self._add(pairs, self._nat.route(ways))
+            ways = self._nat.route(ways)
+        self._keep_only(pairs, ways)  # a way may have lost its route
+        self._add(pairs, ways)
 
     def _keep_only(self, pairs: Pairs, ways: Ways) -> None:
         kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
