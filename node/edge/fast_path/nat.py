@@ -3,8 +3,9 @@
     a marked frame --> conntrack zone --> DNAT --> a route to the receiver's interface --> SNAT --> out
 
 The mark is the number of the frame's way (rules.py). Each way has a conntrack zone of its own, so an entry
-sees only one direction, and can never apply to a later connection that has another task. Entries begin in the
-middle of a connection, and check nothing: any packet may take the switchboard instead.
+sees only one direction, and can never apply to a later connection that has another task. Nor can it clash with
+that connection's entry, for which NAT would then choose another port. Entries begin in the middle of a
+connection, and check nothing: any packet may take the switchboard instead.
 
 Setting the fields of a packet directly would be simpler, but newer kernels refuse that in a user namespace.
 """

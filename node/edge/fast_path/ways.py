@@ -43,6 +43,8 @@ class Way(NamedTuple):
     mtu: int = 0
     """0 unless the link has losses, in either direction. A longer frame has several segments."""
     rewrite: Rewrite | None = None
+    replaced: tuple[str | int, ...] = ()
+    """The old values of the rewritten fields. Two flows of a Way must not become the same (nat.py)."""
 
 
 Ways: TypeAlias = Mapping[Pair | Flow, Way]
@@ -103,7 +105,8 @@ class _Agreement:
 
 
 def _rewritten(interface: int, old: tuple[Peer, Peer], new: tuple[Peer, Peer], way: Way) -> tuple[Flow, Way]:
-    ports = (0 if before.port == after.port else after.port for before, after in zip(old, new, strict=True))
+    ports = [0 if before.port == after.port else after.port for before, after in zip(old, new, strict=True)]
     rewrite = Rewrite(new[1].mac, new[0].address, new[1].address, *ports)
     flow = interface, old[0].address, old[1].address, old[0].port, old[1].port
-    return flow, way._replace(rewrite=rewrite)
+    replaced = (*flow[1:3], *(port for port, new_port in zip(flow[3:], ports, strict=True) if new_port))
+    return flow, way._replace(rewrite=rewrite, replaced=replaced)

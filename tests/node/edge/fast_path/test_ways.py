@@ -42,10 +42,23 @@ def test_loss_leaves_the_kernel_if_the_other_node_has_another_fault() -> None:
 def test_a_connection_is_rewritten_as_by_the_balancer() -> None:
     to_task = Rewrite(MAC[TWO], "10.0.1.9", "10.0.1.3", 32768, 0)
     to_client = Rewrite(MAC[ONE], "10.0.1.2", "10.0.1.7", 0, 5000)
-    assert agreed_ways({ONE: CLIENT, TWO: TASK}) == {
-        (PORT[ONE], "10.0.1.7", "10.0.1.2", 5000, 80): Way(PORT[TWO], rewrite=to_task),
-        (PORT[TWO], "10.0.1.3", "10.0.1.9", 80, 32768): Way(PORT[ONE], rewrite=to_client),
+    ways = agreed_ways({ONE: CLIENT, TWO: TASK})
+    assert {flow: (way.to, way.rewrite) for flow, way in ways.items()} == {
+        (PORT[ONE], "10.0.1.7", "10.0.1.2", 5000, 80): (PORT[TWO], to_task),
+        (PORT[TWO], "10.0.1.3", "10.0.1.9", 80, 32768): (PORT[ONE], to_client),
     }
+
+
+@pytest.mark.parametrize(("end", "change"), [(3, {"address": "10.0.1.4"}), (2, {"port": 32769})])
+def test_a_port_that_is_used_again_meets_no_entry_of_its_earlier_connection(
+    end: int, change: dict[str, object]
+) -> None:
+    """Conntrack would give the responses of the new task another source port. Each way has its own zone."""
+    peers = tuple(replace(peer, **change) if place == end else peer for place, peer in enumerate(PEERS))
+    later = replace(CLIENT, connections=(Connection("app", TWO, peers),))
+    before, after = (set(agreed_ways({ONE: one, TWO: TASK}).values()) for one in (CLIENT, later))
+    assert len(after) == 2
+    assert not before & after
 
 
 @pytest.mark.parametrize("node", [ONE, TWO])
