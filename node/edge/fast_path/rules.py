@@ -9,6 +9,7 @@ A frame that no rule forwards, marks or drops goes to the switchboard, which is 
 
 from __future__ import annotations
 
+import math
 import re
 import socket
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -201,4 +202,5 @@ def _lose(way: Way) -> Iterator[str]:
     for side in way.losses:
         yield " ".join(f"counter name matched{loss.id}" for loss in side)
         for loss in side:
-            yield f"numgen random mod {_DRAWS} < {round(loss.rate * _DRAWS)} counter name hits{loss.id} drop"
+            last = math.ceil(loss.rate * _DRAWS) - 1  # nft refuses a number that cannot be drawn
+            yield f"numgen random mod {_DRAWS} <= {last} counter name hits{loss.id} drop"

@@ -7,16 +7,21 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.slow
+from shoal.node.chaos.table import FAULTS_MAX
+from tests.support.session import need_command
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("namespaces")]
 
 BEGIN = """
 import socket
+from shoal.node.edge.fast_path.pairs import Loss
 from shoal.node.edge.fast_path.rules import Rules
 from shoal.node.edge.fast_path.ways import Rewrite, Way
 from shoal.node.edge.keeper.interfaces import ip
 from shoal.node.edge.keeper.nftables import Nftables
 
-ip([f"link add {name} up type veth" for name in ("client", "task")])
+for name in ("client", "task"):
+    ip([f"link add {name} up type veth peer name {name}-peer", f"link set {name}-peer up"])
 client, task = map(socket.if_nametoindex, ("client", "task"))
 way = Way(task, rewrite=Rewrite("02:42:0a:00:01:03", "10.0.1.9", "10.0.1.3", 0, 0))
 ways = {(client, "10.0.1.7", "10.0.1.2", 5000, 80): way}
@@ -27,13 +32,13 @@ def count():
 
 
 def in_namespaces(script: str) -> list[str]:
+    need_command("nft", "nftables")
     command = ["unshare", "--map-root-user", "--net", sys.executable, "-c", BEGIN + script]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines()
 
 
-@pytest.mark.usefixtures("namespaces")
 def test_a_way_ends_with_its_interface_although_its_node_has_not_said_so_yet() -> None:
     script = """
 rules = Rules()
@@ -45,3 +50,15 @@ count()
 rules.update({}, {})
 """
     assert in_namespaces(script) == ["1", "0"]
+
+
+def test_the_kernel_takes_every_rate_and_as_many_losses_as_a_node_can_have() -> None:
+    script = f"""
+losses = (Loss(0, 1e-15), *(Loss(number, 1.0) for number in range(1, {FAULTS_MAX})))
+rules = Rules()
+rules.update({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): Way(task, (losses, losses), 1450)}})
+with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
+    packets.sendto(bytes([255] * 60), ("client-peer", 0))
+print(*rules.take_counts([0, 1, 2]), sep="\\n")
+"""
+    assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)"]
