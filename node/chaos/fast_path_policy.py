@@ -122,6 +122,10 @@ class FastPathPolicy:
         if hits:
             self._board.counters.count(Drop.UNDERLAY_FAULT, "", hits)
 
+    def clock_rate(self) -> float:
+        """Return how many seconds pass for the node's balancers in one of the kernel's."""
+        return self._faults.pace(self._clock.now()).rate
+
     def attach(self, catch_up: Callable[[], None], offloads_changed: Callable[[], None] | None) -> None:
         """Give the fault table and the current balancers their callbacks."""
         self._faults.catch_up = catch_up

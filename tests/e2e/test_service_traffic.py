@@ -54,6 +54,19 @@ for opened in itertools.count(1):
     except OSError:
         time.sleep(0.1)
 """
+IDLE = """
+import socket, time
+with socket.create_connection(("st-web", 80)) as connection:
+    for pause_s in [0.01] * 100 + [12]:  # 1200 s for the balancer, which forgets a connection after 900 s
+        connection.sendall(b"request\\n")
+        connection.recv(100)
+        time.sleep(pause_s)
+    connection.sendall(b"request\\n")
+    try:
+        print(connection.recv(100))
+    except ConnectionResetError:
+        print("reset")
+"""
 HEAR = """
 import socket
 with socket.socket(type=socket.SOCK_DGRAM) as receiver:
@@ -203,11 +216,11 @@ def test_requests_survive_watch_delay_loss_partition_heal_and_the_end_of_their_t
 
 
 @pytest.mark.exhaustive
-def test_a_busy_connection_outlives_the_idle_timeout(asking: Hosts) -> None:
+def test_only_a_busy_connection_outlives_the_idle_timeout(asking: Hosts) -> None:
     asking.go_through_kernel()
     begun = [one[1:] for one in asking.progress()]
     run("chaos", "skew", "--rate", "100", "--on", "node-1", "--for", "10m")
-    time.sleep(12)  # 1200 s for the balancer, which forgets an idle connection after 900 s
+    assert asking.docker(1, "exec", CLIENTS[0], "python", "-c", IDLE) == "reset\n"
     run("chaos", "delay", "1ms", "--plane", "data", "--for", "10m")
     asking.go_on(50)
     assert [one[1:] for one in asking.progress()] == begun

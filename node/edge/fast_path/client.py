@@ -46,8 +46,6 @@ GATHER_FACTOR, GATHER_S_MAX = 4, 0.5
 """Or so many times as long as the last response took, so that the fast path leaves the cores to containers."""
 COUNT_S = 1.0
 """Time between two reads of the kernel's traffic counters."""
-IDLE_TIMES_S = 5.0
-"""Time between two reads of the idle times of connections: well below USED_S in rules.py."""
 
 
 class FastPathConnection:
@@ -121,7 +119,6 @@ class DirectTraffic:
         self._statements = Statements(self._fast_path_policy, self._wires, self._fast_path.number)
         self._permitted = NONE
         self._stated = Statement(0)
-        self._idle_times_due = 0.0
         self._asked = self._answered = self._awaited = 0
         self._is_due = False
         """Whether a statement waits for the response to the previous one."""
@@ -157,9 +154,6 @@ class DirectTraffic:
         if self._fast_path.has_ways:
             self._fast_path_policy.attach(self._catch_up, self._state_soon)
             statement = self._statements.with_ways(statement, permission)
-        if statement.connections and self._loop.time() >= self._idle_times_due:
-            self._idle_times_due = self._loop.time() + IDLE_TIMES_S
-            statement = msgspec.structs.replace(statement, asks_idle_times=True)
         self._stated, self._asked_at = statement, time.monotonic()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
@@ -234,8 +228,7 @@ class DirectTraffic:
         # There is no event when another node gets a network, so poll. Containers that only receive need it.
         if self._wires.ends and self._fast_path_policy.permission().exceeds(self._permitted):
             self._state_soon()
-        is_due = self._stated.connections and self._loop.time() >= self._idle_times_due
-        if self._stated.lossy or is_due:
+        if self._stated.lossy or (self._stated.connections and self._statements.are_idle_times_due):
             self._state_soon()  # its response has the counts
 
     def count(self) -> None:

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 from socket import inet_ntoa
+from time import monotonic
 from typing import Any
 
 from msgspec.structs import replace
@@ -16,6 +17,8 @@ from .pairs import Connection, Loss, LossyLink, Peer, Port, Statement, Wanted
 
 DESTINATIONS_MAX = 4096
 """Limit per node. A full table is cleared, and its entries are learned again."""
+IDLE_TIMES_S = 5.0
+"""Time between two reads of the idle times of connections: well below USED_S in rules.py."""
 _FAULT_BITS = 40
 """The id of a loss is the node's number, followed by so many bits of the fault's sequence number."""
 
@@ -27,6 +30,12 @@ class Statements:
     _policy: FastPathPolicy
     _wires: Wires
     _node: int
+    _idle_times_asked = -math.inf
+
+    @property
+    def are_idle_times_due(self) -> bool:
+        """Whether to ask for idle times. A fast clock must not expire a busy connection between reads."""
+        return (monotonic() - self._idle_times_asked) * max(1.0, self._policy.clock_rate()) >= IDLE_TIMES_S
 
     def of_pairs(self, number: int, permission: Permission) -> Statement:
         """Return a statement of the permitted ports, and of the destinations to which they have sent."""
@@ -58,9 +67,10 @@ class Statements:
             for (segment, node), one in permission.lossy.items()
             if segment in statement.nodes
         )
-        return replace(
-            statement, lossy=tuple(lossy), connections=tuple(map(_connection, self._policy.offloads()))
-        )
+        connections = tuple(map(_connection, self._policy.offloads()))
+        if asks := bool(connections) and self.are_idle_times_due:
+            self._idle_times_asked = monotonic()
+        return replace(statement, lossy=tuple(lossy), connections=connections, asks_idle_times=asks)
 
     def _losses(self, losses: Iterable[tuple[int, float]]) -> tuple[Loss, ...]:
         return tuple(Loss(self._node << _FAULT_BITS | number, rate) for number, rate in losses)
@@ -70,9 +80,10 @@ class Statements:
         for loss, matched, hits in response.get("losses", ()):
             self._policy.count_losses(loss % (1 << _FAULT_BITS), matched, hits)
         if "idle" in response:
+            rate = self._policy.clock_rate()
             for one in list(self._policy.offloads()):
                 idle_s = min(response["idle"].get(flow, math.inf) for flow in _connection(one).flows)
-                one.sandbox.balancer.refresh(one.connection, idle_s, one.sandbox.clock.now())
+                one.sandbox.balancer.refresh(one.connection, idle_s * rate, one.sandbox.clock.now())
 
 
 def _connection(offload: Offload) -> Connection:
