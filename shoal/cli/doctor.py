@@ -23,6 +23,7 @@ from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
+from shoal.node.edge.fast_path.rules import SLOWER
 from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.node.edge.oci.probe import find_limits, run_one, watch_one
 from shoal.node.errors import NodeError
@@ -176,8 +177,10 @@ def _direct_traffic() -> Finding:
     with tempfile.TemporaryDirectory(prefix="shoal-doctor-") as folder:
         reason = fast_path.try_out(Path(folder))
     if not reason:
-        return Finding("ok", "containers use the kernel fast path, except during captures and faults")
+        return Finding("ok", "containers use the kernel fast path, except during captures and most faults")
     reason = reason.strip().partition("\n")[0]  # nft goes on with the rule, and marks a place in it
+    if reason.startswith(SLOWER):
+        return Finding("warning", reason)
     if "libnftables" in reason:
         reason = f"nftables is not installed: {install_command('nftables')}"
     elif System.current().is_wsl:

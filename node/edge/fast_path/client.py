@@ -56,6 +56,8 @@ class FastPathConnection:
         self.remedy: str = greeting["lacking"]
         self.has_ways: bool = greeting.get("has_ways", False)
         """Whether it can apply loss and NAT. That of an earlier release cannot."""
+        self.limit: str = greeting.get("limit", "")
+        """Why it cannot carry connections to services; "" if it can."""
         self.user, self.network, self._totals = opened
         self.socket = connection
 
@@ -152,7 +154,7 @@ class DirectTraffic:
         self._asked += 1
         statement = self._statements.of_pairs(self._asked, permission)
         if self._fast_path.has_ways:
-            self._fast_path_policy.attach(self._catch_up, self._state_soon)
+            self._fast_path_policy.attach(self._catch_up, None if self._fast_path.limit else self._state_soon)
             statement = self._statements.with_ways(statement, permission)
         self._stated, self._asked_at = statement, time.monotonic()
         try:

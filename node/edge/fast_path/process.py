@@ -62,7 +62,7 @@ class FastPath:
                 self._frozen.discard(node)
                 totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # one per node: it has a file offset
                 greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
-                messages.send(connection, greeting, [*self._given, totals])
+                messages.send(connection, greeting | {"limit": self._rules.limit}, [*self._given, totals])
                 os.close(totals)
             case {"freeze": str(node), "on": bool(is_frozen)}:
                 (self._frozen.add if is_frozen else self._frozen.discard)(node)

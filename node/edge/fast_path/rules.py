@@ -26,6 +26,8 @@ USED_S = 30
 """How long the kernel remembers the last frame of a connection."""
 BULK_MS = 100
 """After a super-frame under loss, its flow takes the switchboard for this long, so that it stays in order."""
+SLOWER = "the fast path does not carry traffic to"
+"""The beginning of each Rules.limit."""
 
 _TABLE = "netdev shoal"
 _DRAWS = 1 << 31
@@ -69,17 +71,21 @@ class Rules:
         self._run([_DIRECT, *_hook(loopback, [_FORWARD])])
         self._run([unhook])
         self.has_ways = True
-        """False if the kernel lacks what loss or NAT needs."""
+        """False if the kernel lacks what all ways need."""
+        self.limit = ""
+        """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
+        self._nat: Nat | None = None
         trial = Way(loopback, ((Loss(0, 0.5),),), 1500, Rewrite("", "", "", 0, 0))
         try:
             self._run([_SETS, *_hook(loopback, _FIND_WAY), *_counters(0), *_chain(0, trial)])
-        except OSError:
-            self.has_ways = False
-        else:
-            self._run([unhook, f"delete chain {_TABLE} w0", *_counters(0, "delete")])
-        self._nat: Nat | None = None
-        with suppress(OSError):  # then connections to services stay with the switchboards
+        except OSError as error:
+            self.has_ways, self.limit = False, f"{SLOWER} services and under loss: {error}"
+            return
+        self._run([unhook, f"delete chain {_TABLE} w0", *_counters(0, "delete")])
+        try:
             self._nat = Nat(self._filter)
+        except OSError as error:
+            self.limit = f"{SLOWER} services, which needs conntrack and NAT in the kernel: {error}"
 
     def update(self, pairs: Pairs, ways: Ways) -> None:
         """Make these the only pairs and ways, as far as their interfaces still exist. Raises OSError."""

@@ -34,16 +34,17 @@ def fork(directory: Path, in_child: Callable[[], None]) -> int:
 
 
 def try_out(folder: Path) -> str:
-    """Start and kill a fast path in an empty directory; return why this machine cannot run it, or ""."""
+    """Start and kill a fast path in an empty directory; return why it does not fully work here, or ""."""
     pid = fork(folder, lambda: None)
     try:
-        asyncio.run(FastPathConnection.open(folder, "doctor")).close()
+        connection = asyncio.run(FastPathConnection.open(folder, "doctor"))
+        connection.close()
     except OSError as error:
         return str(error)
     finally:
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
-    return ""
+    return connection.limit
 
 
 def set_frozen(cluster: Path, node: str, *, is_frozen: bool) -> None:

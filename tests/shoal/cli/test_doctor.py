@@ -12,6 +12,7 @@ import pytest
 
 from shoal.cli import doctor
 from shoal.packages import System, install_command
+from tests.support.session import need_command
 from tests.support.stand_ins import stand_in
 
 pytestmark = pytest.mark.slow
@@ -100,6 +101,17 @@ def test_it_says_why_traffic_is_slow(monkeypatch, reason, is_wsl, words):
     monkeypatch.setattr(System, "current", lambda: System("ubuntu", "noble", is_wsl=is_wsl))
     monkeypatch.setattr(doctor.fast_path, "try_out", lambda folder: reason)
     assert words in doctor.CHECKS["traffic"]().text
+
+
+@pytest.mark.slow
+def test_it_says_that_a_kernel_without_nat_makes_services_slow(namespaces):
+    need_command("nft", "nftables")
+    check = (
+        "from shoal.node.edge.fast_path import nat; nat._RULES = 'add rule ip absent absent accept';"
+        "from shoal.cli.doctor import CHECKS; found = CHECKS['traffic'](); print(found.level, found.text)"
+    )
+    done = subprocess.run([sys.executable, "-c", check], capture_output=True, text=True)
+    assert done.stdout.startswith("warning the fast path does not carry traffic to services, which"), done
 
 
 @pytest.mark.long
