@@ -43,7 +43,7 @@ BLOCK_S = 0.1
 GATHER_S = 0.01
 """How long to collect new pairs before they are sent in one statement."""
 GATHER_FACTOR, GATHER_S_MAX = 4, 0.5
-"""Or so many times as long as the last response took, so that the fast path leaves the cores to containers."""
+"""Or so many times as long as the last response took, so that containers keep most of the CPU."""
 COUNT_S = 1.0
 """Time between two reads of the kernel's traffic counters."""
 

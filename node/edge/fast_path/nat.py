@@ -3,8 +3,8 @@
     a marked frame --> conntrack zone --> DNAT --> a route to the receiver's interface --> SNAT --> out
 
 The mark is the number of the frame's way (rules.py). Each way has a conntrack zone of its own, so an entry
-sees only one direction, and can never apply to a later connection that has another task. Nor can it clash with
-that connection's entry, for which NAT would then choose another port. Entries begin in the middle of a
+sees only one direction, and can never apply to a later connection that has another task. Nor can it clash
+with that connection's entry, for which NAT would then choose another port. Entries begin in the middle of a
 connection, and check nothing: any packet may take the switchboard instead.
 
 Setting the fields of a packet directly would be simpler, but newer kernels refuse that in a user namespace.
@@ -104,8 +104,8 @@ def nat_commands(verb: str, marks: Mapping[Way, int]) -> Iterator[str]:
     """Yield the commands that add or delete the NAT of ways."""
     maps: dict[str, list[str]] = {}
     for way, mark in marks.items():
-        if (new := way.rewrite) is None:
-            continue
+        new = way.rewrite
+        assert new is not None, "only ways with NAT have marks"
         values = {"zones": str(mark)}
         for name, address, port in (
             ("sources", new.source, new.source_port),

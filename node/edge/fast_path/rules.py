@@ -4,6 +4,7 @@
                 in `connections` or `lossy`? --> the chain of its way: loss, then forwarded, or to nat.py
                 else: to the packet sockets of its node
 
+Ways with NAT share their chains: nft takes much longer for a rule than for an element of a map.
 A frame that no rule forwards, marks or drops goes to the switchboard, which is always right. Source: nft(8).
 """
 
@@ -14,13 +15,13 @@ import re
 import socket
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from itertools import cycle
+from itertools import count, cycle
 
 from ..keeper.nftables import Nftables
 from .commands import elements, exists, run
 from .nat import MARKS, Nat, nat_commands
 from .pairs import Loss, Pairs
-from .ways import WAYS_MAX, Flow, Pair, Rewrite, Way, Ways
+from .ways import WAYS_MAX, Flow, Pair, Way, Ways
 
 USED_S = 30
 """How long the kernel remembers the last frame of a connection."""
@@ -38,11 +39,18 @@ _DIRECT = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . et
 _SETS = f"""
 add map {_TABLE} lossy {{ type iface_index . ether_addr : verdict; }}
 add map {_TABLE} connections {{ type iface_index . {_ENDS} : verdict; }}
+add map {_TABLE} marks {{ type iface_index . {_ENDS} : mark; }}
 add set {_TABLE} used {{ type {_ENDS}; {_TIMED} {USED_S}s; }}
 add set {_TABLE} bulk {{ type iface_index . inet_service . inet_service; {_TIMED} {BULK_MS}ms; }}
 """
 _FORWARD = "fwd to iif . ether daddr map @direct"
-_NOTE_USE = f"update @used {{ {_ENDS_OF_FRAME} }}"
+_NAT = 0
+"""In the place of an interface: the frames of this chain go to nat.py."""
+_TO_NAT = (
+    f"update @used {{ {_ENDS_OF_FRAME} }}",  # a rule of its own, because it fails if the set is full
+    # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
+    f"meta mark set iif . {_ENDS_OF_FRAME} map @marks meta pkttype set host",
+)
 _FIND_WAY = (
     # The balancer must see the flags that change a connection's state.
     "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 tcp flags & (fin | syn | rst | ack) == ack "
@@ -61,8 +69,11 @@ class Rules:
         self._pairs: Pairs = {}
         self._ways: Ways = {}
         self._hooked: set[int] = set()
+        self._chains: dict[Way, int] = {}
+        """The number of each chain, by _chain_of()."""
+        self._next_chains = count(1)
         self._marks: dict[Way, int] = {}
-        """The number of each way's chain, with which NAT marks its frames."""
+        """The number with which the frames of a way with NAT are marked, by _nat_of()."""
         self._next_marks = cycle(range(1, MARKS))
         self._counted: dict[int, dict[str, int]] = {}
         """By loss: its counters in the kernel, as they were last read."""
@@ -75,7 +86,7 @@ class Rules:
         self.limit = ""
         """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
         self._nat: Nat | None = None
-        trial = Way(loopback, ((Loss(0, 0.5),),), 1500, Rewrite("", "", "", 0, 0))
+        trial = Way(_NAT, ((Loss(0, 0.5),),), 1500)
         try:
             self._run([_SETS, *_hook(loopback, _FIND_WAY), *_counters(0), *_chain(0, trial)])
         except OSError as error:
@@ -101,13 +112,16 @@ class Rules:
     def _keep_only(self, pairs: Pairs, ways: Ways) -> None:
         kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
         kept_ways = {key: way for key, way in self._ways.items() if ways.get(key) == way}
-        unused = {way: self._marks.pop(way) for way in self._marks.keys() - set(kept_ways.values())}
+        ended = self._ways.keys() - kept_ways.keys()
+        chains = [self._chains.pop(one) for one in self._chains.keys() - set(map(_chain_of, ways.values()))]
+        marks = {one: self._marks.pop(one) for one in self._marks.keys() - set(map(_nat_of, ways.values()))}
         self._run(
             [
                 *elements("delete", f"{_TABLE} direct", map(_key, self._pairs.keys() - kept_pairs.keys())),
-                *_way_elements("delete", dict.fromkeys(self._ways.keys() - kept_ways.keys(), "")),
-                *(f"delete chain {_TABLE} w{mark}" for mark in unused.values()),
-                *nat_commands("delete", unused),
+                *_way_elements("delete", dict.fromkeys(ended, "")),
+                *elements("delete", f"{_TABLE} marks", (_key(key) for key in ended if len(key) == 5)),
+                *(f"delete chain {_TABLE} w{number}" for number in chains),
+                *nat_commands("delete", marks),
             ]
         )
         self._pairs, self._ways = kept_pairs, kept_ways
@@ -125,16 +139,23 @@ class Rules:
     def _add(self, pairs: Pairs, ways: Ways) -> None:
         taken = set(self._marks.values())
         free = (mark for mark in self._next_marks if mark not in taken)
-        marks = {way: next(free) for way in set(ways.values()) - self._marks.keys()}
-        losses = {loss.id for way in marks for side in way.losses for loss in side} - self._counted.keys()
+        new = {key: ways[key] for key in ways.keys() - self._ways.keys()}
+        with_nat = {key: _nat_of(way) for key, way in new.items() if way.rewrite is not None}
+        marks = {one: next(free) for one in set(with_nat.values()) - self._marks.keys()}
+        lacking = set(map(_chain_of, new.values())) - self._chains.keys()
+        chains = {one: next(self._next_chains) for one in lacking}
+        losses = {loss.id for way in chains for side in way.losses for loss in side} - self._counted.keys()
         self._marks |= marks
+        self._chains |= chains
         new_pairs = (f"{_key(pair)} : {pairs[pair]}" for pair in pairs.keys() - self._pairs.keys())
-        new_ways = {key: f" : goto w{self._marks[ways[key]]}" for key in ways.keys() - self._ways.keys()}
+        new_marks = (f"{_key(key)} : {self._marks[one]}" for key, one in with_nat.items())
+        new_ways = {key: f" : goto w{self._chains[_chain_of(way)]}" for key, way in new.items()}
         self._run(
             [
                 *(line for loss in losses for line in _counters(loss)),
                 *nat_commands("add", marks),
-                *(line for way, mark in marks.items() for line in _chain(mark, way)),
+                *(line for way, number in chains.items() for line in _chain(number, way)),
+                *elements("add", f"{_TABLE} marks", new_marks),
                 *elements("add", f"{_TABLE} direct", new_pairs),
                 *_way_elements("add", new_ways),
             ]
@@ -172,6 +193,16 @@ def _key(key: Pair | Flow) -> str:
     return " . ".join(map(str, key))
 
 
+def _chain_of(way: Way) -> Way:
+    """Return the part of a way that its chain applies."""
+    return way if way.rewrite is None else Way(_NAT, way.losses, way.mtu)
+
+
+def _nat_of(way: Way) -> Way:
+    """Return the part of a way that nat.py applies."""
+    return Way(way.to, (), 0, way.rewrite, way.replaced)
+
+
 def _way_elements(verb: str, values: Mapping[Pair | Flow, str]) -> Iterator[str]:
     for name, fields in (("lossy", 2), ("connections", 5)):
         listed = (_key(key) + value for key, value in values.items() if len(key) == fields)
@@ -189,11 +220,9 @@ def _hook(interface: int, rules: Iterable[str]) -> list[str]:
     return [added, *(f"add rule {chain} {rule}" for rule in rules)]
 
 
-def _chain(mark: int, way: Way) -> list[str]:
-    # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
-    to_nat = f"{_NOTE_USE} meta mark set {mark} meta pkttype set host"
-    rules = [*_lose(way), f"fwd to {way.to}" if way.rewrite is None else to_nat]
-    return [f"add chain {_TABLE} w{mark}", *(f"add rule {_TABLE} w{mark} {rule}" for rule in rules)]
+def _chain(number: int, way: Way) -> list[str]:
+    rules = [*_lose(way), *(_TO_NAT if way.to == _NAT else [f"fwd to {way.to}"])]
+    return [f"add chain {_TABLE} w{number}", *(f"add rule {_TABLE} w{number} {rule}" for rule in rules)]
 
 
 def _lose(way: Way) -> Iterator[str]:

@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeAlias
 from .pairs import PAIRS_MAX, Connection, Loss, Peer, Statement, Wanted, permits, places_of
 
 WAYS_MAX = PAIRS_MAX // 8
-"""Limit for the whole cluster: the kernel validates all ways in each transaction."""
+"""Limit for the whole cluster: a fault may change all ways, and waits for that."""
 
 Pair: TypeAlias = tuple[int, str]
 """Source interface and destination MAC address."""

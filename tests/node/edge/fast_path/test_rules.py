@@ -62,3 +62,17 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
 print(*rules.take_counts([0, 1, 2]), sep="\\n")
 """
     assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)"]
+
+
+def test_connections_share_the_rules_of_their_losses() -> None:
+    """With rules for each, a fault took seconds to reach 1,000 connections, and its counts came late."""
+    script = """
+rules = Rules()
+for losses in ((), ((Loss(1, 0.1),),)):
+    lossy = way._replace(losses=losses, mtu=1450)
+    flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in range(5000, 5300)]
+    rules.update({}, {flow: lossy._replace(replaced=flow) for flow in flows})
+count()
+print(Nftables().run("list table netdev shoal").count("numgen"))
+"""
+    assert in_namespaces(script) == ["300", "1"]
