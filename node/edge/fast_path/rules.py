@@ -13,6 +13,7 @@ from __future__ import annotations
 import math
 import re
 import socket
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import count, cycle
@@ -75,8 +76,8 @@ class Rules:
         self._marks: dict[Way, int] = {}
         """The number with which the frames of a way with NAT are marked, by _nat_of()."""
         self._next_marks = cycle(range(1, MARKS))
-        self._counted: dict[int, dict[str, int]] = {}
-        """By loss: its counters in the kernel, as they were last read."""
+        self._counted: dict[int, Counter[str]] = {}
+        """By loss that has counters in the kernel: what was read from them, and not taken yet."""
         loopback = socket.if_nametoindex("lo")
         unhook = f"delete chain {_TABLE} p{loopback}"
         self._run([_DIRECT, *_hook(loopback, [_FORWARD])])
@@ -160,18 +161,20 @@ class Rules:
                 *_way_elements("add", new_ways),
             ]
         )
-        self._counted |= {loss: {"matched": 0, "hits": 0} for loss in losses}
+        self._counted |= {loss: Counter() for loss in losses}
         self._pairs, self._ways = pairs, ways
 
     def take_counts(self, losses: Collection[int]) -> list[tuple[int, int, int]]:
         """Return each of these losses with the frames that it has matched and hit since the last call."""
-        more = {loss: {"matched": 0, "hits": 0} for loss in losses if loss in self._counted}
-        listed = self._filter.run(f"list counters table {_TABLE}") if more else ""
-        for name, number, total in _COUNTER.findall(listed):
-            if (loss := int(number)) in more:
-                more[loss][name] = int(total) - self._counted[loss][name]
-                self._counted[loss][name] = int(total)
-        return [(loss, one["matched"], one["hits"]) for loss, one in more.items()]
+        asked = [loss for loss in losses if loss in self._counted]
+        # For `list counters`, nft would first fetch the elements of all maps.
+        listed = self._filter.run(f"reset counters table {_TABLE}") if asked else ""
+        for name, number, frames in _COUNTER.findall(listed):
+            self._counted[int(number)][name] += int(frames)
+        return [
+            (loss, self._counted[loss].pop("matched", 0), self._counted[loss].pop("hits", 0))
+            for loss in asked
+        ]
 
     def keep_counters(self, losses: Collection[int]) -> None:
         """Remove the counters of all other losses."""

@@ -59,9 +59,10 @@ rules = Rules()
 rules.update({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): Way(task, (losses, losses), 1450)}})
 with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
     packets.sendto(bytes([255] * 60), ("client-peer", 0))
-print(*rules.take_counts([0, 1, 2]), sep="\\n")
+for asked in ([0], [1, 2], [1]):
+    print(*rules.take_counts(asked), sep="\\n")
 """
-    assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)"]
+    assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)", "(1, 0, 0)"]
 
 
 def test_connections_share_the_rules_of_their_losses() -> None:
