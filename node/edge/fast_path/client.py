@@ -42,8 +42,8 @@ BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
 """How long to collect new pairs before they are sent in one statement."""
-GATHER_FACTOR, GATHER_S_MAX = 4, 0.5
-"""Or so many times as long as the last response took, so that containers keep most of the CPU."""
+REST_FACTOR, REST_S_MAX = 3, 0.5
+"""After a response, new pairs wait so many times as long as it took: containers keep most of the CPU."""
 COUNT_S = 1.0
 """Time between two reads of the kernel's traffic counters."""
 
@@ -122,9 +122,11 @@ class DirectTraffic:
         self._permitted = NONE
         self._stated = Statement(0)
         self._asked = self._answered = self._awaited = 0
+        self._urgent = 0
+        """The last statement that the node has blocked for. Like ``_awaited``, it is sent without a rest."""
         self._is_due = False
         """Whether a statement waits for the response to the previous one."""
-        self._asked_at = self._response_s = 0.0
+        self._asked_at = self._rests_until = 0.0
         self._giving_up: asyncio.TimerHandle | None = None
         """The timeout, set while the response to statement ``_awaited`` is overdue."""
         self._loop = asyncio.get_running_loop()
@@ -139,7 +141,7 @@ class DirectTraffic:
 
     def _state_soon(self) -> None:
         if self._gathering is None and not self.is_closed:
-            gather_s = min(max(GATHER_S, GATHER_FACTOR * self._response_s), GATHER_S_MAX)
+            gather_s = max(GATHER_S, self._rests_until - time.monotonic())
             self._gathering = self._loop.call_later(gather_s, self._state)
 
     def _state(self) -> int:
@@ -180,7 +182,7 @@ class DirectTraffic:
 
     def _wait(self, number: int) -> bool:
         """Block until a statement is answered or the fast path is gone; return False after BLOCK_S."""
-        deadline = time.monotonic() + BLOCK_S
+        self._urgent, deadline = number, time.monotonic() + BLOCK_S
         while not self.is_closed and self._answered < number:
             if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
                 return False
@@ -209,12 +211,15 @@ class DirectTraffic:
         if message is None or "error" in message:
             self._lose("it has ended" if message is None else message["error"])
         elif "number" in message:  # the fast path of an earlier release also reports its direct interfaces
-            self._answered, self._response_s = message["number"], time.monotonic() - self._asked_at
+            self._answered, now = message["number"], time.monotonic()
+            self._rests_until = now + min(REST_FACTOR * (now - self._asked_at), REST_S_MAX)
             self._statements.take_response(message)
             if self._answered >= self._awaited:
                 self._end_waiting()
-            if self._is_due:
+            if self._is_due and self._answered < max(self._awaited, self._urgent):
                 self._state()
+            elif self._is_due:
+                self._state_soon()
 
     def _lose(self, reason: str) -> None:
         if not self.is_closed:
