@@ -1,0 +1,79 @@
+"""The kernel holds exactly the ways that the nodes have agreed on."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from shoal.node.chaos.table import FAULTS_MAX
+from tests.support.session import need_command
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("namespaces")]
+
+BEGIN = """
+import socket
+from shoal.node.edge.fast_path.pairs import Loss
+from shoal.node.edge.fast_path.rules import Rules
+from shoal.node.edge.fast_path.ways import Rewrite, Way
+from shoal.node.edge.keeper.interfaces import ip
+from shoal.node.edge.keeper.nftables import Nftables
+
+for name in ("client", "task"):
+    ip([f"link add {name} up type veth peer name {name}-peer", f"link set {name}-peer up"])
+client, task = map(socket.if_nametoindex, ("client", "task"))
+way = Way(task, rewrite=Rewrite("02:42:0a:00:01:03", "10.0.1.9", "10.0.1.3", 0, 0))
+ways = {(client, "10.0.1.7", "10.0.1.2", 5000, 80): way}
+
+def count():
+    print(Nftables().run("list map netdev shoal connections").count("goto"))
+"""
+
+
+def in_namespaces(script: str) -> list[str]:
+    need_command("nft", "nftables")
+    command = ["unshare", "--map-root-user", "--net", sys.executable, "-c", BEGIN + script]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.splitlines()
+
+
+def test_a_way_ends_with_its_interface_although_its_node_has_not_said_so_yet() -> None:
+    script = """
+rules = Rules()
+rules.update({}, ways)
+count()
+ip(["link delete task"])
+rules.update({}, ways)
+count()
+rules.update({}, {})
+"""
+    assert in_namespaces(script) == ["1", "0"]
+
+
+def test_the_kernel_takes_every_rate_and_as_many_losses_as_a_node_can_have() -> None:
+    script = f"""
+losses = (Loss(0, 1e-15), *(Loss(number, 1.0) for number in range(1, {FAULTS_MAX})))
+rules = Rules()
+rules.update({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): Way(task, (losses, losses), 1450)}})
+with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
+    packets.sendto(bytes([255] * 60), ("client-peer", 0))
+for asked in ([0], [1, 2], [1]):
+    print(*rules.take_counts(asked), sep="\\n")
+"""
+    assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)", "(1, 0, 0)"]
+
+
+def test_connections_share_the_rules_of_their_losses() -> None:
+    """With rules for each, a fault took seconds to reach 1,000 connections, and its counts came late."""
+    script = """
+rules = Rules()
+for losses in ((), ((Loss(1, 0.1),),)):
+    lossy = way._replace(losses=losses, mtu=1450)
+    flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in range(5000, 5300)]
+    rules.update({}, {flow: lossy._replace(replaced=flow) for flow in flows})
+count()
+print(Nftables().run("list table netdev shoal").count("numgen"))
+"""
+    assert in_namespaces(script) == ["300", "1"]
