@@ -17,7 +17,8 @@ REEXECUTED = "SHOAL_SHIM_BEGUN_AGAIN"
 def _disable_aslr() -> None:
     """Re-execute this process with ASLR off, so that memory addresses are the same in each run.
 
-    The iteration order of a set of objects depends on their addresses.
+    The iteration order of a set of objects depends on their addresses. Where ASLR must stay on, the exec
+    is still needed: from Python 3.14, ctypes imports threading, which must come after the shim.
     """
     if os.environ.pop(REEXECUTED, ""):
         return
@@ -25,9 +26,8 @@ def _disable_aslr() -> None:
 
     _write_bytecode()
     os.environ[REEXECUTED] = "1"
-    if ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE) >= 0:
-        os.execv(sys.executable, [sys.executable, "-S", "-s", *sys.argv])  # noqa: S606 - it is this very program
-    del os.environ[REEXECUTED]
+    ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE)
+    os.execv(sys.executable, [sys.executable, "-S", "-s", *sys.argv])  # noqa: S606 - it is this very program
 
 
 def _write_bytecode() -> None:
@@ -37,12 +37,11 @@ def _write_bytecode() -> None:
     """
     from importlib.machinery import SourceFileLoader
 
-    before, sys.dont_write_bytecode = sys.dont_write_bytecode, False
+    sys.dont_write_bytecode = False
     for folder in (sys.path[0], os.path.normpath(f"{sys.path[0]}/../../linux")):
         for name in os.listdir(folder) if os.access(folder, os.W_OK) else ():
             if name.endswith(".py"):
                 SourceFileLoader(name, os.path.join(folder, name)).get_code(name)
-    sys.dont_write_bytecode = before  # if the exec is refused, programs inherit it
 
 
 if __name__ == "__main__":
