@@ -52,9 +52,9 @@ class GrowingSet(Workload):
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
         """Check for invented, refused, duplicated and lost elements, and measure propagation time."""
-        adds = {key_of(one.argument): one for one in operations if one.function == "add"}
+        adds = {_key(one.argument): one for one in operations if one.function == "add"}
         reads = answered(operations, "read") + answered(operations, "last read")
-        seen = {id(one): [key_of(element) for element in one.result] for one in reads}
+        seen = {id(one): _keys(one.result) for one in reads}
         last_reads = answered(operations, "last read")
         findings = (*_wrong_element(adds, reads, seen), *_lost(adds, last_reads, seen))
         return replace(
@@ -75,45 +75,56 @@ class Broadcast(GrowingSet):
         return Request("topology", {"type": "topology", "topology": topology})
 
 
-Adds = dict[str, Operation]
-"""The add operation of each element, keyed by the element's canonical JSON."""
-Seen = dict[int, list[str]]
-"""The elements that each read returned, as canonical JSON, keyed by the id() of the operation."""
+Key = int | str
+"""An integer, or the canonical JSON of any other element: in Python, 1 equals 1.0 and True."""
+Adds = dict[Key, Operation]
+"""The add operation of each element."""
+Seen = dict[int, list[Key]]
+"""The elements that each read returned, keyed by the id() of the operation."""
+
+
+def _key(element: object) -> Key:
+    return element if type(element) is int else key_of(element)
+
+
+def _keys(elements: list[Any]) -> list[Key]:
+    """Return the keys of a read. A long run reads millions of elements, and a right answer needs no copy."""
+    return elements if set(map(type, elements)) <= {int} else list(map(_key, elements))
 
 
 def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[Finding]:
     """Find the first element that was never added, whose add was refused, or that a read returns twice."""
-    allowed = {text for text, one in adds.items() if one.outcome is not Outcome.FAILED}
+    allowed = {key for key, one in adds.items() if one.outcome is not Outcome.FAILED}
     for read in reads:
         if len(allowed.intersection(seen[id(read)])) == len(read.result):
             continue
-        once: set[str] = set()
-        for element, text in zip(read.result, seen[id(read)], strict=True):
+        once: set[Key] = set()
+        for element, key in zip(read.result, seen[id(read)], strict=True):
             shows = f"{read.server} shows {short(element)} at {moment(read.end)}"
-            if text not in adds:
+            if key not in adds:
                 yield Finding("invented value", f"{shows}, but no client has ever sent it", read.end, (read,))
                 return
-            if adds[text].outcome is Outcome.FAILED:
-                reason = f"{shows}, but {adds[text].server} had refused it"
-                yield Finding("refused value", reason, read.end, (adds[text], read))
+            if adds[key].outcome is Outcome.FAILED:
+                reason = f"{shows}, but {adds[key].server} had refused it"
+                yield Finding("refused value", reason, read.end, (adds[key], read))
                 return
-            if text in once:
+            if key in once:
                 yield Finding("doubled value", f"{shows} twice in one answer", read.end, (read,))
                 return
-            once.add(text)
+            once.add(key)
 
 
 def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Finding]:
     """Find elements that were acknowledged or appear in some final read, but are missing on a node."""
-    expected = {text: one for text, one in adds.items() if one.outcome is Outcome.OK}
+    expected = {key: one for key, one in adds.items() if one.outcome is Outcome.OK}
     for read in last_reads:
-        expected |= {text: adds[text] for text in seen[id(read)] if text in adds}
+        expected |= {key: adds[key] for key in seen[id(read)] if key in adds}
     missing = {read.server: expected.keys() - set(seen[id(read)]) for read in last_reads}
     if not any(missing.values()):
         return
     end = last_reads[0].end
     if everywhere := set.intersection(*missing.values()):
-        gone = sorted((expected[text] for text in everywhere), key=lambda one: one.end)
+        gone = sorted((expected[key] for key in everywhere), key=lambda one: one.end)
         reason = (
             f"{len(gone):,} accepted values are on no node any more: "
             f"{listed([one.argument for one in gone])}; {gone[0].server} had accepted "
@@ -122,8 +133,8 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
         yield Finding("lost value", reason, end, tuple(gone[:1]))
         return
     node, lost = max(missing.items(), key=lambda item: len(item[1]))
-    gone = sorted((expected[text] for text in lost), key=lambda one: one.begin)
-    others = sum(bool(texts) for texts in missing.values()) - 1
+    gone = sorted((expected[key] for key in lost), key=lambda one: one.begin)
+    others = sum(bool(keys) for keys in missing.values()) - 1
     reason = (
         f"{node} has never got {len(gone):,} of {len(expected):,} values: "
         f"{listed([one.argument for one in gone])}; {gone[0].server} got {short(gone[0].argument)} "
@@ -134,12 +145,14 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
 
 def _spread(adds: Adds, reads: list[Operation], seen: Seen) -> Judgement:
     """Measure how long after its acknowledgement each element was still missing from some read."""
-    known = {text: one.end for text, one in adds.items() if one.outcome is Outcome.OK}
+    known = {key: one.end for key, one in adds.items() if one.outcome is Outcome.OK}
     last_absent = dict.fromkeys(known, 0.0)
-    for read in reads:
-        for text in known.keys() - set(seen[id(read)]):
-            last_absent[text] = max(last_absent[text], read.begin)
-    times = sorted(max(0.0, last_absent[text] - at) for text, at in known.items())
+    never_absent = set(known)
+    for read in sorted(reads, key=lambda one: one.begin, reverse=True):
+        absent = never_absent.difference(seen[id(read)])
+        never_absent -= absent
+        last_absent |= dict.fromkeys(absent, read.begin)
+    times = sorted(max(0.0, last_absent[key] - at) for key, at in known.items())
     if not times:
         return Judgement()
     half, most = times[len(times) // 2], times[min(len(times) - 1, len(times) * 95 // 100)]

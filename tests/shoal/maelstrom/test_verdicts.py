@@ -100,3 +100,25 @@ def test_a_log_must_show_what_was_sent(shown, word):
 @pytest.mark.slow
 def test_a_run_without_a_request_is_no_pass():
     assert run("echo", "echo.py", time_limit_s=0).verdict.word == "undecided"
+
+
+def of_set(function, at, argument=None, result=None):
+    return Operation("c1", function, "", argument, result, at, at, Outcome.OK, "n1")
+
+
+@pytest.mark.parametrize("shown", [True, 1.0, "1", [1]])
+def test_a_set_tells_an_integer_from_what_looks_like_it(shown):
+    operations = [of_set("add", 1, 0), of_set("add", 2, 1), of_set("last read", 3, result=[0, shown])]
+    kinds = [finding.kind for finding in workload("g-set").judge(operations).findings]
+    assert kinds == ["invented value", "lost value"]
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_value_has_spread_after_the_last_read_that_lacks_it(seed):
+    rng = random.Random(seed)
+    lags = [rng.randrange(1, 30) for _ in range(20)]
+    operations = [of_set("add", value, value) for value in range(20)]
+    for at in rng.sample(range(50), 50):
+        shown = [value for value, lag in enumerate(lags) if at > value + lag]
+        operations.append(of_set("read", at, result=shown))
+    assert workload("g-set").judge(operations).measures == {"spread_s": max(lags)}
