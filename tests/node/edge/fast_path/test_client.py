@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import select
 import socket
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -50,3 +51,40 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
 
     with far:
         asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("is_fault", [True, False])
+def test_only_a_new_pair_waits_for_the_rest_after_a_response(
+    monkeypatch: pytest.MonkeyPatch, is_fault: bool
+) -> None:
+    monkeypatch.setattr(client, "BLOCK_S", 0.0)
+    near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    far.settimeout(TIMEOUT_S)
+    policy = Mock(FastPathPolicy, listeners=[], permission=lambda: NONE)
+    wires = SimpleNamespace(ends={}, destinations={}, noticed=None)
+
+    async def scenario() -> None:
+        files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
+        connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
+        direct = DirectTraffic(connection, policy, wires, Counters(), Mock())
+        direct.state_now()
+        assert messages.receive(far)[0] == {"number": 1}
+        if is_fault:
+            policy.permission = lambda: Permission(nodes={"app": ()})
+        direct.state_now()
+
+        messages.send(far, {"number": 1}, ())
+        while is_readable(near):
+            await asyncio.sleep(0)
+        assert is_readable(far) == is_fault
+        assert (await asyncio.to_thread(messages.receive, far))[0] == {"number": 2}
+        direct.close()
+
+    with far:
+        asyncio.run(scenario())
+
+
+def is_readable(connection: socket.socket) -> bool:
+    poll = select.poll()
+    poll.register(connection, select.POLLIN)
+    return bool(poll.poll(0))
