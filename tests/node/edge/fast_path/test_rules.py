@@ -77,3 +77,13 @@ count()
 print(Nftables().run("list table netdev shoal").count("numgen"))
 """
     assert in_namespaces(script) == ["300", "1"]
+
+
+def test_flows_that_nat_makes_alike_get_conntrack_zones_of_their_own() -> None:
+    """In one zone, NAT would give the second flow another source port."""
+    script = """
+flows = [(client, source, "10.0.1.2", 5000, 80) for source in ("10.0.1.7", "10.0.1.8")]
+Rules().update({}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
+print(Nftables().run("list map ip shoal_services destinations").count("10.0.1.3"))
+"""
+    assert in_namespaces(script) == ["2"]
