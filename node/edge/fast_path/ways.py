@@ -108,5 +108,5 @@ def _rewritten(interface: int, old: tuple[Peer, Peer], new: tuple[Peer, Peer], w
     ports = [0 if before.port == after.port else after.port for before, after in zip(old, new, strict=True)]
     rewrite = Rewrite(new[1].mac, new[0].address, new[1].address, *ports)
     flow = interface, old[0].address, old[1].address, old[0].port, old[1].port
-    replaced = (*flow[1:3], *(port for port, new_port in zip(flow[3:], ports, strict=True) if new_port))
-    return flow, way._replace(rewrite=rewrite, replaced=replaced)
+    old_ports = (peer.port for peer, new_port in zip(old, ports, strict=True) if new_port)
+    return flow, way._replace(rewrite=rewrite, replaced=(old[0].address, old[1].address, *old_ports))
