@@ -21,7 +21,7 @@ from .errors import errors_as_status
 from .messages import active_fault_message, fault_count_message, injection
 
 IN_FORCE_S = 2.0
-"""How long Inject waits for the fast path to stop bypassing a fault. Clients wait 3 s (client.py)."""
+"""How long Inject and Heal wait for the fast path to follow them. Clients wait 3 s (client.py)."""
 POLL_S = 0.01
 BYPASSED = "the kernel still forwards packets past this fault, because the machine is overloaded: try again"
 
@@ -81,12 +81,17 @@ class ChaosService:
 
     async def _bypassed(self, fault: Fault) -> str:
         """Wait until the fast path no longer bypasses a fault. Return a warning on timeout, else ""."""
+        is_of_frames = {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}
+        return BYPASSED if is_of_frames and not await self._wait_for_fast_path() else ""
+
+    async def _wait_for_fast_path(self) -> bool:
+        """Wait until the kernel follows the fault table; return False after IN_FORCE_S."""
         deadline = timeouts.Deadline(IN_FORCE_S)
-        while self._table.is_bypassed and {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}:
+        while self._table.is_bypassed:
             if deadline.is_over():
-                return BYPASSED
+                return False
             await self._clock.sleep(POLL_S)
-        return ""
+        return True
 
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         counts = self._table.counts(self._clock.now())  # it also brings the hits of _shown() up to date
@@ -105,6 +110,8 @@ class ChaosService:
             if fault_id in self._ends:
                 self._ends.pop(fault_id).cancel()
             self._telemetry.emit("fault.healed", fault=fault_id)
+        if healed:  # until then, the kernel still applies a loss, and has not sent its last counts
+            await self._wait_for_fast_path()
         return chaos_pb2.HealResponse(fault_ids=healed)
 
     def _shown(self) -> list[ActiveFault]:

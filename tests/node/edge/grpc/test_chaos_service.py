@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import grpc
 import pytest
 
@@ -29,6 +31,14 @@ async def test_a_fault_is_injected_listed_and_healed(bench: Bench) -> None:
     assert 29.0 < seen.remaining_s <= 30.0
     assert await bench.client.heal(["cut-1", "cut-2"]) == ("cut-1",)
     assert await bench.client.faults() == ()
+
+
+async def test_a_heal_returns_when_the_kernel_has_ended_its_losses(bench: Bench) -> None:
+    await bench.client.inject(EVERYTHING)
+    bench.faults.is_bypassed = True
+    asyncio.get_running_loop().call_later(0.3, setattr, bench.faults, "is_bypassed", False)
+    assert await bench.client.heal(["cut-1"]) == ("cut-1",)
+    assert not bench.faults.is_bypassed
 
 
 async def test_the_counts_of_a_fault_outlast_it_and_those_of_a_hidden_one_stay_hidden(bench: Bench) -> None:
