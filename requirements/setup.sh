@@ -155,6 +155,7 @@ set_up() {
     install --only-binary :all: --no-binary pysyncobj --require-hashes --requirement "requirements/$1.lock"
     install --no-deps --no-build-isolation --editable .
     end_line
+    .venv/bin/python -m shoal.cluster.live.prefetch
     fingerprint "$1" >".venv/ready-$1"
 }
 

@@ -64,6 +64,7 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
         claimed = claim(options.block, name=options.name, last=options.temporary)
         with claimed.held:
             cluster = layout(options, claimed.block)
+            _download_etcd(cluster)
             cluster.make_directory()
             module, owner = "shoal.cluster.live.supervisor", os.getpid() if options.temporary else None
             return supervise(cluster, module, progress, claimed.held.fileno(), owner=owner)
@@ -71,6 +72,17 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
         with suppress(OSError):
             directory_of(options.name).rmdir()  # the empty one that has reserved a temporary name
         raise
+
+
+def _download_etcd(cluster: Cluster) -> None:
+    """Download etcd at first use. It happens here, because the user does not see the supervisor's output."""
+    if not cluster.nodes[0].config.internet:
+        return
+    from shoal.cluster.live import etcd_binary  # most commands do not need it
+
+    if not etcd_binary.DOWNLOAD.folder.is_dir():
+        with suppress(etcd_binary.EtcdFailed):  # the supervisor reports it, if the cluster needs a store
+            etcd_binary.choose()
 
 
 def remove_dead_cluster(name: str) -> None:

@@ -21,7 +21,7 @@ case "$*" in
     cp "$0" .venv/bin/python
     echo "command = python -m venv $PWD/.venv" >.venv/pyvenv.cfg ;;
 *"pip install"*"runtime.lock") {install} ;;
-*"-m pip"*) ;;
+*"-m pip"* | *.prefetch) ;;
 *_base_executable*) echo {name} ;;
 *) exec {python} "$@" ;;
 esac

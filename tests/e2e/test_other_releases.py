@@ -6,15 +6,18 @@ Debian 11 has the crun and the Node.js of Ubuntu 22.04. The packages are downloa
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from shoal.cluster.live.etcd_data import written_by
 from shoal.cluster.live.versions import version_of
 from shoal.cluster.record import existing
 from tests.support import debian
+from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
@@ -100,6 +103,25 @@ def test_a_cluster_bears_the_loss_of_a_member_with_the_etcd_of(
         assert "/shoal/v1/" in shoal("etcdctl", "get", "--prefix", "--keys-only", "/shoal/v1/")
     finally:
         shoal("down")
+
+
+@pytest.mark.parametrize("lost", ["snap", "wal"])
+async def test_data_move_to_a_newer_etcd_and_never_back(lost, first_on_path, tmp_path):
+    first_on_path("bookworm", "etcd-server", "etcd", (3, 4))
+    async with running_etcd(tmp_path / "member") as etcd:
+        etcdctl(etcd, "put", "color", "red")
+        wait_until(lambda: written_by(etcd.member.data) == (3, 4))
+        for suite, version in (("trixie", (3, 5)), ("bookworm", (3, 4))):
+            etcd.kill()
+            first_on_path(suite, "etcd-server", "etcd", version)
+            etcd.start()
+            await etcd.wait_ready()
+            wait_until(lambda: written_by(etcd.member.data) == (3, 5))
+            assert version_of(f"/proc/{etcd.pid}/exe")[:2] == (3, 5)
+            assert "red" in etcdctl(etcd, "get", "color")
+        etcdctl(etcd, "defrag")  # writes the database
+    shutil.rmtree(etcd.member.data / "member" / lost)
+    assert written_by(etcd.member.data) == (3, 5), "each of the two records is enough"
 
 
 def create_after(docker):

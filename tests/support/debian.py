@@ -8,41 +8,39 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-APT_S_MAX = 120
+from shoal.cache import cache_folder
+from shoal.node.edge.builtin_images.apt import DEBIAN_KEYS, Apt
+from shoal.node.errors import Unavailable
+
 MERGED = ("bin", "sbin", "lib", "lib64")
 """Folders that a modern Debian has below /usr only, made by a package that is not needed otherwise."""
 FOLDERS = ("proc", "sys", "dev", "run", "tmp", "root", "etc", "var")
 ACCOUNTS = {"etc/passwd": "root:x:0:0:root:/root:/bin/sh\n", "etc/group": "root:x:0:\n"}
 
 Say = Callable[[str], None]
-
-
-class NoPackages(Exception):
-    """Packages cannot be had; the message says why."""
+NoPackages = Unavailable
+"""Packages cannot be had; the message says why."""
 
 
 def cache() -> Path:
     """Where tests keep what takes long to get."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal"
+    return cache_folder()
 
 
 def tree(suite: str, packages: Sequence[str], say: Say) -> Path:
     """A root folder with these packages of a release, from the cache if it is there. Raises NoPackages."""
     root = cache() / "trees" / suite / "+".join(packages)
     if not (root / "ready").exists():
-        apt = Apt(cache() / "trees" / f"apt-{suite}-{os.getpid()}", suite)
-        try:
-            say(f"downloading {', '.join(packages)} from Debian {suite}")
-            apt.run("apt-get", "update", "--error-on=any")
-            apt.download(packages, root)
-        finally:
-            shutil.rmtree(apt.folder)
+        say(f"downloading {', '.join(packages)} from Debian {suite}")
+        root.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=root.parent) as state:
+            Release(Path(state), suite).download(packages, root)
     return root
 
 
@@ -87,43 +85,12 @@ def _loader(root: Path) -> Path:
     return next(path for path in _libraries(root) if path.name.startswith("ld-linux"))
 
 
-class Apt:
-    """apt, its state in ``folder``: to it nothing is installed, and so it fetches every library."""
+class Release:
+    """A release of Debian, with fresh package lists in ``folder``. Raises NoPackages."""
 
     def __init__(self, folder: Path, suite: str) -> None:
         self.folder = folder
-        for name in ("lists/partial", "cache/archives/partial"):
-            (folder / name).mkdir(parents=True, exist_ok=True)
-        sources = folder / "sources.list"
-        address, keyring = mirror()
-        sources.write_text(f"deb [signed-by={keyring}] {address} {suite} main\n")
-        settings = {
-            "Dir::Etc::SourceList": sources,
-            "Dir::Etc::SourceParts": "/dev/null",
-            "Dir::State": folder,
-            "Dir::State::Lists": folder / "lists",
-            "Dir::State::Status": "/dev/null",
-            "Dir::Cache": folder / "cache",
-            "Dir::Cache::pkgcache": "",
-            "APT::Update::Post-Invoke": "",
-            "APT::Sandbox::User": "root",
-        }
-        self._options = [word for key, value in settings.items() for word in ("-o", f"{key}={value}")]
-
-    def run(self, command: str, *arguments: str) -> str:
-        """Its output. Raises NoPackages with its last word if it fails."""
-        done = subprocess.run(
-            [command, *self._options, *arguments],
-            capture_output=True,
-            text=True,
-            timeout=APT_S_MAX,
-            stdin=subprocess.DEVNULL,
-            env={**os.environ, "LC_ALL": "C", "DEBIAN_FRONTEND": "noninteractive"},
-            check=False,
-        )
-        if done.returncode != 0:
-            raise NoPackages((done.stderr or done.stdout).strip().rpartition("\n")[2])
-        return done.stdout
+        self.apt = Apt().of_release(suite, folder)
 
     def download(
         self,
@@ -133,7 +100,7 @@ class Apt:
         left_out: Sequence[str] = ("./usr/share/*",),
     ) -> None:
         """Make a folder of packages and all that they need; it appears when it is whole."""
-        self.run("apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages)
+        self.apt.run("apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages)
         making = root.with_name(f"making-{os.getpid()}")
         shutil.rmtree(making, ignore_errors=True)
         making.mkdir(parents=True)
@@ -148,19 +115,7 @@ class Apt:
 
 def mirror() -> tuple[str, Path]:
     """Where this machine gets Debian from, and Debian's keys. Raises NoPackages."""
-    keyring = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
-    if shutil.which("apt-get") is None or not keyring.exists():
-        raise NoPackages("this machine has no apt with Debian's keys (package debian-archive-keyring)")
-    said = subprocess.run(
-        ["apt-get", "indextargets", "Created-By: Packages", "--format", "$(LABEL) $(REPO_URI)"],
-        capture_output=True,
-        text=True,
-        check=False,
-    ).stdout
-    found = re.search(r"^Debian (\S+)", said, re.MULTILINE)
-    if found is None:
-        raise NoPackages("this machine's apt knows no mirror of Debian")
-    return found[1], keyring
+    return Apt().mirror(), DEBIAN_KEYS
 
 
 def _unpack(package: Path, root: Path, left_out: Sequence[str]) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import socket
+import subprocess
 import time
 from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager
@@ -43,6 +44,12 @@ async def running_etcd(directory: Path) -> AsyncIterator[EtcdProcess]:
         yield etcd
     finally:
         etcd.kill()
+
+
+def etcdctl(etcd: EtcdProcess, *words: str) -> str:
+    """Run etcdctl against a member, and return its output."""
+    command = [find_binary("etcdctl"), f"--endpoints={etcd.member.endpoint}", *words]
+    return subprocess.check_output(command, text=True)
 
 
 def pause(etcd: EtcdProcess) -> None:

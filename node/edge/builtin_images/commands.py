@@ -20,7 +20,7 @@ def output_of(
     variables: Mapping[str, str] | None = None,
     timeout_s: float = timeouts.HANG_S,
 ) -> str:
-    """Run a command and return its stdout. Raises Unavailable with the last line of its stderr."""
+    """Run a command and return its stdout. Raises Unavailable with the reason from its stderr."""
     environment = {**os.environ, "PATH": SYSTEM_PATH, "LC_ALL": "C", **(variables or {})}
     try:
         deadline = timeouts.Deadline(timeout_s, str(command[0]))
@@ -31,6 +31,8 @@ def output_of(
         raise Unavailable(f"{command[0]}: {(error.strerror or str(error)).lower()}") from None
     if done.returncode:
         lines = done.stderr.strip().splitlines()
-        reason = lines[-1][:REASON_CHARACTERS_MAX] if lines else f"exit code {done.returncode}"
+        # apt's first error is the cause. Details and a summary follow it.
+        causes = [line for line in lines if line.startswith("E: ")] or lines[-1:]
+        reason = causes[0][:REASON_CHARACTERS_MAX] if causes else f"exit code {done.returncode}"
         raise Unavailable(f"{command[0]}: {reason}")
     return done.stdout

@@ -60,7 +60,7 @@ def made_once(folder: Path, build: Callable[[Path], None]) -> Path:
                 forget_unused(folder.parent)
                 _build(folder, build)
     except OSError as error:
-        raise Failed(f"cannot write the image to {folder}: {error.strerror or error}") from None
+        raise Failed(f"cannot write to {folder}: {error.strerror or error}") from None
     return folder
 
 

@@ -18,18 +18,10 @@ from pathlib import Path
 from shoal.packages import install_command
 
 from ...errors import Unavailable
+from .apt import Apt
 from .commands import SYSTEM_PATH, output_of
 from .layers import made_once
 
-DOWNLOAD_SECONDS_MAX = 120
-APT_TIMEOUTS = (
-    "-o",
-    "Acquire::Retries=1",
-    "-o",
-    "Acquire::http::Timeout=10",
-    "-o",
-    "Acquire::https::Timeout=10",
-)
 LIBRARY = re.compile(r"^\s+(?:(\S+) => )?(/\S+|not found)", re.MULTILINE)
 """A line of ldd: "libz.so.1 => /lib/libz.so.1 (0x...)", or "/lib64/ld-linux-x86-64.so.2 (0x...)"."""
 
@@ -93,13 +85,8 @@ def find_init(cache: Path, *, downloads: bool = True) -> Path:
 
 
 def _unpack(packages: Sequence[str], folder: Path) -> None:
-    install = ("install", "--simulate", "--no-install-recommends")
-    plan = output_of("apt-get", *install, *packages, timeout_s=DOWNLOAD_SECONDS_MAX)
-    wanted = dict.fromkeys((*packages, *re.findall(r"^Inst (\S+)", plan, re.MULTILINE)))
-    output_of("apt-get", *APT_TIMEOUTS, "download", *wanted, folder=folder, timeout_s=DOWNLOAD_SECONDS_MAX)
-    for archive in sorted(folder.glob("*.deb")):
-        output_of("dpkg-deb", "--extract", archive, folder)
-        archive.unlink()
+    apt = Apt()
+    apt.unpack(apt.with_dependencies(packages), folder)
 
 
 def copy_program(program: Program, folder: Path, name: str = "") -> None:

@@ -18,6 +18,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from shoal.cache import cache_folder
+
 from ...errors import Failed, NodeError
 from ...model.image import ImageFiles
 from ...runtime import catalogue
@@ -35,7 +37,7 @@ from .tools import (
     write_whoami,
 )
 
-IMAGES_CACHE = Path.home() / ".cache" / "shoal" / "images"
+IMAGES_CACHE = cache_folder() / "images"
 """Shared by all nodes of a user."""
 
 

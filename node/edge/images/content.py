@@ -38,8 +38,13 @@ NO_INTERNET = "this cluster was started with --no-internet"
 
 def _own_store(config: NodeConfig) -> LayerStore:
     # Files are owned by the subordinate ids of containers' users, so each id range needs its own store.
+    name = f"ids-{user_ids.find().users[-1][1]}"
     stores = config.layer_store or IMAGES_CACHE.with_name("layers")
-    return LayerStore(stores.resolve() / f"ids-{user_ids.find().users[-1][1]}", config.directory)
+    # Earlier releases ignored XDG_CACHE_HOME, and the images of a stored node still need their layers.
+    earlier = Path.home() / ".cache/shoal/layers"
+    if not config.layer_store and not (stores / name).is_dir() and os.access(earlier / name, os.W_OK):
+        stores = earlier
+    return LayerStore(stores.resolve() / name, config.directory)
 
 
 class DiskContent:

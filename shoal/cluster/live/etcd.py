@@ -18,6 +18,7 @@ from pathlib import Path
 
 from shoal import timeouts
 from shoal.cluster.live.etcd_binary import EtcdFailed as EtcdFailed
+from shoal.cluster.live.etcd_binary import choose
 from shoal.cluster.live.etcd_binary import find_binary as find_binary
 from shoal.cluster.processes import port_problem
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
@@ -58,6 +59,11 @@ class EtcdMember:
         return "http" if self.certificates is None else "https"
 
     @property
+    def data(self) -> Path:
+        """Path of etcd's data directory."""
+        return self.directory / "data"
+
+    @property
     def log(self) -> Path:
         """Path of the log, to which every start appends."""
         return self.directory / "etcd.log"
@@ -73,7 +79,7 @@ def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]
     client_url = f"{member.scheme}://{member.endpoint}"
     settings = {
         "name": member.name,
-        "data-dir": str(member.directory / "data"),
+        "data-dir": str(member.data),
         "listen-client-urls": client_url,
         "advertise-client-urls": client_url,
         "listen-peer-urls": member.peer_url,
@@ -128,10 +134,10 @@ class EtcdProcess:
     def start(self) -> None:
         """Start the process in its own session, so that it survives when the terminal closes.
 
-        Raises EtcdFailed if there is no etcd or one of its ports is taken.
+        Raises EtcdFailed if there is no etcd that can open its data, or one of its ports is taken.
         """
         assert self.pid is None, f"etcd {self.member.name} runs already"
-        binary = find_binary()
+        binary = choose(self.member.data, downloads=False).path  # a supervisor must not wait for apt
         for port in (self.member.client_port, self.member.peer_port):
             check_free(self.member.address, port)
         self.member.directory.mkdir(parents=True, exist_ok=True)

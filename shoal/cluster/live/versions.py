@@ -19,6 +19,10 @@ class NoVersion(Exception):
     """A program's version cannot be determined. The message names the program and the reason."""
 
 
+class Unnumbered(NoVersion):
+    """A program runs, but its version is no number, such as "dev"."""
+
+
 def version_of(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> Version:
     """Return the version of a program as numbers. Raises NoVersion."""
     return parsed(version_text(program, arguments))
@@ -41,7 +45,7 @@ def version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",
         reason = done.stderr.strip().rpartition("\n")[2] or f"exit code {done.returncode}"
         raise NoVersion(f"{asked} fails: {reason}")
     if (found := re.search(r"\d+(\.\d+)+", done.stdout)) is None:
-        raise NoVersion(f"{asked} prints no version")
+        raise Unnumbered(f"{asked} prints no version")
     return found[0]
 
 

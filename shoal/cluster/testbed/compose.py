@@ -1,4 +1,4 @@
-"""Runs the Compose project of a scenario on a live cluster, with the user's own `docker compose`."""
+"""Runs the Compose project of a scenario on a live cluster, with the real Docker Compose."""
 
 from __future__ import annotations
 

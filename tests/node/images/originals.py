@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.node.images.making import Made, archive, busybox, digest, entry, image, link
-from tests.support.debian import Apt, cache
+from tests.support.debian import Release, cache
 
 Layer = bytes | tuple[str, bytes]
 PROJECT = Path(__file__).parents[3] / "examples/project"
@@ -70,9 +70,8 @@ def debian(packages: Sequence[str], compiled: Sequence[str]) -> list[Layer]:
     if not kept.exists():
         kept.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-            apt = Apt(Path(folder, "apt"), "bookworm")
-            apt.run("apt-get", "update", "--error-on=any")
-            apt.download(packages, root := Path(folder, "root"), left_out=NOT_NEEDED)
+            release = Release(Path(folder, "apt"), "bookworm")
+            release.download(packages, root := Path(folder, "root"), left_out=NOT_NEEDED)
             compiling = ["python3", "-m", "compileall", "-q", "/usr/lib/python3.11", *compiled]
             subprocess.run(["chroot", root, *compiling], check=True)
             subprocess.run(["tar", "-C", root, "-I", "gzip -1", "-cf", f"{folder}/layer", "."], check=True)

@@ -51,6 +51,7 @@ def test_it_names_what_is_missing_and_leaves_nothing_behind(tmp_path: Path) -> N
 def machine(tmp_path, monkeypatch):
     """A Debian 13 with nothing on PATH but what a test puts into this folder."""
     monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr(System, "current", lambda: System("debian", "trixie"))
     return tmp_path
 

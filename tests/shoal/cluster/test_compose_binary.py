@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -25,6 +26,7 @@ OLD, NEW = "docker-compose version 1.29.2, build unknown", "Docker Compose versi
 def machine(tmp_path, monkeypatch):
     """A Debian 13 on which no cluster may start. This folder is its PATH, and has the scenario box.yaml."""
     monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(System, "current", lambda: System("debian", "trixie"))
     monkeypatch.setattr(lifecycle, "start", lambda *_: pytest.fail("a cluster starts"))
@@ -60,9 +62,17 @@ def test_every_front_end_says_what_to_install(machine, programs, words):
     found = doctor.CHECKS["compose"]()
     assert (played.return_value, found.level) == (2, "warning")
     for said in (played.output, checked.output, str(refused.value), found.text):
-        assert f"Compose 2.19 or newer, but {words}: sudo apt install docker-compose" in " ".join(
-            said.split()
-        )
+        expected = f"Compose 2.19 or newer, but {words}.*forbids it.: sudo apt install docker-compose"
+        assert re.search(expected, " ".join(said.split()))
+
+
+@pytest.mark.parametrize("name", ["docker", "docker-compose"])
+def test_a_version_dev_is_accepted_if_it_works(machine, name):
+    install(name, "Docker Compose version dev")
+    assert "prints no version and cannot read a project" in doctor.CHECKS["compose"]().text
+    install(name, "Docker Compose version dev", MODEL)
+    assert doctor.CHECKS["compose"]().text.startswith("a build without a version number, as docker")
+    assert compose.read_model(Path("compose.yaml")) == json.loads(MODEL)
 
 
 def test_a_docker_without_the_plugin_is_no_compose(machine):
@@ -89,7 +99,7 @@ def test_output_that_is_no_project_is_refused(machine, config):
 @pytest.mark.parametrize(
     ("system", "remedy"),
     [
-        (System("debian", "bookworm"), "sudo dpkg -i docker-compose_2.26.1-4_*.deb"),
+        (System("debian", "bookworm"), "https://docs.docker.com/compose/install/linux/"),
         (System("debian", "trixie"), "sudo apt install docker-compose"),
         (System("ubuntu", "jammy"), "sudo apt install docker-compose-v2"),
         (System("fedora"), "sudo dnf install docker-compose"),

@@ -10,7 +10,13 @@ import pytest
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.live.etcd_binary import EtcdFailed, choose, find_binary, packaged, remedy
 from shoal.packages import System
+from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.stand_ins import stand_in
+
+
+@pytest.fixture(autouse=True)
+def empty_cache(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
 
 @pytest.fixture
@@ -35,7 +41,7 @@ def test_a_sound_etcd_on_path_wins(on_path, version):
 def test_the_wheel_wins_over_an_unsound_one(on_path, version):
     (unsound,) = on_path(version)
     assert find_binary() == packaged("etcd")
-    assert choose().passed_over == (f"{unsound} has version {version}",)
+    assert choose().passed_over[0] == f"{unsound} has version {version}"
 
 
 def test_the_first_sound_one_wins_also_behind_a_broken_one(on_path):
@@ -45,11 +51,21 @@ def test_the_first_sound_one_wins_also_behind_a_broken_one(on_path):
     assert choose().passed_over[0] == f"{broken} --version fails: no such library"
 
 
-def test_a_member_starts_again_with_the_etcd_that_wrote_its_data(on_path):
-    (upgraded,) = on_path("3.3.25")
-    first = find_binary()
-    stand_in(upgraded.parent, "etcd", "etcd Version: 3.4.23")  # which cannot open the data of 3.5
-    assert find_binary() == first
+@pytest.mark.slow
+async def test_no_older_etcd_is_started_on_the_data_of_a_newer(on_path, tmp_path, monkeypatch):
+    on_path()
+    async with running_etcd(tmp_path / "member") as etcd:
+        etcdctl(etcd, "put", "label", "clusterVersion9.9.0")
+        etcd.kill()
+        (older,) = on_path("3.4.23")
+        assert find_binary() == older
+        etcd.start()
+        await etcd.wait_ready()
+        assert "clusterVersion9.9.0" in etcdctl(etcd, "get", "label")
+        etcd.kill()
+        monkeypatch.setattr(etcd_binary, "packaged", lambda name: None)
+        with pytest.raises(EtcdFailed, match=r"etcd 3\.5 has written .*/member/data, .*put etcd 3\.5 on"):
+            etcd.start()
 
 
 def test_an_etcd_in_the_working_directory_is_not_run(tmp_path, monkeypatch):
@@ -63,7 +79,7 @@ def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monke
     _, unsound = on_path("3.3.25", "3.5.2")
     assert find_binary() == unsound
     on_path("3.3.25")
-    with pytest.raises(EtcdFailed, match=r"no etcd that Shoal can run \(.*etcd has version 3\.3\.25\): "):
+    with pytest.raises(EtcdFailed, match=r"no etcd that Shoal can run \(.*etcd has version 3\.3\.25; .*\): "):
         find_binary()
 
 

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.support import debian
-from tests.support.debian import Apt, NoPackages, Say
+from tests.support.debian import NoPackages, Release, Say
 
 DOCKERFILE = Path(__file__).parents[3] / "deploy" / "whole" / "Dockerfile"
 SUITE = "trixie"
@@ -52,16 +52,17 @@ def prepare(say: Say) -> tuple[Path, Path]:
     if not repository.exists():
         say(f"downloading a minimal Debian {SUITE}, and {len(packages())} packages for it")
         shutil.rmtree(folder.parent, ignore_errors=True)  # those of an older Dockerfile
-        apt = Apt(folder / "apt", SUITE)
-        archives = apt.folder / "cache/archives"
-        apt.run("apt-get", "update", "--error-on=any")
-        apt.download(
+        release = Release(folder / "apt", SUITE)
+        archives = release.folder / "cache/archives"
+        release.download(
             ESSENTIAL, base, lambda root: _configure(root, archives), [f".{one}" for one in LEFT_OUT]
         )
-        apt.run("apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages())
+        release.apt.run(
+            "apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages()
+        )
         _write_index(archives)
         archives.rename(repository)
-        shutil.rmtree(apt.folder)
+        shutil.rmtree(release.folder)
     return base, repository
 
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.support import debian
-from tests.support.debian import Apt, NoPackages, Say
+from tests.support.debian import NoPackages, Release, Say
 
 MAJOR = 28
 SUITES = ("sid", "forky", "trixie")
@@ -89,10 +89,9 @@ def _installed() -> Tree:
 
 def _fetch(cache: Path, suite: str, say: Say) -> Tree:
     """One release's engine, downloaded and unpacked."""
-    apt = Apt(cache / "apt" / suite, suite)
     say(f"asking Debian {suite} for its Docker engine")
-    apt.run("apt-get", "update", "--error-on=any")
-    policy = apt.run("apt-cache", "policy", PACKAGES[0])
+    release = Release(cache / "apt" / suite, suite)
+    policy = release.apt.run("apt-cache", "policy", PACKAGES[0])
     found = re.search(r"Candidate: (?:\d+:)?((\d+)\.\S+)", policy)
     if found is None:
         raise NoEngine(f"it has no {PACKAGES[0]}")
@@ -101,8 +100,8 @@ def _fetch(cache: Path, suite: str, say: Say) -> Tree:
     root = cache / suite / found[1]
     if not (root / "ready").exists():
         say(f"downloading engine {found[1]} and its libraries")
-        apt.download(PACKAGES, root, _complete)
-        shutil.rmtree(apt.folder)
+        release.download(PACKAGES, root, _complete)
+        shutil.rmtree(release.folder)
     return _tree(root)
 
 

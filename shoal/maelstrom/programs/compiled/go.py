@@ -9,7 +9,6 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import json
-import os
 import re
 import shutil
 import tempfile
@@ -18,6 +17,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from shoal.cache import cache_folder
 from shoal.maelstrom.programs.choice import Choice
 from shoal.maelstrom.programs.compiled.builder import Builder, BuildError, ask, find, version_in
 from shoal.maelstrom.programs.launcher import NoStart
@@ -180,7 +180,7 @@ def shared_cache(go: Toolchain) -> Path:
     """Return a build cache with the patched standard library. No untrusted build can write to it."""
     patched = _patched(go)
     digest = hashlib.sha256(repr((go, patched, USUAL_PACKAGES)).encode()).hexdigest()[:16]
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal", "go", digest)
+    cache = cache_folder() / "go" / digest
     try:
         cache.mkdir(parents=True, exist_ok=True)
         cache.chmod(0o755)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +14,7 @@ from shoal.node.edge.builtin_images.root_trees import RootTrees
 from shoal.node.errors import Unavailable
 from shoal.node.model.image import ImageFiles
 from shoal.packages import install_command
+from tests.support.apt_archive import use_archive, write_package
 
 pytestmark = pytest.mark.slow
 
@@ -32,35 +31,15 @@ print((tree.layers[0] / "tools/bin" / sys.argv[2]).exists())
 """
 
 
-def write_package(archive: Path, name: str, fields: str) -> str:
-    """Write a package with one program, and return its entry for the index."""
-    control = f"Package: {name}\nVersion: 1\nArchitecture: all\nMaintainer: x\nDescription: x\n{fields}"
-    tree = archive / name
-    for folder in ("DEBIAN", "usr/bin"):
-        (tree / folder).mkdir(parents=True)
-    (tree / "DEBIAN/control").write_text(control)
-    program = tree / "usr/bin" / name.removesuffix("-static")
-    program.write_text("#!/bin/sh\necho sh\n")
-    program.chmod(0o755)
-    subprocess.run(["dpkg-deb", "--nocheck", "--build", tree], check=True, capture_output=True)
-    data = (archive / f"{name}.deb").read_bytes()
-    return f"{control}Filename: {name}.deb\nSize: {len(data)}\nSHA256: {hashlib.sha256(data).hexdigest()}\n"
-
-
 @pytest.fixture
 def archive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The only source that apt knows."""
-    if shutil.which("apt-get") is None:
-        pytest.skip("the command apt-get is missing: install the package apt")
-    folder, apt = tmp_path / "archive", tmp_path / "apt"
-    entries = [write_package(folder, name, fields) for name, fields in PACKAGES.items()]
-    (folder / "Packages").write_text("\n".join(entries))
-    for name in ("etc/apt/apt.conf.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial"):
-        (apt / name).mkdir(parents=True)
-    (apt / "etc/apt/sources.list").write_text(f"deb [trusted=yes] copy:{folder} ./\n")
-    (apt / "apt.conf").write_text(f'Dir "{apt}"; Dir::State::status "/dev/null"; APT::Sandbox::User "root";')
-    monkeypatch.setenv("APT_CONFIG", str(apt / "apt.conf"))
-    subprocess.run(["apt-get", "update"], check=True, capture_output=True)
+    folder = tmp_path / "archive"
+    entries = [
+        write_package(folder, name, f"usr/bin/{name.removesuffix('-static')}", "echo sh", fields)
+        for name, fields in PACKAGES.items()
+    ]
+    use_archive(folder, entries, monkeypatch)
     return folder
 
 

@@ -305,5 +305,5 @@ async def test_other_users_of_a_container_can_read_its_files(tmp_path: Path) -> 
 
 async def test_a_cache_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    with pytest.raises(Failed, match=r"cannot write the image to .*/file/alpine-\w+: File exists"):
+    with pytest.raises(Failed, match=r"cannot write to .*/file/alpine-\w+: File exists"):
         await tree_of("alpine", tmp_path / "file")

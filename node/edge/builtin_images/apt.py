@@ -1,0 +1,103 @@
+"""Downloads and unpacks Debian packages with apt, without root. Nothing is installed on the machine.
+
+apt checks the archive's signature on each package list, and each package against its hash in that list.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...errors import Unavailable
+from .commands import output_of
+
+DOWNLOAD_SECONDS_MAX = 120
+DEBIAN_KEYS = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
+SETTINGS = {
+    "Acquire::Retries": "1",
+    "Acquire::http::Timeout": "10",
+    "Acquire::https::Timeout": "10",
+    "Acquire::AllowInsecureRepositories": "false",
+    "APT::Get::AllowUnauthenticated": "false",
+}
+UPDATE_HOOKS = ("Pre-Invoke", "Post-Invoke", "Post-Invoke-Success")
+
+
+@dataclass(frozen=True, slots=True)
+class Apt:
+    """apt, by default with this machine's package lists. All methods raise Unavailable."""
+
+    options: tuple[str, ...] = ()
+
+    @staticmethod
+    def updated(state: Path) -> Apt:
+        """Return an apt with fresh lists of the machine's sources, which it keeps in ``state``."""
+        apt = Apt(_own_state(state))
+        apt.run("apt-get", "update")
+        return apt
+
+    def of_release(self, suite: str, state: Path) -> Apt:
+        """Return an apt for a release of Debian, with its lists in ``state``. To it, nothing is installed."""
+        options = _own_state(state)
+        sources, empty = state / "sources.list", state / "empty"
+        sources.write_text(f"deb [signed-by={DEBIAN_KEYS} target=Packages] {self.mirror()} {suite} main\n")
+        empty.mkdir(exist_ok=True)
+        settings = {
+            "Dir::Etc::SourceList": sources,
+            "Dir::Etc::SourceParts": empty,
+            "Dir::Etc::Preferences": "/dev/null",
+            "Dir::Etc::PreferencesParts": empty,
+            "Dir::State::Status": "/dev/null",
+            "APT::Default-Release": "",
+        }
+        apt = Apt((*options, *_as_options(settings)))
+        apt.run("apt-get", "update", "--error-on=any")
+        return apt
+
+    def mirror(self) -> str:
+        """Return the address from which this machine gets Debian."""
+        if not DEBIAN_KEYS.exists():
+            raise Unavailable("this machine lacks Debian's keys, the package debian-archive-keyring")
+        addresses = self.run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()
+        if not addresses:
+            raise Unavailable("this machine's apt knows no mirror of Debian")
+        return addresses[0]
+
+    def with_dependencies(self, packages: Sequence[str]) -> list[str]:
+        """Return the packages, and those of their dependencies that are not installed."""
+        plan = self.run("apt-get", "install", "--simulate", "--no-install-recommends", *packages)
+        return list(dict.fromkeys((*packages, *re.findall(r"^Inst (\S+)", plan, re.MULTILINE))))
+
+    def unpack(self, packages: Sequence[str], folder: Path) -> None:
+        """Download packages, and unpack them into a folder. None of their scripts runs."""
+        self.run("apt-get", "download", *packages, folder=folder)
+        for archive in sorted(folder.glob("*.deb")):
+            output_of("dpkg-deb", "--extract", archive, folder)
+            archive.unlink()
+
+    def run(self, command: str, *arguments: str, folder: Path = Path("/")) -> str:
+        """Run apt-get or apt-cache, and return its stdout."""
+        options = (*_as_options(SETTINGS), *self.options)
+        return output_of(command, *options, *arguments, folder=folder, timeout_s=DOWNLOAD_SECONDS_MAX)
+
+
+def _own_state(state: Path) -> tuple[str, ...]:
+    """Prepare a folder for apt's lists and caches, and return the options that make apt use it."""
+    for name in ("lists/partial", "cache/archives/partial"):
+        (state / name).mkdir(parents=True, exist_ok=True)
+    # The hooks update databases of the machine, and only a file can clear a list of them.
+    file = state / "apt.conf"
+    file.write_text("".join(f"#clear APT::Update::{hook};\n" for hook in UPDATE_HOOKS))
+    settings = {
+        "Dir::State::Lists": state / "lists",
+        "Dir::State::extended_states": state / "extended_states",
+        "Dir::Cache": state / "cache",
+        "Acquire::Languages": "none",
+    }
+    return "-c", str(file), *_as_options(settings)
+
+
+def _as_options(settings: Mapping[str, object]) -> list[str]:
+    return [word for key, value in settings.items() for word in ("-o", f"{key}={value}")]

@@ -1,0 +1,36 @@
+"""Reads from a data directory of etcd which version has written it.
+
+etcd 3.4 and 3.5 keep it in no file of its own, so this module looks for their two records of it. Both
+patterns have control characters, which the JSON of Shoal's own records cannot have.
+"""
+
+from __future__ import annotations
+
+import mmap
+import re
+from pathlib import Path
+
+from shoal.cluster.live.versions import Version
+
+RECORDS = {
+    # The first key of the bucket "cluster" in bbolt, between a 32-bit size and its value.
+    "member/snap/db": re.compile(rb"clusterVersion(?<=\0\0\0clusterVersion)(\d+)\.(\d+)\.0"),
+    # The request that sets it, in protobuf. A killed member may not have applied it yet.
+    "member/wal/*.wal": re.compile(rb"/0/version\x22[\x05\x06](\d+)\.(\d+)\.0"),
+}
+
+
+def written_by(data: Path) -> Version:
+    """Return the newest major and minor version that has written here; () if none has. Raises OSError."""
+    versions: list[Version] = []
+    for files, record in RECORDS.items():
+        for path in data.glob(files):
+            versions += _versions_in(path, record)
+    return max(versions, default=())
+
+
+def _versions_in(path: Path, record: re.Pattern[bytes]) -> list[Version]:
+    if path.stat().st_size == 0:  # which mmap refuses
+        return []
+    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return [(int(major), int(minor)) for major, minor in record.findall(content)]

@@ -1,0 +1,36 @@
+"""Downloads what the README's examples need and the machine lacks. requirements/setup.sh runs it.
+
+A failure is only reported: Shoal works without these programs, or says what to install when it needs them.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from shoal.cluster.live import compose_binary, downloads, etcd_binary
+from shoal.node.edge.builtin_images import programs
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
+from shoal.node.errors import NodeError
+
+
+def _redis() -> None:
+    try:
+        programs.find("redis-cli", "redis-tools", programs.Packages(IMAGES_CACHE))
+    except NodeError as error:
+        raise type(error)(f"the built-in image redis is not ready, because {error}") from None
+
+
+def main() -> None:
+    """Fill the cache with etcd, Compose and Redis."""
+    # The variable is for clusters. They can do without the internet because the set-up uses it.
+    os.environ.pop(downloads.INTERNET, None)
+    for step in (downloads.forget_failures, etcd_binary.choose, compose_binary.find, _redis):
+        try:
+            step()
+        except (etcd_binary.EtcdFailed, compose_binary.NoCompose, NodeError, OSError) as error:
+            print(f"Warning: {error}", file=sys.stderr)
+
+
+if __name__ == "__main__":
+    main()
