@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -122,3 +124,11 @@ def test_the_doctor_says_that_another_distribution_gets_no_download(monkeypatch)
     monkeypatch.setattr(System, "current", lambda: System("fedora", name="Fedora 42"))
     assert "Shoal can download no etcd for Fedora 42" in CHECKS["etcd"]().text
     assert "Shoal can download none for Fedora 42" in CHECKS["compose"]().text
+
+
+def test_the_compose_of_the_tests_wheel_is_only_a_fallback(monkeypatch):
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent))
+    monkeypatch.setenv("SHOAL_NODE_INTERNET", "false")
+    assert CHECKS["compose"]().text.endswith("as docker-compose")
+    monkeypatch.setenv("SHOAL_NODE_INTERNET", "true")
+    assert CHECKS["compose"]().text.startswith("2.26.1, as /")
