@@ -56,7 +56,7 @@ class Kernel:
 def place_of(source: Source) -> Kernel:
     """Return where the kernel of this source and this patch is, or will be."""
     parts = [
-        source.given.encode(),
+        source.key.encode(),
         *(file.read_bytes() for file in sorted(PATCH.iterdir()) if file.is_file()),
     ]
     return Kernel(CACHE / f"kernel-{hashlib.sha256(b''.join(parts)).hexdigest()[:12]}")

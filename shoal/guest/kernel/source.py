@@ -45,6 +45,11 @@ class Source:
         given = os.environ.get(VARIABLE, "")
         return cls(given if given in ("", DISTRIBUTION) else os.path.abspath(given))
 
+    @property
+    def key(self) -> str:
+        """What tells this source's kernel from others in the cache."""
+        return self.given or PINNED_SHA256
+
     def __str__(self) -> str:
         pinned = f"Debian's {PINNED.split('_')[0]} (a download of {PINNED_BYTES / 1e6:.0f} MB)"
         return {"": pinned, DISTRIBUTION: "your distribution's package linux-source"}.get(
