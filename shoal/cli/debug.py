@@ -61,6 +61,7 @@ def in_guest(machine: Machine, events: Sequence[tuple[float, str]], verdict: Ver
     """
     from shoal.guest.machine import GuestEnded
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
+    from shoal.guest.missing import verdict_of
 
     file, seen, doubt, has_stopped = None, [], "", False
     try:
@@ -69,8 +70,8 @@ def in_guest(machine: Machine, events: Sequence[tuple[float, str]], verdict: Ver
                 case Said(at, what):
                     click.echo(what if at is None else moment(at, what))
                     seen += [] if at is None else [(at, what)]
-                case Played(result):
-                    verdict = result.verdict
+                case Played() as played:
+                    verdict = verdict_of(played)
                     click.echo(f"The run is over: {verdict.word.upper()}")
                 case Data(packets) if file is not None and packets:
                     _write(file, packets)

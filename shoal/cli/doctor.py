@@ -19,6 +19,7 @@ from shoal.cluster.live.versions import NoVersion, dotted, parsed, version_of, v
 from shoal.cluster.record import ClusterError, home, make_directory
 from shoal.guest.kernel.build import place_of, why_no_build
 from shoal.guest.kernel.source import Source
+from shoal.guest.modes import why_no_fast_mode
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.launcher import NoStart
@@ -225,6 +226,8 @@ def _disks() -> Finding:
 
 def _guest_kernel() -> Finding:
     if (kernel := place_of(Source.chosen())).program.exists():
+        if reason := why_no_fast_mode(kernel):
+            return Finding("warning", f"it runs in its safe mode, which is slower: {reason}")
         return Finding("ok", f"Linux {kernel.version} plays real programs from a seed")
     if reason := why_no_build():
         return Finding("warning", f"real programs cannot run on virtual time: {reason}")

@@ -105,8 +105,13 @@ class Engine(ABC):
 
 def command_for(file: Path, python: Mapping[str, str]) -> str:
     """Return the command that plays this file with this Python."""
-    interpreter = f" --python {shlex.quote(python['python'])}" if python else ""
-    return suggested(f"sim {shlex.quote(str(file))}{interpreter}")
+    words = ["sim", str(file)]
+    if python:
+        path = Path(python["python"])
+        if path.parent.parent.is_relative_to(Path.cwd()):  # so the command also works in another clone
+            path = path.relative_to(Path.cwd())
+        words += ["--python", str(path)]
+    return suggested(shlex.join(words))
 
 
 class Simulator(Engine):
@@ -157,6 +162,8 @@ class GuestKernel(Engine):
         super().__init__(file, options)
         progress = Progress(_log, live_line)
         self._experiment = Experiment(scenario, progress, options["name"] or "", kept=options["keep"])
+        if options["replay"]:
+            self._experiment.follow(guest_run.ReplayId.parse(options["replay"]), scenario, self._without)
         self._variables = variables_of(Path(scenario.compose)) if scenario.compose else []
 
     def command(self, file: Path) -> str:
@@ -187,7 +194,7 @@ class GuestKernel(Engine):
     def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         if not (wanted := self.options["replay"]) or result.guest is None:
             return self._experiment.replayed(scenario, result, self._without)
-        if not (difference := result.guest.difference(wanted)):
+        if not (difference := self._experiment.difference(wanted, scenario, result.guest, self._without)):
             return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
         result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
         return self._experiment.replayed(scenario, result, self._without)
@@ -201,6 +208,7 @@ class GuestKernel(Engine):
         if not (smaller := self._experiment.play(shrunk, shrinker.seed)).verdict.findings:
             return None
         self._without = ()
+        self._experiment.keep_date_for(shrunk)
         return shrunk, smaller
 
     def debug(self, scenario: Scenario, seed: int) -> Verdict:
@@ -212,7 +220,8 @@ class GuestKernel(Engine):
             if result.guest is None:
                 _log(f"not decided: {result.undecided[0]}")
                 return result.verdict
-            if self.options["replay"] and (difference := result.guest.difference(self.options["replay"])):
+            wanted = self.options["replay"] or result.guest.id
+            if difference := self._experiment.difference(wanted, scenario, result.guest, self._without):
                 raise Unsupported(f"{difference}. Leave out --replay to look into this run")
             verdict = result.verdict
         if stop_s is None and verdict.findings:

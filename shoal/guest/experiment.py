@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
-import re
-import sys
-import tempfile
 import threading
+import time
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import contextmanager
@@ -17,31 +14,25 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-import msgspec
 from msgspec import structs
 
-from shoal.cluster.layout import FROM_ENVIRONMENT
+from shoal.cluster.live.downloads import has_internet
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.refusals import impossible
-from shoal.guest.archives import given, images, system
-from shoal.guest.archives.cpio import path_of
-from shoal.guest.kernel.build import CACHE, kernel
-from shoal.guest.machine import Boot, GuestEnded, Machine
-from shoal.guest.messages import Play, Played, Said
+from shoal.guest.inputs import changes, group_hashes, remember
+from shoal.guest.machine import GuestEnded, Machine
+from shoal.guest.messages import Played, Said
+from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_of, result_of
+from shoal.guest.preparation import Preparation
 from shoal.guest.progress import Progress
 from shoal.judge.verdict import Verdict
-from shoal.node.config import ENVIRONMENT_PREFIX
-from shoal.node.edge.builtin_images.programs import find_init
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
-from shoal.node.errors import InvalidParameter
-from shoal.node.settings import converted
 from shoal.process_pool import in_order, play_seeds_on, processors_for
 from shoal.report.difference import first_difference
-from shoal.scenario.compose.project import Project, without_builds
+from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import parse, written
 from shoal.scenario.play.log import Emit, ignore
-from shoal.scenario.results.guest_run import WORLD
+from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
@@ -50,7 +41,7 @@ from shoal.web.runs import Recording
 
 
 class Experiment:
-    """All that the guests of a scenario get. Its images come from ``cluster``, or else from registries.
+    """Plays a scenario in guests. Its images come from ``cluster``, or else from registries.
 
     The first one builds the kernel. Raises Unsupported, NodeError and ClusterError.
     """
@@ -62,8 +53,13 @@ class Experiment:
         cluster: str = "",
         model: Mapping[str, Any] | None = None,
         kept: Path | None = None,
+        *,
+        date: int | None = None,
     ) -> None:
-        """``model`` is the Compose project, if it was read elsewhere. ``kept`` is the folder of --keep."""
+        """``model`` is the Compose project, if it was read elsewhere. ``kept`` is the folder of --keep.
+
+        ``date`` is the Unix time at which the calendar starts, if it was chosen elsewhere.
+        """
         if reason := impossible(scenario, is_guest=True):
             raise Unsupported(f"this scenario cannot be played here: {reason}")
         self._progress = progress = progress or Progress()
@@ -72,35 +68,38 @@ class Experiment:
             model = read_model(Path(scenario.compose), progress.log)
         self.model, self._cluster = model, cluster
         project = Project.of(model, scenario) if model else None
-        paths = given.mounted_paths(scenario, model or {})
-        if project and any(service.get("init") for service in project.services.values()):
-            find_init(IMAGES_CACHE, downloads=downloads)
-        own = [*system.system(progress), *([system.compose()] if project else [])]
-        boot = Boot(kernel(progress, downloads=downloads), [one.path for one in own])
-        try:
-            self._images = images.gather(scenario, project, cluster, boot, progress)
-        except GuestEnded as error:
-            raise Unsupported(f"an image cannot be unpacked: {error}") from None
-        self._python = scenario.settings.get("python") or sys.executable
-        built_in = given.built_in(self._images.built_in, Path(self._python), downloads=downloads)
-        packed = [*built_in.archives, *self._images.layers.values()]
-        self._files = tempfile.TemporaryFile(dir=CACHE)  # noqa: SIM115 - it has no name, and goes with this object
-        self._inputs = {
-            "kernel": _hash(boot.kernel.program.read_bytes()),
-            "shoal": _hash([one.digest for one in own]),
-            "images": _hash([one.digest for one in packed], self._images.stored),
-            "project": given.write_files(paths, kept and kept.resolve(), self._files.write),
-            "machine": _hash(_processor(), boot.memory_mb, built_in.state),
-        }
-        self._files.flush()
-        archives = [*boot.archives, *(one.path for one in packed), path_of(self._files)]
-        self._boot = replace(boot, archives=archives, shared=built_in.shared)
-        self._model = project and without_builds(project)
+        self._prepared = Preparation(
+            scenario, project, progress, cluster=cluster, kept=kept, downloads=downloads
+        )
+        if reason := why_no_fast_mode(self._prepared.boot.kernel):
+            progress.log(f"The guest kernel runs in its safe mode, which is slower: {reason}")
+        date = date or self._prepared.date(scenario, int(time.time()))
+        self._boot = replace(self._prepared.boot, date=date, is_fast=not reason)
         self._last: tuple[Result, Played] | None = None
 
     def close(self) -> None:
         """Free the copy of the project's files."""
-        self._files.close()
+        self._prepared.close()
+
+    def follow(self, wanted: ReplayId, scenario: Scenario, without: Sequence[str] = ()) -> None:
+        """Take the date and the mode of an earlier run, to repeat it.
+
+        Changed inputs keep their own date: they may have a certificate that is newer than that run.
+        """
+        hashes = group_hashes(self._prepared.inputs(scenario, without))
+        if wanted.date is not None and not wanted.changed(hashes):
+            self._boot = replace(self._boot, date=wanted.date)
+        self._boot = replace(self._boot, is_fast=self._boot.is_fast and wanted.is_fast)
+
+    def keep_date_for(self, smaller: Scenario) -> None:
+        """Let later commands play a shrunk scenario at the date at which it has failed here."""
+        self._prepared.date(smaller, self._boot.date)
+
+    def difference(self, wanted: str, scenario: Scenario, run: GuestRun, without: Sequence[str] = ()) -> str:
+        """Return why a run of the scenario is not the one with the id ``wanted``, or ""."""
+        return run.difference(
+            wanted, changes(self._prepared.inputs(scenario, without), ReplayId.parse(wanted))
+        )
 
     @contextmanager
     def started(
@@ -115,7 +114,7 @@ class Experiment:
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
         with Machine(replace(self._boot, seed=seed, stop_s=stop_s), cancelled) as machine:
-            machine.send(structs.replace(self._request(scenario, without), seed=seed))
+            machine.send(self._prepared.request(scenario, without, seed))
             yield machine
 
     def play(
@@ -137,10 +136,8 @@ class Experiment:
             return Result(
                 title=scenario.title, world=WORLD, seed=seed, verdict=Verdict(undecided=(str(error),))
             )
-        project = _hash(
-            self._inputs["project"], self._request(scenario, without).scenario, self._model, without
-        )
-        self._last = last = result_of(message, self._inputs | {"project": project}), message
+        remember(inputs := self._prepared.inputs(scenario, without))
+        self._last = last = result_of(message, inputs, self._boot), message
         return last[0]
 
     def show(self, said: Said, emit: Emit) -> None:
@@ -161,10 +158,12 @@ class Experiment:
             self._last = kept
         if again.guest is None:
             differs = f"The seed was played again, and that run did not end: {again.undecided[0]}."
-        elif again.guest.inputs != result.guest.inputs:  # another machine has played it
+        elif (again.guest.inputs, again.guest.mode) != (result.guest.inputs, result.guest.mode):
+            # Another machine has played it.
             if again.verdict.findings:
                 return self.replayed(scenario, again, without)
-            differs = f"The seed does not fail on this machine: {again.guest.difference(result.guest.id)}."
+            difference = self.difference(result.guest.id, scenario, again.guest, without)
+            differs = f"The seed does not fail on this machine: {difference}."
         elif again.guest.id == result.guest.id:
             return structs.replace(result, run_log=(), guest=structs.replace(result.guest, has_repeated=True))
         else:
@@ -198,7 +197,8 @@ class Experiment:
                 written(scenario),
                 json.dumps(self.model),
                 self._cluster,
-                self._inputs["project"],
+                self._boot.date,
+                self._prepared.files_hash,
                 os.urandom(8),
             )
             yield from play_seeds_on(machines, one, seeds)
@@ -210,48 +210,18 @@ class Experiment:
             cancelled.set()
             pool.shutdown(cancel_futures=True)
 
-    def _request(self, scenario: Scenario, without: Sequence[str]) -> Play:
-        settings = {name: value for name, value in scenario.settings.items() if name not in FROM_ENVIRONMENT}
-        settings |= {"python": self._python} if "python" in self._images.built_in else {}
-        text = written(
-            structs.replace(scenario, settings=settings, compose=scenario.compose and "compose.yaml")
-        )
-        model = json.dumps(self._model)
-        for name, tag in self._images.renamed.items():
-            text, model = text.replace(name, tag), model.replace(name, tag)
-        return Play(
-            text, json.loads(model), tuple(self._images.stored), tuple(self._boot.shared), tuple(without)
-        )
-
-
-def has_internet() -> bool:
-    """Return whether nodes, and so also Shoal, may download. Raises InvalidParameter."""
-    text = os.environ.get(name := f"{ENVIRONMENT_PREFIX}INTERNET") or "true"
-    try:
-        return bool(converted(text, bool))
-    except ValueError:
-        raise InvalidParameter(f'{name} must be true or false, not "{text}"') from None
-
-
-def _hash(*parts: object) -> str:
-    return hashlib.sha256(msgspec.msgpack.encode(parts)).hexdigest()
-
-
-def _processor() -> list[str]:
-    """Return what programs can learn of the processor, and whether `cpuid` can be trapped."""
-    text = Path("/proc/cpuinfo").read_text().partition("\n\n")[0]
-    return re.findall(r"^(?:vendor_id|cpu family|model|stepping)\s*:.*|\bcpuid_fault\b", text, re.MULTILINE)
-
 
 @lru_cache(maxsize=1)
-def _on_worker(text: str, model: str, cluster: str, _command: bytes) -> Experiment:
+def _on_worker(text: str, model: str, cluster: str, date: int, _command: bytes) -> Experiment:
     """``_command`` differs for each command, since files may have changed in between."""
-    return Experiment(parse(text), cluster=cluster, model=json.loads(model))
+    return Experiment(parse(text), cluster=cluster, model=json.loads(model), date=date)
 
 
-def _elsewhere(text: str, model: str, cluster: str, files: str, command: bytes, seed: int) -> Result:
+def _elsewhere(
+    text: str, model: str, cluster: str, date: int, files: str, command: bytes, seed: int
+) -> Result:
     """Play one seed on a worker of Dask, with a kernel and images of its own."""
-    experiment = _on_worker(text, model, cluster, command)
-    if experiment._inputs["project"] != files:
+    experiment = _on_worker(text, model, cluster, date, command)
+    if experiment._prepared.files_hash != files:
         raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
     return experiment.play(parse(text), seed)

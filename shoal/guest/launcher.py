@@ -1,6 +1,7 @@
 """Starts the guest kernel in a jail, and ends it with Shoal: python -m shoal.guest.launcher SETTINGS.
 
 Its fast mode lets a program of the guest take the kernel over. So without a jail, the safe mode is used.
+Without descriptors, it only tries to make the jail (modes.py).
 """
 
 from __future__ import annotations
@@ -10,10 +11,13 @@ import json
 import os
 import select
 import signal
+import subprocess
 import sys
+import tempfile
+from pathlib import Path
 from typing import Any
 
-from shoal.linux import jail, namespaces, syscalls
+from shoal.linux import crun, jail, syscalls
 from shoal.linux.rlimits import Limits
 
 FIRST = 3
@@ -25,7 +29,7 @@ RANDOM_ADDRESSES = (
     "If it is a container, start it with --security-opt seccomp=unconfined"
 )
 ARGUMENTS = (
-    *("seeded", "time-travel=inf-cpu", "time-travel-start=1800000000000000000", "rootfstype=tmpfs"),
+    *("seeded", "time-travel=inf-cpu", "rootfstype=tmpfs"),
     *("uml_dir=/dev/null", "umid=guest", "con=null", "quiet", "noreboot"),
     "panic=-1",
 )
@@ -34,24 +38,28 @@ ARGUMENTS = (
 def main(settings: dict[str, Any]) -> None:
     """Run the kernel until it ends, or until the pipe from the host is closed."""
     kernel = _renumber(settings["descriptors"])
+    if settings["way"] == "crun":
+        sys.exit(_through_crun(settings, kernel))
     _take_processor(settings["place"])
-    is_jailed = settings["has_jail"] and not namespaces.attempt(
-        lambda: _enter(_prepare(settings), settings, 0)
-    )
-    template = _prepare(settings) if is_jailed else None
+    template = _prepare(settings) if settings["way"] == "itself" else None
     child = jail.fork(template) if template else os.fork()
     if child == 0:
         if template:
-            _enter(template, settings, kernel, is_child=True)
+            _enter(template, settings, kernel)
+        if not settings["descriptors"]:
+            os._exit(0)
         syscalls.end_with_parent()
         if not syscalls.fix_addresses():
             sys.exit(RANDOM_ADDRESSES)
-        mode = ["seccomp=on"] if is_jailed and settings["has_fast_mode"] else []
+        mode = ["seccomp=on"] if template and settings["is_fast"] else []
         hidden = [] if settings["shared"] else ["hostfs=/dev/null"]
+        date = f"time-travel-start={settings['date'] * 10**9}"
         os.set_inheritable(kernel, False)
         # User-mode Linux finds the top of its stack by a variable other than PATH.
-        arguments = ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, *ARGUMENTS]
+        arguments = ["linux", f"mem={settings['memory_mb']}M", *mode, *hidden, date, *ARGUMENTS]
         os.execve(kernel, arguments, {"LC_ALL": "C"})  # noqa: S606 - no shell
+    if not settings["descriptors"]:
+        sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
     os.close(FIRST + 1)
     poll = select.poll()
     poll.register(FIRST, select.POLLHUP)
@@ -59,6 +67,15 @@ def main(settings: dict[str, Any]) -> None:
     poll.poll()
     os.kill(child, signal.SIGKILL)
     os.waitpid(child, 0)
+
+
+def _through_crun(settings: dict[str, Any], last: int) -> int:
+    """Start this launcher again where it may make namespaces, as Ubuntu 24.04 needs. Return its exit code."""
+    descriptors = list(range(FIRST, last + 1))
+    again = [*sys.orig_argv[:-1], json.dumps({**settings, "way": "itself", "descriptors": descriptors})]
+    with tempfile.TemporaryDirectory(prefix="crun-", dir=settings["place"]) as folder:
+        command = crun.as_user(Path(folder, "bundle"), again, os.environ, last)
+        return subprocess.run(command, pass_fds=descriptors, check=False).returncode  # noqa: S603 - this module
 
 
 def _take_processor(place: str) -> None:
@@ -95,9 +112,7 @@ def _prepare(settings: dict[str, Any]) -> jail.Template:
     return template
 
 
-def _enter(template: jail.Template, settings: dict[str, Any], last: int, *, is_child: bool = False) -> None:
-    if not is_child and (child := jail.fork(template)):
-        os._exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+def _enter(template: jail.Template, settings: dict[str, Any], last: int) -> None:
     memory = (settings["memory_mb"] + 1024) << 20  # the kernel adds a gap of its own
     limits = Limits(memory, memory, 4 * PROCESSES_MAX, PROCESSES_MAX, 1 << 31, counts_addresses=False)
     jail.enter(
@@ -106,4 +121,7 @@ def _enter(template: jail.Template, settings: dict[str, Any], last: int, *, is_c
 
 
 if __name__ == "__main__":
-    main(json.loads(sys.argv[1]))
+    try:
+        main(json.loads(sys.argv[1]))
+    except OSError as error:
+        sys.exit(str(error))

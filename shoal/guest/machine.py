@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import select
 import struct
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Sequence
@@ -20,8 +18,10 @@ from typing import IO, cast
 import msgspec
 
 from shoal import timeouts
-from shoal.guest.kernel.build import CACHE, Kernel
-from shoal.guest.messages import LENGTH, MARK, Refused, Reply, Request, framed
+from shoal.guest.kernel.build import Kernel
+from shoal.guest.messages import LENGTH, MARK, UNPACKING_DATE, Refused, Reply, Request, framed
+from shoal.guest.modes import jailer, launcher_command
+from shoal.linux import namespaces
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.worlds.testbed import Unsupported
 
@@ -34,7 +34,9 @@ STEP_NS = 5000
 """The mean virtual time that a system call takes."""
 STALLS_US = (300, 30_000, 3000)
 """How long a container's thread may stall. The seeds take these in turn, and seed 0 has no stalls."""
-_PLAN = struct.Struct("<5Q")
+MANY_MAPPINGS = b"a process has reached vm.max_map_count"
+"""What patch/mappings.c prints."""
+_PLAN = struct.Struct("<6Q")
 
 
 class GuestEnded(Exception):
@@ -62,8 +64,10 @@ class Boot:
     """The time of the timeline at which it opens the prompt. Nothing in the guest can tell it earlier."""
     memory_mb: int = field(default_factory=lambda: limit(MEMORY))
     """Beyond what the archives take."""
-    has_jail: bool = True
-    """Whether to use a jail, if this machine can make one."""
+    date: int = UNPACKING_DATE
+    """The Unix time at which its calendar starts."""
+    is_fast: bool = True
+    """Whether to use the kernel's fast mode, if it has that and a jail."""
 
 
 class Machine:
@@ -77,8 +81,6 @@ class Machine:
 
     def __enter__(self) -> Machine:
         boot = self._boot
-        for name in ("template", "root"):
-            (CACHE / "jail" / name).mkdir(parents=True, exist_ok=True)
         with ExitStack() as theirs, ExitStack() as ours:
             files = [theirs.enter_context(path.open("rb")) for path in (*boot.archives, boot.kernel.program)]
             (plan, self._to_guest), (self._from_guest, said) = os.pipe(), os.pipe()
@@ -92,7 +94,8 @@ class Machine:
         stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
         stall_us = STALLS_US[boot.seed % len(STALLS_US)] if boot.seed else 0
         os.set_blocking(self._to_guest, False)
-        self._unsent += _PLAN.pack(boot.seed, len(boot.archives), STEP_NS, stall_us, stop_ns)
+        mappings_max = int(namespaces.read("/proc/sys/vm/max_map_count") or 0)
+        self._unsent += _PLAN.pack(boot.seed, len(boot.archives), STEP_NS, stall_us, stop_ns, mappings_max)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -103,14 +106,15 @@ class Machine:
         settings = {
             "descriptors": descriptors,
             "memory_mb": boot.memory_mb + (archive_bytes >> 20),
-            "place": str(CACHE / "jail"),
             "shared": boot.shared,
-            "has_jail": boot.has_jail,
-            "has_fast_mode": boot.kernel.has_fast_mode,
+            "date": boot.date,
+            "way": jailer().way,
+            "is_fast": boot.is_fast and boot.kernel.has_fast_mode,
         }
+        command, environment = launcher_command(settings)
         return subprocess.Popen(  # noqa: S603 - our own module
-            [sys.executable, "-P", "-m", "shoal.guest.launcher", json.dumps(settings)],
-            env={"PYTHONPATH": os.pathsep.join(sys.path)},
+            command,
+            env=environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -179,7 +183,10 @@ class Machine:
         if self._cancelled.is_set():
             raise GuestEnded("the run was interrupted")
         if self._left_s < 0:
-            raise GuestEnded(f"the guest has used its {limit(SECONDS)} s of real time: raise {SECONDS}")
+            reason = f"the guest has used its {limit(SECONDS)} s of real time: raise {SECONDS}"
+            if MANY_MAPPINGS in self._console:
+                reason += ", or speed up its large processes with sudo sysctl vm.max_map_count=1048576"
+            raise GuestEnded(reason)
         if self._from_guest in ready and (data := os.read(self._from_guest, 1 << 20)):
             self._heard += data
         elif console in ready:
@@ -191,6 +198,8 @@ class Machine:
         text = self._console.decode(errors="replace")
         if re.search("[Oo]ut of memory|deadlocked on memory|unpacking failed: write error", text):
             return f"the guest has used its {self._boot.memory_mb} MB of memory: raise {MEMORY}"
+        if of_host := re.search("not syncing: (the host .*)", text):
+            return f"Shoal's guest has ended early: {of_host[1]}"
         lines = text.partition("Kernel panic - not syncing: Attempted")[0].splitlines()
         lines = [line.strip() for line in lines if line.strip() and "umid" not in line]
         return f"Shoal's guest has ended early: {' / '.join(lines[-5:]) or 'it was killed'}"

@@ -19,6 +19,8 @@ BUILT_IN = f"{HOME}/.cache/shoal/images"
 LAYERS = "/shoal/layers"
 """The unpacked layers of the images, until the nodes get them."""
 SAVED = "/shoal/saved.tar"
+UNPACKING_DATE = 1_000_000_000
+"""The Unix time at which a guest that only unpacks layers starts."""
 ATTRIBUTES = "attributes"
 """A file beside a layer's files with their extended attributes, which cpio cannot hold."""
 
@@ -51,6 +53,8 @@ class Unpack(Message, frozen=True):
     """Asks the guest to load SAVED, unless it has, and to send one layer as Data."""
 
     layer: str
+    is_built: bool = False
+    """Whether to drop the times of its files, and to name it after what remains."""
 
 
 class Data(Message, frozen=True):
@@ -82,6 +86,18 @@ class Status(msgspec.Struct, frozen=True):
     first_forced: str
 
 
+class Missing(msgspec.Struct, frozen=True):
+    """Something that a container has asked for, and the kernel does not have."""
+
+    what: str
+    """A path below /proc or /sys, or a few words."""
+    program: str
+    error: int
+    """The errno that the program got."""
+    was_fatal: bool
+    """Whether the process ended with an error soon afterwards."""
+
+
 class Played(Message, frozen=True):
     """The end of a run, with its recording."""
 
@@ -92,6 +108,7 @@ class Played(Message, frozen=True):
     begin: float | None
     now: float
     records: tuple[Record, ...]
+    missing: tuple[Missing, ...] = ()
 
 
 class Stopped(Message, frozen=True):

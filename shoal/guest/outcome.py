@@ -3,33 +3,39 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Sequence
 from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
+from shoal.guest.inputs import Input, group_hashes, locator
+from shoal.guest.machine import Boot
 from shoal.guest.messages import Played
-from shoal.scenario.results.guest_run import WORLD, GuestRun, replay_id
+from shoal.guest.missing import verdict_of
+from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.web.journal import Journal
 from shoal.web.runs import Recording
 
 
-def result_of(played: Played, inputs: Mapping[str, str]) -> Result:
-    """Return the result of a run, with all that a replay compares. ``inputs`` are hashes by name."""
-    result, status = played.result, played.status
+def result_of(played: Played, inputs: Sequence[Input], boot: Boot) -> Result:
+    """Return the result of a run, with all that a replay compares."""
+    result, status = replace(played.result, verdict=verdict_of(played)), played.status
+    hashes = group_hashes(inputs)
     # The fingerprint has no contents, so it would not show random bytes from the processor.
     output = hashlib.sha256(msgspec.msgpack.encode(played)).hexdigest()
     run = GuestRun(
-        id=replay_id(output, inputs),
+        id=str(ReplayId(output, hashes, boot.date, boot.is_fast, locator(inputs))),
         fingerprint=status.fingerprint,
         output=output,
-        inputs=dict(inputs),
+        inputs=hashes,
         calls=status.calls,
         forced=status.forced,
         first_forced=status.first_forced,
+        date=boot.date,
+        mode="fast" if boot.is_fast else "safe",
     )
     workloads = (
         replace(one, operations=tuple(map(_with_tuples, one.operations))) for one in result.workloads

@@ -34,7 +34,7 @@ user_base = site.getuserbase() if site.getusersitepackages() in paths else ""
 folders = [sys.prefix, sys.base_prefix, sys.exec_prefix] + editable
 is_environment = sys.prefix != sys.base_prefix
 executable = sys.executable if is_environment else os.path.realpath(sys.executable)
-print(json.dumps([executable, folders, paths, user_base]))
+print(json.dumps([executable, folders, paths, user_base, editable]))
 """
 """Runs in the user's interpreter, which may be as old as Python 3.6."""
 
@@ -48,6 +48,8 @@ class Interpreter:
     """The directories that it reads outside /usr and /opt. None contains another."""
     user_base: str
     """Where `pip install --user` puts packages; "" if there are none."""
+    editable: tuple[Path, ...] = ()
+    """The projects that are installed with `pip install --editable`."""
 
 
 _known: dict[Path, tuple[Sequence[tuple[Path, int]], Interpreter]] = {}
@@ -62,13 +64,13 @@ def interpreter(path: Path) -> Interpreter:
         return known
     try:
         answer = output_of(path, "-E", "-c", PROBE)
-        executable, folders, paths, user_base = json.loads(answer)
+        executable, folders, paths, user_base, editable = json.loads(answer)
     except TimedOut:
         raise
     except (Unavailable, ValueError) as error:
         raise Unavailable(f"this Python does not run: {error}. Name another with --python") from None
     needed = [Path(folder) for folder in (*folders, *paths, Path(executable).resolve().parent)]
-    found = Interpreter(Path(executable), _outside(needed), user_base)
+    found = Interpreter(Path(executable), _outside(needed), user_base, tuple(map(Path, sorted({*editable}))))
     _known[path] = _times(map(Path, paths)), found
     return found
 

@@ -42,9 +42,10 @@ class BindSources:
     async def check(self, mounts: Sequence[MountPoint]) -> None:
         """Raise InvalidParameter for a source path that does not exist, or that no container may mount."""
         if mounts:
-            await asyncio.to_thread(self._check, mounts)
+            await asyncio.to_thread(self.check_now, mounts)
 
-    def _check(self, mounts: Sequence[MountPoint]) -> None:
+    def check_now(self, mounts: Sequence[MountPoint]) -> None:
+        """Do as `check` does, in this thread."""
         for mount in mounts:
             path = Path(mount.source)
             if mount.type == "tmpfs" or mount.host_path or (mount.type == "volume" and self._is_volume(path)):

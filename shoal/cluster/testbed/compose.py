@@ -168,6 +168,14 @@ def build_images(project: Project, socket: Path, log: Log) -> None:
             raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
 
 
+def pull_image(name: str, socket: Path) -> str:
+    """Run `docker pull`, which knows the user's logins, and return its output. Raises Unsupported."""
+    done = _run("docker", "pull", "--", name, env=_environment(socket))
+    if done.returncode:
+        raise Unsupported(last_line(done.stderr).removeprefix("Error response from daemon: "))
+    return done.stdout
+
+
 def _dockerfile(build: Mapping[str, Any]) -> str:
     """Return the text of a Dockerfile; "" if it is not on this machine."""
     file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))

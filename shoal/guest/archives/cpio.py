@@ -24,10 +24,19 @@ Filter = Callable[[Path], bool]
 
 
 class Writer:
-    """Writes entries, each behind its parent folders. With ``is_exact``, owners and times are kept."""
+    """Writes entries, each behind its parent folders.
 
-    def __init__(self, write: Callable[[bytes], object], *, is_exact: bool = False) -> None:
-        self._write, self._is_exact = write, is_exact
+    With ``is_exact``, owners and times are kept. ``mode_of`` changes the mode of each copied entry.
+    """
+
+    def __init__(
+        self,
+        write: Callable[[bytes], object],
+        *,
+        is_exact: bool = False,
+        mode_of: Callable[[int], int] = lambda mode: mode,
+    ) -> None:
+        self._write, self._is_exact, self._mode_of = write, is_exact, mode_of
         self._folders = {PurePosixPath("/")}
         self._inodes: dict[object, int] = {}
 
@@ -36,10 +45,14 @@ class Writer:
         self._header(PurePosixPath(name), (0, mode, 0, 0, 1, TIME, len(data)), device)
         self._write(data + bytes(-len(data) % 4))
 
-    def copy(self, source: Path, name: str | Path, is_left_out: Filter | None = None) -> None:
+    def copy(self, source: Path, name: str | Path) -> None:
         """Add a file, or a folder with all in it. Raises OSError, InvalidParameter."""
-        for path in walk(source, is_left_out):
-            self._copy_one(path, PurePosixPath(name, path.relative_to(source)), path.lstat())
+        for path in walk(source):
+            self.add_entry(path, Path(name, path.relative_to(source)))
+
+    def add_entry(self, source: Path, name: str | Path) -> None:
+        """Add a file, a link, or a folder without its content. Raises as `copy` does."""
+        self._copy_one(source, PurePosixPath(name), source.lstat())
 
     def add_file(self, source: Path, name: str) -> None:
         """Add the file to which a link leads. Raises as `copy` does."""
@@ -60,7 +73,8 @@ class Writer:
         user, group, time = (
             (found.st_uid, found.st_gid, int(found.st_mtime)) if self._is_exact else (0, 0, TIME)
         )
-        self._header(name, (inode, found.st_mode, user, group, links, time, size), found.st_rdev)
+        mode = self._mode_of(found.st_mode)
+        self._header(name, (inode, mode, user, group, links, time, size), found.st_rdev)
         if is_file:
             with path.open("rb") as file:
                 for done in range(0, size, PIECE_BYTES):  # a file that shrinks must not shift the entries

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import json
 import os
+import re
+import shutil
 import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
@@ -22,11 +24,12 @@ from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import temporary_name
 from shoal.cluster.record import existing
-from shoal.cluster.testbed.compose import build_images
+from shoal.cluster.testbed.compose import build_images, pull_image
 from shoal.guest.archives.cpio import Archive, Writer, cached, path_of
+from shoal.guest.inputs import Input, hash_of
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.machine import Boot, Machine
-from shoal.guest.messages import SAVED, Data, Image, Unpack
+from shoal.guest.messages import LAYERS, SAVED, Data, Image, Unpack
 from shoal.guest.progress import Progress
 from shoal.node.config import ENVIRONMENT_PREFIX
 from shoal.node.edge.builtin_images.layers import made_once
@@ -35,7 +38,7 @@ from shoal.node.images.images import built_in_for
 from shoal.node.model.image import read_description
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import Project, portable_image_names
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
 from shoal.scenario.validation.problems import all_programs
@@ -56,11 +59,20 @@ class Images:
     renamed: dict[str, str] = field(default_factory=dict)
     """A tag for each name with a digest, which only a registry could prove."""
 
+    def inputs(self) -> Iterator[Input]:
+        """Yield each image that is not built in."""
+        for image in self.stored:
+            layers = [self.layers[layer].digest for layer in read_description(image.document).rootfs.diff_ids]
+            yield Input("images", f"the image {image.tags[0]}", hash_of(image.document, layers))
+
 
 def gather(
-    scenario: Scenario, project: Project | None, cluster: str, boot: Boot, progress: Progress
+    scenario: Scenario, project: Project | None, cluster: str, boot: Callable[[], Boot], progress: Progress
 ) -> Images:
-    """Get the images from the named cluster, or through a temporary one. Raises Unsupported, NodeError."""
+    """Get the images from the named cluster, or through a temporary one. Raises Unsupported, NodeError.
+
+    ``boot`` prepares a guest that unpacks layers. It is called only after all images have been found.
+    """
     needed = {one.image for one in (*scenario.containers.values(), *scenario.services.values())}
     services = project.file()["services"].values() if project else ()
     needed |= {service["image"] for service in services}
@@ -74,18 +86,25 @@ def gather(
         if project:
             build_images(project, socket, progress.log)
         engine = Engine(socket, TRANSFER_S)
+        identities = {}
         for name in sorted(needed | later):
             try:
-                identity = _identity(engine, name, progress)
+                identities[name] = _identity(engine, socket, name, progress)
             except (EngineError, Unsupported) as error:
                 if name in needed:
                     raise Unsupported(f"the image {name} is not available: {error}") from None
                 progress.log(f"The guest will lack the image {name}: {error}")  # a step may expect that
-                continue
+        built = {identities[service["image"]] for service in services if "build" in service}
+        pulled = _pulled_layers(engine) if built else set()
+        renamed = portable_image_names(project) if project else {}
+        for name, other in renamed.items():
+            identities[other] = identities[name] if name in later else identities.pop(name)
+        for name, identity in sorted(identities.items()):
             if identity in catalogue.records():
                 images.built_in.add(catalogue.records()[identity].description.base)
             else:
-                _add(images, name, identity, _Unpacker(engine, identity, boot, progress))
+                unpacker = _Unpacker(engine, identity, boot, progress)
+                _add(images, name, unpacker, pulled, is_built=identity in built)
     return images
 
 
@@ -111,37 +130,73 @@ def _engine(scenario: Scenario, cluster: str) -> Iterator[Path]:
         lifecycle.stop(name)
 
 
-def _identity(engine: Engine, name: str, progress: Progress) -> str:
+def _identity(engine: Engine, socket: Path, name: str, progress: Progress) -> str:
     """Return the id of an image; pull it if the host lacks it. Raises EngineError, Unsupported."""
     path = f"/images/{quote(name)}/json"
     if engine.request("GET", path)[0] == 200:
         return str(engine.call("GET", path)["Id"])
     progress.log(f"Pulling {name}")
-    said = [
-        *map(
-            json.loads,
-            engine.raw("POST", "/images/create", fromImage=str(parse_reference(name))).splitlines(),
-        )
-    ]
-    if error := next((one["error"] for one in said if "error" in one), ""):
-        raise Unsupported(error)
+    said = (
+        pull_image(name, socket).splitlines() if shutil.which("docker") else _pull_anonymously(engine, name)
+    )
     identity = str(engine.call("GET", path)["Id"])
     if identity in catalogue.records():  # the registry has failed, and a stand-in is not the user's system
-        raise Unsupported(next(one["status"] for one in said if "is not pulled" in one.get("status", "")))
+        raise Unsupported(next(line for line in said if "is not pulled" in line))
     return identity
 
 
-def _add(images: Images, name: str, identity: str, unpacker: _Unpacker) -> None:
+def _pull_anonymously(engine: Engine, name: str) -> list[str]:
+    """Pull an image, and return the lines of progress. Raises EngineError, Unsupported."""
+    response = engine.raw("POST", "/images/create", fromImage=str(parse_reference(name)))
+    messages = [json.loads(line) for line in response.splitlines()]
+    if errors := [message["error"] for message in messages if "error" in message]:
+        raise Unsupported(errors[0])
+    return [message.get("status", "") for message in messages]
+
+
+def _pulled_layers(engine: Engine) -> set[str]:
+    """Return the layers of a host that have come from a registry. Raises EngineError."""
+    layers: set[str] = set()
+    for image in engine.call("GET", "/images/json"):
+        if image["RepoDigests"]:
+            layers.update(engine.call("GET", f"/images/{image['Id']}/json")["RootFS"].get("Layers", ()))
+    return layers
+
+
+def _undated(document: bytes, layers: list[str]) -> bytes:
+    """Return the configuration of a built image with other layers, and without the times of its build."""
+    fields = json.loads(document)
+    fields["rootfs"]["diff_ids"] = layers
+    for dated in (fields, *fields.get("history", ())):
+        dated.pop("created", None)
+    return json.dumps(fields, sort_keys=True).encode()
+
+
+def _layer_in(archive: Archive) -> str:
+    """Return the id that the layer in an archive has in the guest: the name of its folder."""
+    with archive.path.open("rb") as file:
+        found = re.search(f"{LAYERS}/layer-([0-9a-f]+)", file.read(1024).decode("latin-1"))
+    assert found is not None, "inside/layers.py begins with that folder"
+    return f"sha256:{found[1]}"
+
+
+def _add(images: Images, name: str, unpacker: _Unpacker, pulled: set[str], *, is_built: bool) -> None:
+    """Pack an image. If it ``is_built`` here, all but its ``pulled`` layers lose the time of the build."""
     store = (
         Path(os.environ.get(f"{ENVIRONMENT_PREFIX}LAYER_STORE") or IMAGES_CACHE.with_name("layers")) / "guest"
     )
+    layers = []
     with unpacker.opened:
-        folder = made_once(store / identity.replace("sha256:", "image-"), unpacker.write_document)
+        folder = made_once(store / unpacker.identity.replace("sha256:", "image-"), unpacker.write_document)
         description = read_description(document := (folder / DOCUMENT).read_bytes())
         for layer in description.rootfs.diff_ids:
-            images.layers[layer] = cached(
-                store / layer.replace("sha256:", "layer-"), partial(unpacker.write_layer, layer)
-            )
+            request = Unpack(layer, is_built and layer not in pulled)
+            folder = store / layer.replace("sha256:", "built-" if request.is_built else "exact-")
+            archive = cached(folder, partial(unpacker.write_layer, request))
+            layers.append(_layer_in(archive))
+            images.layers[layers[-1]] = archive
+    if is_built:
+        document = _undated(document, layers)
     if description.base:
         images.built_in.add(description.base)
     if (reference := parse_reference(name)).digest:
@@ -155,7 +210,7 @@ class _Unpacker:
 
     engine: Engine
     identity: str
-    boot: Boot
+    boot: Callable[[], Boot]
     progress: Progress
     opened: ExitStack = field(default_factory=ExitStack)
     _saved: Path | None = None
@@ -167,19 +222,20 @@ class _Unpacker:
             assert document is not None, "a node has written this archive"
             (folder / DOCUMENT).write_bytes(document.read())
 
-    def write_layer(self, layer: str, write: Callable[[bytes], object]) -> None:
+    def write_layer(self, request: Unpack, write: Callable[[bytes], object]) -> None:
         if self._machine is None:
+            boot = self.boot()
             self.progress.log(f"Unpacking the image {self.identity[7:19]} for the guest, once.")
             writer = Writer((file := self._unnamed()).write)
             writer.add_file(self._save(), SAVED)
             writer.close()
             file.flush()
-            boot = replace(self.boot, archives=[*self.boot.archives, path_of(file)])
+            boot = replace(boot, archives=[*boot.archives, path_of(file)])
             boot = replace(
                 boot, memory_mb=boot.memory_mb + 6 * (file.tell() >> 20)
             )  # copies, and their files
             self._machine = self.opened.enter_context(Machine(boot))
-        self._machine.send(Unpack(layer))
+        self._machine.send(request)
         while isinstance(message := self._machine.receive(), Data) and message.piece:
             write(message.piece)
 

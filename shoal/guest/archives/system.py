@@ -27,6 +27,7 @@ from shoal.node.edge.builtin_images.layers import digest, forget_unused
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Unavailable
 from shoal.packages import install_command
+from shoal.scenario.compose.project import Project
 
 PYTHON, SITE = "shoal/python", "shoal/site"
 INIT = f"""#!/{PYTHON}/bin/python3 -P
@@ -53,8 +54,8 @@ ETC = {
 }
 
 
-def system(progress: Progress) -> list[Archive]:
-    """Return the archives that every guest needs. Raises NodeError."""
+def system(progress: Progress) -> dict[str, Archive]:
+    """Return the archives that every guest needs, by what messages call them. Raises NodeError."""
     tools, packages = _tools(), _packages()
     versions = [f"{one.name} {one.version}" for one in packages]
     sizes = {name: path.stat().st_size for name, path in tools.items()}
@@ -64,28 +65,43 @@ def system(progress: Progress) -> list[Archive]:
         progress.log("Packing Python and Shoal's packages for the guest, once.")
         _write_runtime(root, tools, packages)
 
-    return [
-        _staged(f"runtime-{key}", runtime),
-        _staged(f"shoal-{digest(key, code_digest.code_digest())}", _write_shoal),
-    ]
+    return {
+        "Shoal's Python, packages or tools (etcd, crun, ip, nft)": staged(f"runtime-{key}", runtime),
+        "Shoal's code": staged(f"shoal-{digest(key, code_digest.code_digest())}", _write_shoal),
+    }
 
 
-def compose() -> Archive:
-    """Return the archive with Docker Compose, as a program of its own. Raises NodeError."""
+def for_compose(project: Project, *, downloads: bool) -> dict[str, Archive]:
+    """Return the archives of Docker Compose and, if a service has `init`, of that. Raises NodeError."""
     try:
-        path = compose_binary.program()
+        archives = {"Docker Compose": _program("docker-compose", compose_binary.program())}
     except compose_binary.NoCompose as error:
         raise Unavailable(str(error)) from None
-    name = f"compose-{digest(compose_binary.find()[1], path.stat().st_size)}"
-    return _staged(name, lambda root: _copy_programs(root, {"docker-compose": path}))
+    services = project.services.values()
+    has_init = any(service.get("init") for service in services)
+    if has_init or "docker.sock" in str([service.get("volumes") for service in services]):
+        try:
+            init = programs.find_init(IMAGES_CACHE, downloads=downloads)
+            archives["the program for init"] = _program("docker-init", init)
+        except Unavailable:
+            if has_init:  # a service with its host's socket only might ask for it
+                raise
+    return archives
 
 
-def _staged(name: str, write: Callable[[Path], None]) -> Archive:
+def _program(name: str, path: Path) -> Archive:
+    key = digest(name, path, path.stat().st_size, path.stat().st_mtime_ns)
+    return staged(f"program-{key}", lambda root: _copy_programs(root, {name: path}))
+
+
+def staged(name: str, write: Callable[[Path], None], python: Path = Path(sys.executable)) -> Archive:
+    """Return a cached archive of what ``write`` puts into a folder. ``python`` compiles its modules."""
+
     def fill(output: Callable[[bytes], object]) -> None:
         forget_unused(CACHE, f"{name.partition('-')[0]}-*", UNUSED_DAYS_MAX)
         with tempfile.TemporaryDirectory(dir=CACHE / f"{name}.new") as folder:
             write(root := Path(folder))
-            _compile(root)
+            _compile(root, python)
             for path in (root, *root.rglob("*")):
                 if not path.is_symlink():
                     path.chmod(0o755)  # whatever the umask is
@@ -98,12 +114,12 @@ def _staged(name: str, write: Callable[[Path], None]) -> Archive:
     return cached(CACHE / name, fill)
 
 
-def _compile(root: Path) -> None:
+def _compile(root: Path, python: Path) -> None:
     """Compile the Python files. Else each process of each run would."""
     options = ("-qq", "--invalidation-mode=unchecked-hash", "-s", str(root), "-p", "/", str(root))
     # Some packages have files that do not compile, and that nobody imports.
-    command = [sys.executable, "-P", "-m", "compileall", *options]
-    subprocess.run(command, env={"PYTHONHASHSEED": "0"}, check=False)  # noqa: S603 - this Python
+    command = [str(python), "-W", "ignore", "-m", "compileall", *options]
+    subprocess.run(command, env={"PYTHONHASHSEED": "0"}, cwd=root, check=False)  # noqa: S603 - no shell
 
 
 def _tools() -> dict[str, Path]:
@@ -124,10 +140,7 @@ def _tools() -> dict[str, Path]:
             found[name] = Path(program)
         elif package:
             raise Unavailable(f"the command {name} is missing: {install_command(package)}")
-    try:
-        return found | {"docker-init": programs.find_init(IMAGES_CACHE, downloads=False)}
-    except Unavailable:
-        return found  # only a container with `init` needs it
+    return found
 
 
 def _packages() -> list[metadata.Distribution]:
@@ -150,7 +163,7 @@ def _write_runtime(root: Path, tools: Mapping[str, Path], packages: Iterable[met
     for name in ("bin", "sbin", "lib", "lib64"):
         (root / "usr" / name).mkdir(parents=True)
         (root / name).symlink_to(f"usr/{name}")
-    for name in {"sh", "docker-init"} & {*tools}:  # nodes do not look for these on PATH
+    for name in ("sh", "docker-init"):  # nodes do not look for these on PATH
         (root / "usr/bin" / name).symlink_to(f"/shoal/bin/{name}")
     (root / "etc").mkdir()
     for name, text in ETC.items():

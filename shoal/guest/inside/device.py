@@ -9,9 +9,11 @@ from typing import cast
 
 import msgspec
 
-from shoal.guest.messages import LENGTH, MARK, Message, Request, Status, framed
+from shoal.guest.messages import LENGTH, MARK, Message, Missing, Request, Status, framed
 
-STATUS, WAIT_FOR_STOP = 0x5301, 0x5302
+STATUS, WAIT_FOR_STOP, MISSING = 0x5301, 0x5302, 0x5304
+MISSING_MAX = 256
+_MISSING = struct.Struct("<8x2I16s96s")
 _STATUS = struct.Struct("<5Q16s72s")
 
 
@@ -34,9 +36,19 @@ class Device:
         """Return the kernel's counts. ``origin`` is the monotonic time at which the timeline began."""
         filled = fcntl.ioctl(self._file, STATUS, bytes(_STATUS.size))
         fingerprint, calls, faults, forced, at_ns, *names = _STATUS.unpack(filled)
-        thread, host = (name.partition(b"\0")[0].decode(errors="replace") for name in names)
+        thread, host = map(_text, names)
         first = f'"{thread}" on {host}, at {at_ns / 1e9 - origin:.3f} s' if forced else ""
         return Status(f"{fingerprint:016x}", calls, faults, forced, first)
+
+    def missing(self) -> tuple[Missing, ...]:
+        """Return what containers have asked of the kernel in vain."""
+        table = bytearray(_MISSING.size * MISSING_MAX)
+        fcntl.ioctl(self._file, MISSING, table)
+        return tuple(
+            Missing(_text(what), _text(program), error, bool(was_fatal))
+            for error, was_fatal, program, what in _MISSING.iter_unpack(table)
+            if error
+        )
 
     def wait_for_stop(self, origin: float) -> None:
         """Block until the time that the host has chosen, which only the kernel knows."""
@@ -47,3 +59,9 @@ class Device:
         while len(data) < size:
             data += os.read(self._file, min(size - len(data), 1 << 16))
         return bytes(data)
+
+
+def _text(field: bytes) -> str:
+    """Return a string of C. A container has chosen it, so control characters are replaced."""
+    text = field.partition(b"\0")[0].decode(errors="replace")
+    return "".join(character if character.isprintable() else "?" for character in text)

@@ -15,7 +15,14 @@ from shoal.guest.messages import HOME, Play, Unpack
 from shoal.linux import syscalls
 
 MS_RDONLY, MS_REMOUNT, MS_MOVE = 1, 0x20, 0x2000
-OPEN_FILES = 65_536
+OPEN_FILES, OPEN_FILES_MAX = 65_536, 1 << 20
+UNLIMITED = (
+    resource.RLIMIT_MEMLOCK,
+    resource.RLIMIT_NPROC,
+    resource.RLIMIT_SIGPENDING,
+    resource.RLIMIT_MSGQUEUE,
+)
+"""No hard limit of the guest may refuse the `ulimits` that a real machine takes."""
 MOUNTS = (
     ("proc", "/proc"),
     ("sysfs", "/sys"),
@@ -45,7 +52,9 @@ def main() -> None:
         sys.exit(f"Shoal's process in the guest has ended with code {os.waitstatus_to_exitcode(ended[1])}")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES_MAX))
+    for kind in UNLIMITED:
+        resource.setrlimit(kind, (resource.getrlimit(kind)[0], resource.RLIM_INFINITY))
     syscalls.sethostname("guest")
     subprocess.run(["/shoal/bin/ip", "link", "set", "lo", "up"], check=True)
     device = Device()
@@ -75,10 +84,12 @@ def _mount() -> None:
     for folder in ("/tmp", "/run", "/var/tmp", HOME):  # noqa: S108
         os.makedirs(folder, exist_ok=True)
     os.symlink("/proc/self/fd", "/dev/fd")
-    os.chmod("/dev/fuse", 0o666)  # noqa: S103 - as on other machines
+    for device in ("/dev/fuse", "/dev/net/tun"):
+        os.chmod(device, 0o666)  # noqa: S103 - as on other machines
+    Path("/proc/sys/vm/max_map_count").write_text("1048576")  # as systemd sets it; Elasticsearch checks
     # A process that the kernel kills for lack of memory would look like a failure of the user's system.
     Path("/proc/sys/vm/panic_on_oom").write_text("1")
-    syscalls.mount("", "/", flags=MS_REMOUNT, options="size=400%,nr_inodes=0")  # nor may a full disk
+    syscalls.mount("", "/", flags=MS_REMOUNT, options="size=400%,nr_inodes=1g")  # nor may a full disk
 
 
 def _share(folders: Iterable[str]) -> None:

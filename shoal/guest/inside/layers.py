@@ -5,23 +5,37 @@ The host cannot do it: without subordinate ids, its own copy of a layer has lost
 
 from __future__ import annotations
 
+import hashlib
 import io
 import json
 import os
 import tarfile
+import time
 from collections.abc import Iterable
 from pathlib import Path
 from typing import IO
 
 import msgspec
+from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.engine_client import Engine
 from shoal.cluster.layout import ClusterOptions
-from shoal.guest.archives.cpio import PIECE_BYTES, Writer, walk
+from shoal.guest.archives.cpio import PIECE_BYTES, TIME, Writer, walk
 from shoal.guest.inside.device import Device
-from shoal.guest.messages import ATTRIBUTES, HOME, LAYERS, SAVED, Data, Image, Refused, Request, Unpack
-from shoal.node.edge.images.store import LayerStore
+from shoal.guest.messages import (
+    ATTRIBUTES,
+    HOME,
+    LAYERS,
+    SAVED,
+    UNPACKING_DATE,
+    Data,
+    Image,
+    Refused,
+    Request,
+    Unpack,
+)
+from shoal.node.edge.images.store import LayerStore, encoded
 from shoal.node.edge.keeper.user_ids import FIRST_ID
 from shoal.node.model.image import read_description
 
@@ -45,11 +59,33 @@ def send_layers(device: Device, request: Request) -> None:
             for name in os.listxattr(path, follow_symlinks=False)
         ]
         (folder / ATTRIBUTES).write_bytes(msgspec.msgpack.encode(attributes))
-        _send(device, folder)
+        _fix_times(folder, is_built=request.is_built)
+        layer = _name_after_content(request.layer) if request.is_built else request.layer
+        _send(device, folder, STORE.folder("layer", layer).name)
         request = device.hear()
 
 
-def _send(device: Device, folder: Path) -> None:
+def _fix_times(folder: Path, *, is_built: bool) -> None:
+    """Replace the times that come from unpacking a layer and, if it ``is_built`` here, from its build."""
+    for path in walk(folder):
+        # Python would ignore the compiled file of a module whose time has changed.
+        is_compiled = path.suffix == ".py" and os.path.lexists(path.with_name("__pycache__"))
+        if (is_built and not is_compiled) or UNPACKING_DATE <= path.lstat().st_mtime <= time.time():
+            os.utime(path, (TIME, TIME), follow_symlinks=False)
+
+
+def _name_after_content(layer: str) -> str:
+    """Give a layer a new id, which is the same for each build of the same files, and return it."""
+    folder, stored = STORE.folder("layer", layer), STORE.read(layer)
+    digest = hashlib.sha256((folder / ATTRIBUTES).read_bytes())
+    Writer(digest.update, is_exact=True).copy(folder / "files", "/")
+    renamed = replace(stored.layer, id=f"sha256:{digest.hexdigest()}")
+    (folder / "layer.json").write_bytes(encoded(replace(stored, layer=renamed)))
+    os.utime(folder / "layer.json", (TIME, TIME))
+    return renamed.id
+
+
+def _send(device: Device, folder: Path, name: str) -> None:
     waiting = bytearray()
 
     def write(data: bytes, least: int = PIECE_BYTES) -> None:
@@ -59,7 +95,7 @@ def _send(device: Device, folder: Path) -> None:
             waiting.clear()
 
     writer = Writer(write, is_exact=True)
-    writer.copy(folder, f"{LAYERS}/{folder.name}")
+    writer.copy(folder, f"{LAYERS}/{name}")
     writer.close()
     write(b"", least=1)
     device.say(Data(b""))

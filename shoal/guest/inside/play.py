@@ -116,7 +116,9 @@ async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> N
             )
         journal, status = recording.journal, stop.status()
         times = recording.origin, journal.begin, journal.now
-        device.say(Played(result, status, recording.printed, *times, tuple(journal.records)))
+        device.say(
+            Played(result, status, recording.printed, *times, tuple(journal.records), device.missing())
+        )
         stop.is_reached.set()
         await prompt
 

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-obj-y := clock_page.o clocks.o host.o processor.o schedule.o
+obj-y := clock_page.o clocks.o host.o mappings.o missing.o processor.o schedule.o
 ccflags-y := -Wno-missing-prototypes -Wno-missing-declarations

@@ -12,6 +12,7 @@
 
 #define STATUS 0x5301
 #define WAIT_FOR_STOP 0x5302
+#define MISSING 0x5304
 
 struct seeded_plan seeded_plan;
 static u64 stop_at = U64_MAX;
@@ -136,6 +137,8 @@ static long control(struct file *file, unsigned int request, unsigned long argum
 
 	if (request == STATUS)
 		return copy_to_user((void __user *)argument, &seeded_status, sizeof(seeded_status)) ? -EFAULT : 0;
+	if (request == MISSING)
+		return copy_to_user((void __user *)argument, seeded_missing, sizeof(seeded_missing)) ? -EFAULT : 0;
 	if (request != WAIT_FOR_STOP)
 		return -ENOTTY;
 	if (get_user(origin, (u64 __user *)argument))

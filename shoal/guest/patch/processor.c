@@ -92,6 +92,10 @@ static bool emulate(struct uml_pt_regs *regs)
 void __real_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void *context);
 void __wrap_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void *context)
 {
+	if (UPT_IS_USER(regs) && seeded_map_again(UPT_FAULTINFO(regs))) {
+		seeded_hide_entry();
+		return;
+	}
 	if (UPT_IS_USER(regs))
 		seeded_close_page();
 	if (UPT_IS_USER(regs) && UPT_FAULTINFO(regs)->trap_no == GENERAL_PROTECTION && emulate(regs))

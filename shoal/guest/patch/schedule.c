@@ -2,6 +2,7 @@
 /* Derives random bytes and the schedule from the seed, keeps the fingerprint, and ends spins. */
 #include <linux/delay.h>
 #include <linux/jhash.h>
+#include <linux/kernel_stat.h>
 #include <linux/mm_types.h>
 #include <linux/pid_namespace.h>
 #include <linux/utsname.h>
@@ -17,6 +18,7 @@ static u64 for_random, for_schedule;
 static u64 entries; /* into user space */
 static int running; /* the host's process that may be preempted, or 0 */
 static bool is_preempted;
+static bool is_hidden; /* the guest must not notice the next entry into user space */
 
 static u64 next(u64 *state) /* SplitMix64 */
 {
@@ -60,6 +62,11 @@ static int depth(void)
 	return task_active_pid_ns(current)->level;
 }
 
+bool seeded_in_container(void)
+{
+	return depth() > 1;
+}
+
 /*
  * Lets the thread sleep, as a busy machine might. Each kind of call of a program rests after a stall. So the rare
  * ones, around which races hide, stall as often as the frequent ones, and no program becomes much slower.
@@ -86,9 +93,13 @@ void __wrap_handle_syscall(struct uml_pt_regs *regs)
 
 	seeded_close_page();
 	ndelay(1 + next(&for_schedule) % (2 * seeded_plan.step_ns));
-	if (seeded_plan.stall_us && depth() > 1)
+	if (seeded_plan.stall_us && seeded_in_container())
 		maybe_stall(number);
+	if (seeded_in_container())
+		seeded_note_exit(regs, number);
 	seeded_clock_call(regs, number, __real_handle_syscall);
+	if (seeded_in_container())
+		seeded_note_error(regs, number);
 
 	u64 now = seeded_now(), parts[] = { current->pid, number, UPT_IP(regs), UPT_AX(regs), now };
 
@@ -100,10 +111,19 @@ void __wrap_handle_syscall(struct uml_pt_regs *regs)
 	seeded_check_stop(now);
 }
 
+void seeded_hide_entry(void)
+{
+	is_hidden = true;
+}
+
 /* Runs before each entry into user space. A preemption is the one step that depends on the host. */
 void __real_interrupt_end(void);
 void __wrap_interrupt_end(void)
 {
+	if (is_hidden) {
+		WRITE_ONCE(entries, entries + 1); /* the time for mapping pages again is no spin */
+		return;
+	}
 	WRITE_ONCE(running, 0);
 	seeded_close_page();
 	if (READ_ONCE(is_preempted)) {
@@ -119,6 +139,36 @@ void __wrap_interrupt_end(void)
 	seeded_open_page();
 	WRITE_ONCE(entries, entries + 1);
 	WRITE_ONCE(running, depth() ? current->mm->context.id.pid : 0);
+}
+
+/*
+ * Newer kernels charge a jiffy to a thread that enters user space many times without a switch. Their count has the
+ * hidden entries, so this one replaces it.
+ */
+static void charge_entries(void)
+{
+#ifdef CONFIG_UML_MAX_USERSPACE_ITERATIONS
+	extern unsigned long tt_extra_sched_jiffies;
+	static u64 switches, unswitched_entries, charged;
+
+	if (switches != nr_context_switches()) {
+		switches = nr_context_switches();
+		unswitched_entries = 0;
+	}
+	if (!is_hidden && ++unswitched_entries % CONFIG_UML_MAX_USERSPACE_ITERATIONS == 0)
+		charged++;
+	tt_extra_sched_jiffies = charged;
+#endif
+}
+
+/* The last step before each entry into user space. */
+void __real_current_mm_sync(void);
+void __wrap_current_mm_sync(void)
+{
+	charge_entries();
+	is_hidden = false;
+	__real_current_mm_sync();
+	seeded_flush_mappings();
 }
 
 /* A thread of the host. It counts CPU time, so that a busy machine preempts nobody. */

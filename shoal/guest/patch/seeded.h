@@ -26,6 +26,7 @@ extern struct seeded_plan {
 	u64 step_ns;      /* the mean virtual time that a system call takes */
 	u64 stall_us;     /* how long a thread of a container may sleep before a call; 0: never */
 	u64 stop_ns;      /* when WAIT_FOR_STOP returns, from its origin */
+	u64 mappings_max; /* the host's vm.max_map_count */
 } seeded_plan;
 
 extern struct seeded_status {
@@ -34,6 +35,19 @@ extern struct seeded_status {
 	char first_forced[TASK_COMM_LEN], its_host[72];
 } seeded_status;
 
+#define MISSING_MAX 256
+extern struct seeded_missing {
+	u32 process, calls_left; /* who has asked last, and for how many more calls its end counts as the effect */
+	u32 error, was_fatal;
+	char program[TASK_COMM_LEN], what[96];
+} seeded_missing[MISSING_MAX];
+
+bool seeded_in_container(void);
+void seeded_note_exit(struct uml_pt_regs *regs, int number);
+void seeded_note_error(struct uml_pt_regs *regs, int number);
+void seeded_flush_mappings(void);
+bool seeded_map_again(struct faultinfo *fault);
+void seeded_hide_entry(void);
 u64 seeded_now(void);
 void seeded_check_stop(u64 now);
 void seeded_open_page(void);

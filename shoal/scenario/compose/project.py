@@ -236,14 +236,32 @@ class Project:
                 yield ("compose",), f'"{alias}" means both {other} and {target}: give the link another name'
 
 
-def without_builds(project: Project) -> dict[str, Any]:
-    """Return the model for hosts that have all images, and can neither build nor pull."""
+def portable_image_names(project: Project) -> dict[str, str]:
+    """Return another name for each built image that is named after the project, and so after its folder."""
     made = project.file()["services"]
-    services = {
-        name: _without(service, "build", "pull_policy") | {"image": made[name]["image"]}
-        for name, service in project.model["services"].items()
+    return {
+        made[name]["image"]: f"{NAME}-{name}"
+        for name, service in project.services.items()
+        if "image" not in service
     }
-    return {**project.model, "services": services}
+
+
+def portable(project: Project) -> dict[str, Any]:
+    """Return the model for hosts that have all images, without the names that come from its folder."""
+    made, renamed = project.file()["services"], portable_image_names(project)
+    model = {**project.model, "name": NAME, "services": {}}
+    for name, service in project.model["services"].items():
+        image = made[name]["image"]
+        model["services"][name] = _without(
+            service, "build", "pull_policy", "develop", "env_file", "label_file"
+        )
+        model["services"][name]["image"] = renamed.get(image.removesuffix(":latest"), image)
+    for kind in {"networks", "volumes", "secrets", "configs"} & model.keys():
+        model[kind] = {
+            key: entry if entry.get("external") else {**entry, "name": f"{NAME}_{key}"}
+            for key, entry in model[kind].items()
+        }
+    return model
 
 
 def _hosts(project: Project, scenario: Scenario) -> list[str]:

@@ -288,16 +288,18 @@ def _position(positions: dict[Key, Position], key: Key) -> Position:
 
 def with_folders(scenario: Scenario, beside: Path) -> Scenario:
     """Return the scenario with absolute paths of its folders."""
-    return _with_folders(scenario, lambda folder: str((beside / folder).resolve()))
+    return with_moved_folders(scenario, lambda folder: str((beside / folder).resolve()))
 
 
 def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
     """Return the scenario with folder paths relative to ``beside``, for writing it there."""
     scenario = replace(scenario, compose=scenario.compose and os.path.relpath(scenario.compose, beside))
-    return _with_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
+    return with_moved_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
 
 
-def _with_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
+def with_moved_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
+    """Return the scenario with another folder for the `files` of each program."""
+
     def found(program: AnyProgram) -> AnyProgram:
         if not program.files:
             return program

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 import msgspec
 
@@ -15,17 +16,55 @@ INPUTS = {
     "project": "the scenario, or a file or variable of its project",
     "machine": "the processor, the guest's memory, or a program of this machine that an image uses",
 }
-"""All that decides a run, beside its seed."""
+"""All that decides a run, beside its seed, its date and the kernel's mode."""
 RUN_DIGITS, INPUT_DIGITS = 12, 4
-ID = re.compile(rf"[0-9a-f]{{{RUN_DIGITS}}}-[0-9a-f]{{{INPUT_DIGITS * len(INPUTS)}}}")
+ID = re.compile(
+    rf"([0-9a-f]{{{RUN_DIGITS}}})-([0-9a-f]{{{INPUT_DIGITS * len(INPUTS)}}})"
+    r"(?:-([0-9a-f]{8})([01])([0-9a-f]{8})([0-9a-f]{8}))?"
+)
+"""The fields of ReplayId. The ids of earlier releases end after the second."""
 NO_LATENCIES = "computing takes no time in the guest kernel, so latencies and rates mean nothing"
+
+
+@dataclass(frozen=True, slots=True)
+class ReplayId:
+    """The value of `shoal sim --replay`: all that is needed to repeat a run, and to tell what has changed."""
+
+    output: str
+    inputs: Mapping[str, str]
+    """A hash for each of INPUTS. The text has only the beginning of each hash."""
+    date: int | None = None
+    is_fast: bool = True
+    locator: tuple[int, int] | None = None
+    """Points to a single changed input (shoal/guest/inputs.py)."""
+
+    @classmethod
+    def parse(cls, text: str) -> ReplayId:
+        """Read an id. Raises ValueError."""
+        if (found := ID.fullmatch(text)) is None:
+            raise ValueError(f'"{text}" is no replay id: copy it from the command that the run has printed')
+        output, hashes, date, mode, plain, weighted = found.groups()
+        inputs = dict(zip(INPUTS, re.findall("." * INPUT_DIGITS, hashes), strict=True))
+        if date is None:
+            return cls(output, inputs)
+        return cls(output, inputs, int(date, 16), mode == "1", (int(plain, 16), int(weighted, 16)))
+
+    def __str__(self) -> str:
+        text = f"{self.output[:RUN_DIGITS]}-{''.join(self.inputs[name][:INPUT_DIGITS] for name in INPUTS)}"
+        if self.date is None or self.locator is None:
+            return text
+        return f"{text}-{self.date:08x}{self.is_fast:d}{self.locator[0]:08x}{self.locator[1]:08x}"
+
+    def changed(self, inputs: Mapping[str, str]) -> list[str]:
+        """Return those of INPUTS that have another hash now."""
+        return [name for name in INPUTS if not inputs[name].startswith(self.inputs[name])]
 
 
 class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
     """What a replay must reproduce, and what it needs for that."""
 
     id: str
-    """The value for `shoal sim --replay`: the beginnings of ``output`` and of the ``inputs``."""
+    """The value for `shoal sim --replay`."""
     fingerprint: str
     """A hash of the thread, number, address, result and time of every system call."""
     output: str
@@ -38,6 +77,10 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
     first_forced: str = ""
     has_repeated: bool = False
     """Whether a second run has had the same ``id``."""
+    date: int = 0
+    """The Unix time at which the guest's calendar started."""
+    mode: str = "fast"
+    """The kernel's mode: "fast" or "safe"."""
 
     @property
     def warning(self) -> str:
@@ -51,21 +94,19 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
         same = f"the seed has repeated: the same {self.calls:,} system calls, and the same output"
         return same if self.has_repeated else ""
 
-    def difference(self, wanted: str) -> str:
-        """Return why this run is not the one with the id ``wanted``, or ""."""
+    def difference(self, wanted: str, named: Sequence[str] = ()) -> str:
+        """Return why this run is not the one with the id ``wanted``, or "".
+
+        ``named`` are the inputs that have changed, if they are known. Else it names their groups.
+        """
         if wanted == self.id:
             return ""
-        starts = range(RUN_DIGITS + 1, len(wanted), INPUT_DIGITS)
-        changed = [
-            what
-            for start, what in zip(starts, INPUTS.values(), strict=True)
-            if wanted[start : start + INPUT_DIGITS] != self.id[start : start + INPUT_DIGITS]
-        ]
+        earlier = ReplayId.parse(wanted)
+        changed = [*named] or [INPUTS[name] for name in earlier.changed(self.inputs)]
+        if earlier.date is not None and earlier.is_fast != (self.mode == "fast"):
+            changed.append(f"the kernel's mode, which is the {self.mode} mode here")
+        if not changed and earlier.date != self.date:
+            changed.append("the guest's date")
         if changed:
             return f"this is no replay of {wanted}. What has changed: {'; '.join(changed)}"
         return f"this is no replay of {wanted}, though no input has changed: is it the same seed?"
-
-
-def replay_id(output: str, inputs: Mapping[str, str]) -> str:
-    """Return a text that is short enough for a command line, and still tells which input differs."""
-    return f"{output[:RUN_DIGITS]}-{''.join(inputs[name][:INPUT_DIGITS] for name in INPUTS)}"

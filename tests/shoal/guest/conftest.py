@@ -28,6 +28,7 @@ def compiled(tmp_path_factory):
         [go_program(), "build", "-o", "store", PROGRAMS / "store.go"],
         [go_program(), "build", "-o", "in-go", PROGRAMS / "probe.go"],
         [need_command("gcc", "gcc"), "-static", "-pthread", "-o", "in-c", PROGRAMS / "probe.c"],
+        ["gcc", "-static", "-o", "scatter", PROGRAMS / "scatter.c"],
         [need_command("rustc", "rustc"), "-Cstrip=symbols", "-o", "in-rust", PROGRAMS / "probe.rs"],
         [need_command("javac", "default-jdk-headless"), "-d", ".", PROGRAMS / "Probe.java"],
     ):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
+import json
 import os
 
 import pytest
 
 from tests.node.images.making import busybox, image
-from tests.node.images.registries import publish, real_registry
+from tests.node.images.registries import PASSWORD, USER, publish, real_registry
 from tests.shoal.course.dask_cluster import dask_cluster
 from tests.shoal.guest.scenarios import LOCK, SKEW
 
@@ -50,6 +52,17 @@ def test_a_digest_and_a_build_give_the_same_images_each_time(sh, docker_cli):
         (project / "it.yaml").write_text(SCENARIO)
         first = sh.sim("project/it.yaml")["guest"]
     assert sh.sim(f"project/it.yaml --replay {first['id']}")["guest"]["has_repeated"], "without the registry"
+
+
+def test_a_private_image_is_pulled_with_the_login(sh, docker_cli):
+    with real_registry(sh.folder / "registry", has_password=True) as address:
+        name = publish(image([busybox()]), f"{address}/private:1", f"--dest-creds={USER}:{PASSWORD}")
+        container = f"{{on: node-1, image: '{name}', command: [sleep, '9']}}"
+        (sh.folder / "it.yaml").write_text(f"title: It\nnodes: 1\ncontainers: {{app: {container}}}")
+        assert f"the image {name} is not available" in sh("fails shoal sim it.yaml")
+        login = {"auth": base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()}
+        (sh.folder / "docker/config.json").write_text(json.dumps({"auths": {address: login}}))
+        assert sh.sim("it.yaml")["passed"]
 
 
 @pytest.mark.further

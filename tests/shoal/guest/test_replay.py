@@ -20,7 +20,6 @@ from tests.shoal.guest.scenarios import LANGUAGES, LOCK, RACE, SKEW, SMALL
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 RUNS = int(os.environ.get("SHOAL_GUEST_RUNS", "2"))
-DAY_BEGINS = 1_800_000_000
 
 
 def files_of(folder):
@@ -62,7 +61,9 @@ def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
         assert len({how for _, _, how, _ in skewed}) == ways
         for took_s, began, _, day in skewed:
             assert took_s == pytest.approx(0.5, abs=0.01)
-            assert int(day) - DAY_BEGINS == pytest.approx(3600 + 3 + 2 * (began + took_s - 3), abs=1.5)
+            assert int(day) - first["guest"]["date"] == pytest.approx(
+                3600 + 3 + 2 * (began + took_s - 3), abs=1.5
+            )
         right = [took_s for took_s, began, _, _ in waits if began < 1.9 or began > 8.01]
         assert right
         assert right == pytest.approx([1.0] * len(right), abs=0.01)
@@ -85,7 +86,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     assert (replay["undecided"], replay["guest"]["has_repeated"]) == ([], True)
     (sh.folder / "app/new").touch()
     (reason,) = sh.sim(again.replace("skewed", "right"), 3)["undecided"]
-    assert reason.endswith("What has changed: the scenario, or a file or variable of its project")
+    assert reason.endswith("What has changed: the scenario; the file app/new (new)")
 
 
 def test_seeds_find_a_race(sh):

@@ -7,7 +7,6 @@ import signal
 import subprocess
 import time
 from contextlib import closing, suppress
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,8 +15,10 @@ from shoal.guest.choice import load_for_virtual_time
 from shoal.guest.experiment import Experiment
 from shoal.guest.kernel.build import CACHE, kernel
 from shoal.guest.kernel.source import DISTRIBUTION, VARIABLE, Source
+from shoal.guest.modes import Jailer
 from shoal.guest.progress import Progress
 from tests.shoal.guest.scenarios import SMALL
+from tests.tools.machines import on
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1800)]
 
@@ -61,10 +62,12 @@ def test_a_run_that_reaches_a_limit_is_undecided(sh):
     assert reason == "the guest has used its 1 s of real time: raise SHOAL_GUEST_SECONDS"
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
-def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number):
+@pytest.mark.parametrize(
+    ("number", "machine"), [(signal.SIGINT, ""), (signal.SIGKILL, ""), (signal.SIGKILL, "ubuntu-24.04")]
+)
+def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number, machine):
     (sh.folder / "it.yaml").write_text(SMALL.replace("2s", "1h"))
-    command = ["shoal", "sim", "it.yaml"]
+    command = [*(on(machine) if machine else ()), "shoal", "sim", "it.yaml"]
     with subprocess.Popen(
         command, cwd=sh.folder, env=sh.environment, stdout=subprocess.PIPE, text=True
     ) as sim:
@@ -78,27 +81,35 @@ def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number):
                 line.split()[0] for line in Path(f"/proc/{linux}/net/dev").read_text().splitlines()[2:]
             ] == ["lo:"]
         finally:
-            sim.send_signal(number)
+            # The imitation of a machine is a process in front of Shoal's.
+            *_, shoal = (pid for pid in (sim.pid, *descendants(sim.pid)) if "sim\0it.yaml" in command_of(pid))
+            os.kill(shoal, number)
     until(lambda: not any(map(command_of, started)))
-    assert not [*(CACHE / "jail").glob("*/*"), *CACHE.glob("tmp*")]
+    until(lambda: not [*(CACHE / "jail").glob("*/*"), *CACHE.glob("tmp*")])  # other tests may have guests
     assert {one.name for one in sh.folder.iterdir()} == {"app", "docker", "it.yaml"}
 
 
-def test_without_a_jail_the_safe_mode_plays_the_same_run(sh):
-    (sh.folder / "it.yaml").write_text(SMALL)
+def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
+    (sh.folder / "it.yaml").write_text(
+        SMALL.replace("command: [/app/in-c]", "image: host, command: [java, -cp, /app, Probe]")
+    )
     scenario, _ = load_for_virtual_time(sh.folder / "it.yaml")
-    with closing(Experiment(scenario)) as experiment:
-        jailed = experiment.play(scenario, 2)
-        experiment._boot = replace(experiment._boot, has_jail=False)
+    for module in ("modes", "machine"):
+        monkeypatch.setattr(f"shoal.guest.{module}.jailer", lambda: Jailer("plain", "it is forbidden"))
+    said = []
+    with closing(Experiment(scenario, Progress(said.append))) as experiment:
         with experiment.started(scenario, 2):
             started = until(
                 lambda: [
-                    one for one in map(command_of, descendants(os.getpid())) if one.startswith("linux\0")
+                    line for line in map(command_of, descendants(os.getpid())) if line.startswith("linux\0")
                 ]
             )
-        assert "seccomp=on" not in started[0]
-        assert jailed.passed
-        assert experiment.play(scenario, 2).guest == jailed.guest
+        safe = experiment.play(scenario, 2).guest
+    assert "seccomp=on" not in started[0]
+    assert "safe mode, which is slower: it has no jail, since it is forbidden" in said[-1]
+    assert sh.sim(f"it.yaml --seed 2 --replay {safe.id}")["guest"]["has_repeated"]
+    fast = sh.sim("it.yaml --seed 2")["guest"]["id"]
+    assert safe.difference(fast).endswith("What has changed: the kernel's mode, which is the safe mode here")
 
 
 @pytest.mark.further

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import io
 import os
-import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
 
-from shoal.guest.archives import given
+from shoal.guest.archives import mounts
 from shoal.guest.choice import load_for_virtual_time
 from shoal.guest.kernel import build, source
 from shoal.guest.machine import MEMORY, limit
 from shoal.guest.progress import Progress
 from shoal.node.errors import NodeError
 from shoal.scenario.files.load import parse
+from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 
 
@@ -41,20 +42,24 @@ def test_the_guest_plays_what_the_simulator_cannot(tmp_path, text, is_guest):
 
 def packed(folder):
     archive = io.BytesIO()
-    return given.write_files([folder], folder / "run-2", archive.write), archive.getvalue()
+    contents = mounts.Mounts([folder]).write(archive.write, [folder / "run-2"])
+    return [file.digest for file in contents.files.values()], archive.getvalue()
 
 
 def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
-    folder, files = tmp_path / "app", {"a": "1", "b/c": "22", "b/d": "", "e": "333"}
-    digests = []
-    for names in (files, reversed(files)):
-        shutil.rmtree(folder, ignore_errors=True)
+    files, digests = {"a": "1", "b/c": "22", "b/d": "", "e": "333"}, []
+    for folder, names, umask in (
+        (tmp_path / "app", files, 0o22),
+        (tmp_path / "a/copy", reversed(files), 0o2),
+    ):
         for name in names:
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).parent.chmod(0o777 - umask)
             (folder / name).write_text(files[name])
+            (folder / name).chmod(0o666 - umask)
             os.utime(folder / name, (len(digests), len(digests)))
         digests.append(packed(folder)[0])
-    for name in (*(f"out/{one}" for one in given.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
+    for name in (*(f"out/{one}" for one in mounts.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).touch()
     digest, archive = packed(folder)
@@ -66,10 +71,34 @@ def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
         assert digest != (digest := packed(folder)[0])
 
 
+def test_mounts_that_overlap_here_overlap_in_the_guest(tmp_path):
+    (tmp_path / "app/logs").mkdir(parents=True)
+    (tmp_path / "link").symlink_to("app/logs")
+    paths = [tmp_path / name for name in ("app/logs", "not-yet", "app", "link")]
+    places = [mounts.Mounts(paths).place_of(str(path)).removeprefix(mounts.PLACE) for path in paths]
+    assert places == ["/1/logs", "/0", "/1", "/1/logs"]
+
+
+def test_a_new_pin_gives_a_new_kernel(monkeypatch):
+    before = build.place_of(source.Source())
+    monkeypatch.setattr(source, "PINNED_SHA256", "0" * 64)
+    assert build.place_of(source.Source()) != before
+
+
+@pytest.mark.slow
+def test_a_misspelled_image_is_named_before_a_kernel_is_built(crun):
+    with tempfile.TemporaryDirectory(prefix="shoal-") as name:
+        sh = Terminal(Path(name), SHOAL_KERNEL_SOURCE=f"{name}/linux")
+        (sh.folder / "it.yaml").write_text("title: It\ncontainers: {app: {on: node-1, image: pyton}}")
+        said = sh("fails shoal sim it.yaml")
+    assert "the image pyton is not available" in said
+    assert "kernel" not in said
+
+
 def test_a_guest_is_not_given_the_home_directory():
     model = {"services": {"one": {"volumes": [{"type": "bind", "source": str(Path.home())}]}}}
     with pytest.raises(NodeError, match="it is your home directory"):
-        given.mounted_paths(parse("title: It"), model)
+        mounts.mounted_paths(parse("title: It"), model)
 
 
 @pytest.fixture

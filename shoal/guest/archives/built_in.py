@@ -1,0 +1,92 @@
+"""Packs Shoal's built-in images, and names the folders of this machine from which they take programs."""
+
+from __future__ import annotations
+
+import asyncio
+import stat
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from shoal.guest.archives.cpio import Archive, Writer, cached
+from shoal.guest.inputs import Input, hash_of
+from shoal.guest.kernel.build import CACHE
+from shoal.guest.messages import BUILT_IN
+from shoal.node.edge.builtin_images import machine
+from shoal.node.edge.builtin_images.programs import Packages, installed
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, RootTree, root_tree
+from shoal.node.edge.builtin_images.tools import network_packages_in_reach
+from shoal.node.runtime import catalogue
+
+PACKAGE_LISTS = ("/var/lib/dpkg/status", "/var/lib/rpm", "/var/lib/pacman/local")
+
+
+@dataclass(slots=True)
+class BuiltIn:
+    """Shoal's own images in a guest."""
+
+    archives: dict[str, Archive] = field(default_factory=dict)
+    shared: list[str] = field(default_factory=list)
+    """The folders of this machine from which some of them take their programs."""
+
+    def inputs(self) -> Iterator[Input]:
+        """Yield the images, and what changes when this machine gets other programs or Python packages."""
+        for name, archive in self.archives.items():
+            yield Input("images", f"the built-in image {name}", archive.digest)
+        if self.shared:
+            paths = [path for path in map(Path, PACKAGE_LISTS) if path.exists()]
+            for folder in self.shared:
+                paths += sorted(Path(folder).glob("lib/python3*/site-packages"))
+            state = hash_of(self.shared, [path.stat().st_mtime_ns for path in paths])
+            yield Input("machine", "shared", state, f"the programs in {', '.join(self.shared)}")
+
+
+def built_in(names: Collection[str], python: Path | None, *, downloads: bool) -> BuiltIn:
+    """Make the named images here, where their programs are, and pack them. Raises NodeError."""
+    made, shared = BuiltIn(), set[str]()
+    for image in catalogue.IMAGES:
+        if image.name in names:
+            making = root_tree(image, IMAGES_CACHE, python, downloads=downloads)
+            with ThreadPoolExecutor(1) as thread:  # the caller may be running an event loop
+                tree = thread.submit(asyncio.run, making).result()
+            shared |= {bind.destination for bind in tree.binds}
+            made.archives[image.name] = _packed(tree)
+    made.shared = sorted(shared)
+    return made
+
+
+def _packed(tree: RootTree) -> Archive:
+    """Pack a small image whole. One of the machine's programs is made again in the guest, from its /etc."""
+    (layer,) = tree.layers
+    parts = {layer: f"{BUILT_IN}/{layer.name}"}
+    if tree.binds:
+        parts = {
+            path: f"/{path.relative_to(layer)}"
+            for pattern in machine.ETC
+            for path in sorted(layer.glob(f"etc/{pattern}"))
+        }
+    if "netshoot" in layer.name:
+        for package in _packages_of_netshoot():
+            parts[package] = f"{BUILT_IN}/{package.name}"
+
+    def fill(write: Callable[[bytes], object]) -> None:
+        writer = Writer(write, mode_of=_without_umask)
+        for source, name in parts.items():
+            writer.copy(source, name)
+        writer.close()
+
+    return cached(CACHE / f"image-{layer.name}", fill)
+
+
+def _packages_of_netshoot() -> Iterator[Path]:
+    """Yield the downloaded packages from which that image was made."""
+    packages = Packages(IMAGES_CACHE, downloads=False)
+    if tools := network_packages_in_reach(packages):
+        yield tools
+    if not installed("busybox"):
+        yield packages.unpacked(["busybox-static"])
+
+
+def _without_umask(mode: int) -> int:
+    return mode if mode & stat.S_IWOTH else mode & ~stat.S_IWGRP

@@ -1,0 +1,139 @@
+"""Packs the virtual environment of the image `python`, at a fixed path.
+
+Read from its own place, it would show the guest its path, its owner, the order of its folders, and which
+modules happen to be compiled. Each of those changes a run. Its base interpreter is a program of this machine.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from shoal import code_digest
+from shoal.guest.archives import mounts, system
+from shoal.guest.archives.cpio import Archive, walk
+from shoal.guest.progress import Progress
+from shoal.node.edge.builtin_images.interpreter import Interpreter
+from shoal.node.edge.builtin_images.layers import digest
+
+PLACE = "/shoal/venv"
+BYTES_MAX = 1 << 30
+"""Each guest unpacks the environment into its memory. So a larger one is read from its own place."""
+LEFT_OUT = ("__pycache__", "bin/[Aa]ctivate*", "*.dist-info/REQUESTED", "*.dist-info/uv_cache.json")
+WITH_PATHS = ("*.pth", "*.egg-link", "__editable__*.py", "*.dist-info/direct_url.json")
+LONG_SHEBANG = re.compile(rb"""\A#!/bin/sh\n'''exec' ["']?(.*?)["']? "\$0" "\$@"\n' '''""")
+"""How pip and uv begin a script if the path of Python is long, or has a space."""
+
+
+@dataclass(frozen=True, slots=True)
+class Environment:
+    """A virtual environment that can be copied into the guest."""
+
+    python: Interpreter
+
+    @classmethod
+    def of(cls, python: Interpreter, progress: Progress) -> Environment | None:
+        """Return the environment of an interpreter; None if it has none, or cannot leave its place."""
+        environment = cls(python)
+        if not (environment.folder / "pyvenv.cfg").is_file():
+            return None
+        if reason := environment._why_unmovable():
+            progress.log(
+                f"The guest reads {environment.folder} from its place, because {reason}. "
+                "So its runs replay only with this copy of that environment."
+            )
+            return None
+        return environment
+
+    @property
+    def folder(self) -> Path:
+        return self.python.executable.parents[1]
+
+    @property
+    def projects(self) -> list[Path]:
+        """The folders of its editable packages, but for Shoal's. They are packed with the mounted files."""
+        return [folder for folder in self.python.editable if folder != code_digest.ROOT.parent]
+
+    @property
+    def program(self) -> str:
+        """The interpreter in the guest."""
+        return f"{PLACE}/bin/{self.python.executable.name}"
+
+    def has(self, path: Path) -> bool:
+        """Return whether the guest gets a path of this machine at another place."""
+        moved = (self.folder, *self.python.editable)
+        return any(path.resolve().is_relative_to(folder.resolve()) for folder in moved)
+
+    def packed(self, mounted: mounts.Mounts, progress: Progress) -> Archive:
+        """Return its archive. Raises NodeError."""
+        places = {str(project): mounted.place_of(str(project)) for project in self.projects}
+        if code_digest.ROOT.parent in self.python.editable:
+            places[str(code_digest.ROOT.parent)] = f"/{system.SITE}"
+        places |= {str(self.folder): PLACE, str(self.folder.resolve()): PLACE}
+        paths = [*self._paths()]
+
+        def write(root: Path) -> None:
+            progress.log(f"Packing {self.folder} for the image python in the guest, once.")
+            (top := root / PLACE.lstrip("/")).mkdir(parents=True)
+            for path in paths:
+                _copy(path, top / path.relative_to(self.folder), places)
+
+        state = [(str(path), path.is_dir() or path.lstat().st_ctime_ns) for path in paths]
+        key = digest(state, places, Path(__file__).read_bytes())
+        return system.staged(f"venv-{key}", write, self.python.executable.resolve())
+
+    def _paths(self) -> Iterator[Path]:
+        """Yield all below its folder, but for the logs and stamps that tools leave at the top."""
+        for top in sorted(self.folder.iterdir()):
+            if top.is_dir() or top.name == "pyvenv.cfg":
+                yield from walk(top, _is_left_out)
+
+    def _why_unmovable(self) -> str:
+        if self.has(self.python.executable):
+            return "it has its own copy of Python"
+        is_output = partial(mounts.is_output, [self.folder])
+        try:
+            sources = [path for project in self.projects for path in walk(project, is_output)]
+            if sum(path.lstat().st_size for path in self._paths()) > BYTES_MAX:
+                return f"it has more than {BYTES_MAX >> 20} MB"
+            if sum(path.lstat().st_size for path in sources) > mounts.BYTES_MAX // 2:
+                return f"its editable packages have more than {mounts.BYTES_MAX >> 21} MB"
+            for path in filter(Path.is_file, sources):
+                path.open("rb").close()
+        except OSError as error:
+            return f"{error.filename} cannot be copied ({error.strerror})"
+        return ""
+
+
+def _is_left_out(path: Path) -> bool:
+    return any(map(path.match, LEFT_OUT))
+
+
+def _copy(source: Path, target: Path, places: Mapping[str, str]) -> None:
+    """Copy one entry of an environment. The paths that installers have written into it become the guest's."""
+    if source.is_symlink():
+        target.symlink_to(os.fsdecode(_moved(os.readlink(bytes(source)), places)))
+    elif source.is_dir():
+        target.mkdir()
+    elif source.name == "pyvenv.cfg":
+        target.write_bytes(re.sub(rb"(?m)^(command|prompt) =.*\n", b"", source.read_bytes()))
+    elif source.match("*.dist-info/RECORD"):  # it has the hashes and sizes of the files with paths
+        names = [line.rsplit(b",", 2)[0] for line in source.read_bytes().splitlines()]
+        target.write_bytes(b"".join(name + b",,\n" for name in names if not name.endswith(b".pyc")))
+    elif any(map(source.match, WITH_PATHS)) or (source.match("bin/*") and source.read_bytes()[:2] == b"#!"):
+        target.write_bytes(_moved(LONG_SHEBANG.sub(rb"#!\1", source.read_bytes()), places))
+    else:
+        shutil.copyfile(source, target)
+
+
+def _moved(text: bytes, places: Mapping[str, str]) -> bytes:
+    """Replace folders of this machine in a text, also where they are written as URLs."""
+    spellings = {os.fsencode(folder): os.fsencode(place) for folder, place in places.items()}
+    spellings |= {Path(old).as_uri().encode(): Path(new).as_uri().encode() for old, new in places.items()}
+    choices = b"|".join(map(re.escape, sorted(spellings, key=len, reverse=True)))
+    return re.sub(rb"(?<![\w./-])(%b)(?![\w.-])" % choices, lambda found: spellings[found[1]], text)

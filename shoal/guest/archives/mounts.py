@@ -1,0 +1,159 @@
+"""Packs the files that containers mount, so that neither their place nor their owner changes a run."""
+
+from __future__ import annotations
+
+import copy
+import hashlib
+import os
+import stat
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from shoal.guest.archives.cpio import Writer, walk
+from shoal.guest.dates import certificate_dates
+from shoal.guest.inputs import Input
+from shoal.guest.kernel.build import CACHE
+from shoal.node.containers.host_paths import is_own_path
+from shoal.node.edge.oci.bind_sources import BindSources
+from shoal.node.model.mount import MountPoint
+from shoal.scenario.results.guest_run import WORLD
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.validation.problems import all_programs
+from shoal.scenario.worlds.testbed import Unsupported
+
+PLACE = "/shoal/mounts"
+BYTES_MAX = 512 << 20
+PAGE = b'<head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy"'
+LEFT_OUT = (".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache", "*.smaller.yaml")
+SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
+"""What the beginning of a report or a capture has."""
+KEPT = ("verdict.json", "verdict.txt", "events.log")
+OF_THE_KERNEL = ("proc", "sys", "dev")
+
+
+def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
+    """Return the paths of this machine that containers mount, in order of use. Raises InvalidParameter."""
+    sources = [program.files for _, program in all_programs(scenario) if program.files]
+    sources += [mount[key] for mount, key in _sources(model)]
+    paths = [Path(source) for source in dict.fromkeys(sources) if _is_copied(source)]
+    BindSources(CACHE, Path.home()).check_now(
+        [MountPoint(type="bind", source=str(path), destination="/") for path in paths if os.path.exists(path)]
+    )
+    return paths
+
+
+def _sources(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
+    """Yield each part of a Compose project that has a path to mount, with the key of that path."""
+    for service in model.get("services", {}).values():
+        yield from ((mount, "source") for mount in service.get("volumes", ()) if mount["type"] == "bind")
+    for kind in ("secrets", "configs"):
+        yield from ((entry, "file") for entry in model.get(kind, {}).values() if "file" in entry)
+    for volume in model.get("volumes", {}).values():
+        options = volume.get("driver_opts", {})
+        if "bind" in options.get("o", "") and "device" in options:
+            yield options, "device"
+
+
+def _is_copied(source: str) -> bool:
+    if not os.path.isabs(source) or is_own_path(os.path.normpath(source)):
+        return False
+    return source.startswith("/dev/shm/") or Path(source).parts[1] not in OF_THE_KERNEL  # noqa: S108
+
+
+def is_output(left_out: Collection[Path], path: Path) -> bool:
+    """Return whether Shoal or a tool has written a path. Else each run would change the input of the next."""
+    if any(map(path.match, LEFT_OUT)) or path in left_out:
+        return True
+    if path.is_dir() and not path.is_symlink():
+        children = [*path.iterdir()]
+        is_kept = {*KEPT} <= {child.name for child in children}
+        return is_kept or (bool(children) and all(is_output(left_out, child) for child in children))
+    if path.suffix not in SIGNS or not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return SIGNS[path.suffix] in file.read(2048)
+
+
+def _usual_mode(mode: int) -> int:
+    """Return the same mode for the umasks 022 and 002. Other modes were chosen, and stay.
+
+    Some servers refuse a file that its group can write, and some need a folder that group 0 can write.
+    """
+    if stat.S_ISDIR(mode):
+        return stat.S_IFDIR | 0o775 if mode & 0o1777 in (0o755, 0o775) else mode
+    return mode & ~stat.S_IWGRP if stat.S_IMODE(mode) in (0o664, 0o775) else mode
+
+
+@dataclass(slots=True)
+class Contents:
+    """What an archive of mounted files holds."""
+
+    files: dict[Path, Input] = field(default_factory=dict)
+    deadlines: set[int] = field(default_factory=set)
+    """The Unix times at which a certificate in it becomes valid or invalid."""
+    size: int = 0
+
+
+class Mounts:
+    """Gives each mounted path a place in the guest. The outermost paths are numbered, in their order."""
+
+    def __init__(self, paths: Iterable[Path]) -> None:
+        self._real = {path: Path(os.path.realpath(path)) for path in paths}
+        distinct = dict.fromkeys(self._real.values())
+        self._outermost = [path for path in distinct if distinct.keys().isdisjoint(path.parents)]
+
+    def place_of(self, source: str) -> str:
+        """Return the path in the guest for the source of a mount."""
+        real = self._real.get(Path(source))
+        return source if real is None else self._place(real)
+
+    def moved(self, model: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a Compose project with the guest's paths."""
+        moved = copy.deepcopy(dict(model))
+        for mount, key in _sources(moved):
+            mount[key] = self.place_of(mount[key])
+        return moved
+
+    def write(self, output: Callable[[bytes], object], left_out: Collection[Path] = ()) -> Contents:
+        """Write the archive. Raises Unsupported, NodeError."""
+        contents, digest = Contents(), hashlib.sha256()
+
+        def write(data: bytes) -> None:
+            digest.update(data)
+            contents.deadlines |= certificate_dates(data)
+            output(data)
+
+        writer = Writer(write, mode_of=_usual_mode)
+        writer.add(PLACE, stat.S_IFDIR | 0o755)
+        # A path that is mounted by itself is copied even if the folder around it leaves it out.
+        for top in filter(os.path.exists, dict.fromkeys((*self._outermost, *self._real.values()))):
+            try:
+                for path in walk(top, partial(is_output, left_out)):
+                    if path in contents.files:
+                        continue
+                    contents.size += path.lstat().st_size
+                    if contents.size > BYTES_MAX:
+                        raise Unsupported(
+                            f"containers mount more than {BYTES_MAX >> 20} MB, with {top}: "
+                            "put it into an image"
+                        )
+                    digest, place = hashlib.sha256(), self._place(path)
+                    writer.add_entry(path, place)
+                    contents.files[path] = Input("project", ascii(place), digest.hexdigest(), _label(path))
+            except OSError as error:
+                reason = f"{error.filename} cannot be copied into the guest: {error.strerror}"
+                raise Unsupported(reason) from None
+        writer.close()
+        return contents
+
+    def _place(self, real: Path) -> str:
+        top = next(top for top in self._outermost if real.is_relative_to(top))
+        return str(Path(PLACE, str(self._outermost.index(top)), real.relative_to(top)))
+
+
+def _label(path: Path) -> str:
+    name = str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
+    return f"the {'folder' if os.path.isdir(path) else 'file'} {name if name.isprintable() else ascii(name)}"

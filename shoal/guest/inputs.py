@@ -1,0 +1,100 @@
+"""Lists all that decides a run beside its seed, and names what has changed since the run with a replay id.
+
+The cache keeps the list of each run that was played here, so every change can be named. For a run of
+another user there is only the id. It has a locator: two sums over the list, like the syndromes of a
+Reed-Solomon code. Each input adds its content to the first sum, and its content times its key to the second.
+If a single input is new or has changed, the quotient of the two differences is its key.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import msgspec
+
+from shoal.guest.kernel.build import CACHE
+from shoal.node.edge.builtin_images.layers import made_once
+from shoal.scenario.results.guest_run import INPUTS, ReplayId
+
+PRIME = 2**32 - 5
+NAMED_MAX = 10
+LIST = "inputs.msgpack"
+
+
+class Input(msgspec.Struct, frozen=True, array_like=True):
+    """A file, an image or a setting that the guest gets."""
+
+    group: str
+    """One of INPUTS."""
+    key: str
+    """Identifies it, in the same way for all users."""
+    digest: str
+    label: str = ""
+    """What messages call it, if not by its key."""
+
+    def __str__(self) -> str:
+        return self.label or self.key
+
+
+def hash_of(*parts: object) -> str:
+    """Return the SHA-256 of plain values."""
+    return hashlib.sha256(msgspec.msgpack.encode(parts)).hexdigest()
+
+
+def group_hashes(inputs: Sequence[Input]) -> dict[str, str]:
+    """Return a hash for each of INPUTS."""
+    return {
+        group: hash_of([(entry.key, entry.digest) for entry in inputs if entry.group == group])
+        for group in INPUTS
+    }
+
+
+def locator(inputs: Iterable[Input]) -> tuple[int, int]:
+    """Return the two sums from which `changes` finds a single changed input."""
+    plain = weighted = 0
+    for entry in inputs:
+        content = _number(entry.key, entry.digest)
+        plain += content
+        weighted += content * _number(entry.key)
+    return plain % PRIME, weighted % PRIME
+
+
+def remember(inputs: Sequence[Input]) -> None:
+    """Keep a list in the cache. Raises NodeError."""
+
+    def write(folder: Path) -> None:
+        (folder / LIST).write_bytes(msgspec.msgpack.encode(inputs))
+
+    made_once(_folder(locator(inputs)), write)
+
+
+def changes(inputs: Sequence[Input], wanted: ReplayId) -> list[str]:
+    """Return the inputs that differ from those of the wanted run, or nothing if they cannot be told."""
+    if wanted.locator is None or wanted.locator == locator(inputs):
+        return []
+    try:
+        before = msgspec.msgpack.decode((_folder(wanted.locator) / LIST).read_bytes(), type=list[Input])
+    except (FileNotFoundError, msgspec.DecodeError):  # it was played elsewhere, or by another release
+        plain, weighted = (now - then for now, then in zip(locator(inputs), wanted.locator, strict=True))
+        return [str(entry) for entry in inputs if (plain * _number(entry.key) - weighted) % PRIME == 0]
+    earlier = {entry.key: entry for entry in before}
+    named = []
+    for entry in inputs:
+        if entry.key not in earlier:
+            named.append(f"{entry} (new)")
+        elif earlier.pop(entry.key).digest != entry.digest:
+            named.append(str(entry))
+    named += [f"{entry} (gone)" for entry in earlier.values()]
+    if len(named) > NAMED_MAX:
+        return [*named[:NAMED_MAX], f"{len(named) - NAMED_MAX} more"]
+    return named
+
+
+def _number(*parts: str) -> int:
+    return int(hash_of(*parts), 16) % PRIME
+
+
+def _folder(sums: tuple[int, int]) -> Path:
+    return CACHE / "inputs" / f"{sums[0]:08x}{sums[1]:08x}"

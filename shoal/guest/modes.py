@@ -1,0 +1,57 @@
+"""Finds out how this machine can jail a guest kernel, and so in which mode the kernel runs."""
+
+from __future__ import annotations
+
+import functools
+import json
+import os
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal
+
+from shoal import timeouts
+from shoal.guest.kernel.build import CACHE, Kernel
+from shoal.linux import crun, namespaces
+from shoal.node.errors import TimedOut
+
+
+@dataclass(frozen=True, slots=True)
+class Jailer:
+    """Who makes the namespaces of the jail: the launcher itself, crun, or nobody for a ``reason``."""
+
+    way: Literal["itself", "crun", "plain"]
+    reason: str = ""
+
+
+def launcher_command(settings: Mapping[str, object]) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment that start launcher.py."""
+    for name in ("template", "root"):
+        (CACHE / "jail" / name).mkdir(parents=True, exist_ok=True)
+    argument = json.dumps({**settings, "place": str(CACHE / "jail")})
+    environment = {"PYTHONPATH": os.pathsep.join(sys.path), "PATH": os.environ.get("PATH", os.defpath)}
+    return [sys.executable, "-P", "-m", "shoal.guest.launcher", argument], environment
+
+
+@functools.cache
+def jailer() -> Jailer:
+    """Try an empty jail in each way, and return the first that works. Raises TimedOut."""
+    errors = []
+    for candidate in (Jailer("itself"), Jailer("crun")):
+        settings: dict[str, object] = {"way": candidate.way, "descriptors": [], "shared": [], "memory_mb": 0}
+        command, environment = launcher_command(settings)
+        try:
+            done = timeouts.run(command, timeouts.Deadline(what="a jail"), env=environment)
+        except TimeoutError:
+            raise TimedOut(f"a jail for the guest kernel has not started: {timeouts.REMEDY}") from None
+        if done.returncode == 0:
+            return candidate
+        errors.append(crun.error_message(done.stderr.encode()))
+    return Jailer("plain", namespaces.why_forbidden(*errors))
+
+
+def why_no_fast_mode(kernel: Kernel) -> str:
+    """Return why this machine can run a kernel only in its safe mode, or "". Raises TimedOut."""
+    if not kernel.has_fast_mode:
+        return f"Linux {kernel.version} has no other"
+    return jailer().reason and f"it has no jail, since {jailer().reason}"

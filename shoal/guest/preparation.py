@@ -1,0 +1,147 @@
+"""Gathers all that the guests of a scenario get, and lists it for replays."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from msgspec import structs
+
+from shoal.cluster.layout import FROM_ENVIRONMENT
+from shoal.guest.archives import images, system
+from shoal.guest.archives.built_in import built_in
+from shoal.guest.archives.cpio import path_of
+from shoal.guest.archives.environment import Environment
+from shoal.guest.archives.mounts import Mounts, mounted_paths
+from shoal.guest.dates import start_date
+from shoal.guest.inputs import Input, hash_of
+from shoal.guest.kernel.build import CACHE, kernel
+from shoal.guest.machine import MEMORY, Boot, GuestEnded
+from shoal.guest.messages import Play
+from shoal.guest.progress import Progress
+from shoal.node.edge.builtin_images.interpreter import interpreter
+from shoal.scenario.compose.project import Project, portable
+from shoal.scenario.files.load import with_moved_folders, written
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Unsupported
+
+
+class Preparation:
+    """The kernel and the archives for a scenario. Raises Unsupported, NodeError and ClusterError.
+
+    The kernel comes last: nobody should wait for its build to learn that an image is misspelled.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        project: Project | None,
+        progress: Progress,
+        *,
+        cluster: str,
+        kept: Path | None,
+        downloads: bool,
+    ) -> None:
+        """Images come from ``cluster``, or else from registries. ``kept`` is the folder of --keep."""
+
+        def bare_guest() -> Boot:
+            paths = [archive.path for archive in system.system(progress).values()]
+            return Boot(kernel(progress, downloads=downloads), paths)
+
+        paths = mounted_paths(scenario, project.model if project else {})
+        try:
+            self._images = images.gather(scenario, project, cluster, bare_guest, progress)
+        except GuestEnded as error:
+            raise Unsupported(f"an image cannot be unpacked: {error}") from None
+        self._python = scenario.settings.get("python") or sys.executable
+        own_images = built_in(self._images.built_in, Path(self._python), downloads=downloads)
+        environment = None
+        if "python" in self._images.built_in:
+            environment = Environment.of(interpreter(Path(self._python)), progress)
+
+        self._mounts = Mounts([*paths, *environment.projects] if environment else paths)
+        left_out = [kept.resolve()] if kept else []
+        if environment:
+            self._python = environment.program
+            own_images.archives["python, in its packages"] = environment.packed(self._mounts, progress)
+            own_images.shared = [folder for folder in own_images.shared if not environment.has(Path(folder))]
+            if not any(map(environment.folder.is_relative_to, paths)):
+                left_out.append(environment.folder.resolve())
+        self._model = project and self._mounts.moved(portable(project))
+        self._files = tempfile.TemporaryFile(dir=CACHE)  # noqa: SIM115 - it has no name, and goes with this object
+        self._contents = self._mounts.write(self._files.write, left_out)
+        self._files.flush()
+
+        tools = system.system(progress)
+        if project:
+            tools |= system.for_compose(project, downloads=downloads)
+        archives = [*tools.values(), *own_images.archives.values(), *self._images.layers.values()]
+        self.boot = Boot(
+            kernel(progress, downloads=downloads),
+            [*(archive.path for archive in archives), path_of(self._files)],
+            own_images.shared,
+        )
+        self._of_user = [
+            *self._contents.files.values(),
+            *_parts_of(self._model or {}),
+            *self._images.inputs(),
+            *own_images.inputs(),
+        ]
+        self._of_shoal = [
+            Input("kernel", "the guest kernel", hash_of(self.boot.kernel.program.read_bytes())),
+            *(Input("shoal", name, archive.digest) for name, archive in tools.items()),
+            Input("machine", "the processor", hash_of(_processor())),
+            Input("machine", MEMORY, str(self.boot.memory_mb)),
+        ]
+
+    def close(self) -> None:
+        """Free the copy of the project's files."""
+        self._files.close()
+
+    @property
+    def files_hash(self) -> str:
+        """A hash of the mounted files."""
+        return hash_of([file.digest for file in self._contents.files.values()])
+
+    def date(self, scenario: Scenario, now: int) -> int:
+        """Return the Unix time at which the calendar starts: ``now`` for new inputs. Raises NodeError."""
+        content = hash_of([entry.digest for entry in self._of_user], self.request(scenario).scenario)
+        return start_date(content, self._contents.deadlines, now)
+
+    def inputs(self, scenario: Scenario, without: Sequence[str] = ()) -> list[Input]:
+        """Return all that decides a run, beside its seed, its date and the kernel's mode."""
+        played = Input("project", "the scenario", hash_of(self.request(scenario).scenario, without))
+        return [*self._of_shoal, played, *self._of_user]
+
+    def request(self, scenario: Scenario, without: Sequence[str] = (), seed: int = 0) -> Play:
+        """Return the message that makes a guest play the scenario, or a smaller one."""
+        settings = {name: value for name, value in scenario.settings.items() if name not in FROM_ENVIRONMENT}
+        settings.pop("python", None)
+        if "python" in self._images.built_in:
+            settings["python"] = self._python
+        scenario = structs.replace(scenario, settings=settings, compose=scenario.compose and "compose.yaml")
+        text, model = written(with_moved_folders(scenario, self._mounts.place_of)), json.dumps(self._model)
+        for name, tag in self._images.renamed.items():
+            text, model = text.replace(name, tag), model.replace(name, tag)
+        stored, shared = tuple(self._images.stored), tuple(self.boot.shared)
+        return Play(text, json.loads(model), stored, shared, tuple(without), seed)
+
+
+def _parts_of(model: Mapping[str, Any]) -> Iterator[Input]:
+    """Yield each service of a Compose project, and each of its other sections."""
+    for name, service in model.get("services", {}).items():
+        yield Input("project", f"the service {name} in the Compose file or its variables", hash_of(service))
+    for name, section in model.items():
+        if name != "services":
+            yield Input("project", f'"{name}" in the Compose file or its variables', hash_of(section))
+
+
+def _processor() -> list[str]:
+    """Return what programs can learn of the processor, and whether `cpuid` can be trapped."""
+    text = Path("/proc/cpuinfo").read_text().partition("\n\n")[0]
+    return re.findall(r"^(?:vendor_id|cpu family|model|stepping)\s*:.*|\bcpuid_fault\b", text, re.MULTILINE)
