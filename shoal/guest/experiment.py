@@ -9,7 +9,7 @@ import time
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
@@ -192,16 +192,9 @@ class Experiment:
     ) -> Generator[Result, None, None]:
         """Play the seeds, one guest on each processor, and yield their results in order."""
         if machines is not None:
-            one = partial(
-                _elsewhere,
-                written(scenario),
-                json.dumps(self.model),
-                self._cluster,
-                self._boot.date,
-                self._prepared.files_hash,
-                os.urandom(8),
-            )
-            yield from play_seeds_on(machines, one, seeds)
+            model, files = json.dumps(self.model), self._prepared.files_hash
+            job = _Job(written(scenario), model, self._cluster, self._boot.date, files)
+            yield from play_seeds_on(machines, partial(_elsewhere, job), seeds)
             return
         pool, cancelled = ThreadPoolExecutor(count := len(processors_for())), threading.Event()
         try:
@@ -211,17 +204,27 @@ class Experiment:
             pool.shutdown(cancel_futures=True)
 
 
+@dataclass(frozen=True, slots=True)
+class _Job:
+    """What a worker of Dask needs to prepare the same experiment."""
+
+    scenario: str
+    model: str
+    cluster: str
+    date: int
+    files_hash: str
+    command: bytes = field(default_factory=lambda: os.urandom(8))
+    """Differs for each command, since files may have changed in between."""
+
+
 @lru_cache(maxsize=1)
-def _on_worker(text: str, model: str, cluster: str, date: int, _command: bytes) -> Experiment:
-    """``_command`` differs for each command, since files may have changed in between."""
-    return Experiment(parse(text), cluster=cluster, model=json.loads(model), date=date)
+def _on_worker(job: _Job) -> Experiment:
+    return Experiment(parse(job.scenario), cluster=job.cluster, model=json.loads(job.model), date=job.date)
 
 
-def _elsewhere(
-    text: str, model: str, cluster: str, date: int, files: str, command: bytes, seed: int
-) -> Result:
+def _elsewhere(job: _Job, seed: int) -> Result:
     """Play one seed on a worker of Dask, with a kernel and images of its own."""
-    experiment = _on_worker(text, model, cluster, date, command)
-    if experiment._prepared.files_hash != files:
+    experiment = _on_worker(job)
+    if experiment._prepared.files_hash != job.files_hash:
         raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
-    return experiment.play(parse(text), seed)
+    return experiment.play(parse(job.scenario), seed)
