@@ -109,7 +109,11 @@ class ControlBlock:
 
     def send_ack(self) -> None:
         """Send an acknowledgment without data."""
-        self.send(ACK, self.sending.next)
+        sending = self.sending
+        # A timeout moves `next` back, and the peer ignores an ACK below the data that it has.
+        # It also ignores one beyond its window, where a probe leaves `highest`.
+        in_window = min(sending.highest, sending.unacknowledged + sending.window)
+        self.send(ACK, max(sending.next, in_window))
 
     def acknowledge_reading(self) -> None:
         """Send an ACK after a read if the other end may be waiting for it, or for a larger window."""

@@ -50,11 +50,10 @@ class ReceiveSide:
     def is_acceptable(self, sequence: int, length: int) -> bool:
         """Whether a segment overlaps the window (RFC 9293 section 3.10.7.4)."""
         end = sequence + length
-        if self._right_edge == self.next:
-            return length == 0 and sequence == self.next
-        return self.next <= sequence < self._right_edge or (
-            length > 0 and self.next < end <= self._right_edge
-        )
+        if length == 0:
+            # As in Linux, the right edge counts: a peer that has filled the window sends its ACKs from there.
+            return self.next <= sequence <= self._right_edge
+        return self.next <= sequence < self._right_edge or self.next < end <= self._right_edge
 
     def take(self, sequence: int, payload: bytes, *, is_last: bool) -> bool:
         """Buffer an acceptable segment's payload; return whether it came in order, with no gap before."""

@@ -8,12 +8,12 @@ import random
 from dataclasses import dataclass, field
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 
 from shoal.node.datapath.drops import Drop
 from shoal.node.model.address import parse_ipv4, parse_mac
-from shoal.node.stack.tcp.connection import TIME_WAIT_S, Connection
+from shoal.node.stack.tcp.connection import SYN_RETRIES_MAX, TIME_WAIT_S, Connection
 from shoal.node.stack.tcp.state import State
 from shoal.node.stack.tcp.table import Listener
 from shoal.node.wire import ipv4, tcp
@@ -21,6 +21,10 @@ from tests.node.stack.cable import MAC_A, MAC_B, Host
 
 CLIENT, SERVER = "10.0.1.3", "10.0.1.4"
 LONG_S = 3600.0
+
+
+class NoHandshake(Exception):
+    """The server has got no connection."""
 
 
 @dataclass
@@ -107,6 +111,8 @@ class Link:
         client = self.connect()
         while not listener.queue and self.step():
             pass
+        if not listener.queue:
+            raise NoHandshake
         return client, listener.queue.popleft()
 
     def connections(self) -> int:
@@ -164,13 +170,36 @@ def test_whatever_the_link_does_every_byte_arrives_once_and_in_order(
 ) -> None:
     link = Link(seed=seed, loss=loss, duplicate=duplicate, jitter_s=jitter_s)
     one, other = random.Random(seed).randbytes(there), random.Random(seed + 1).randbytes(back)
-    client, server = talk(link, one, other)
+    try:
+        client, server = talk(link, one, other)
+    except NoHandshake:
+        # A rare seed loses a segment in each attempt at the handshake. TCP then gives up, as it should.
+        assert loss > 0
+        assert sum(bool(segment.flags & tcp.SYN) for segment in link.segments) > SYN_RETRIES_MAX
+        reject()
     assert server.heard == one
     assert client.heard == other
     assert client.has_heard_all
     assert server.has_heard_all
     assert link.connections() == 0, "in the end nothing is remembered, not even TIME_WAIT"
     assert all(host.stack.wake_at is None for host in link.hosts)
+
+
+def test_a_connection_recovers_when_both_ends_retransmit_what_has_arrived() -> None:
+    link = Link()
+    ends = link.pair()
+    for end in ends:
+        end.write(bytes(5000), link.now)
+        link.flush(end)
+    link.cut = True  # the data is on its way, and all ACKs get lost
+    link.run(until=5.0)
+    link.cut = False
+    link.run(until=30.0)
+    for end in ends:
+        end.write(b"more", link.now)
+        link.flush(end)
+    link.run(until=31.0)
+    assert [end.read(10_000) for end in ends] == [bytes(5000) + b"more"] * 2
 
 
 def test_who_ends_first_waits_out_its_time() -> None:

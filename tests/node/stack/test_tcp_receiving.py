@@ -46,3 +46,11 @@ def test_what_was_offered_is_never_taken_back() -> None:
     edge = side.next + side.window()
     side.take(FIRST, bytes(777), is_last=False)
     assert side.next + side.window() == edge
+
+
+def test_the_ack_of_a_peer_that_has_filled_the_window_is_acceptable() -> None:
+    side = ReceiveSide(FIRST)
+    edge = side.next + side.window()
+    assert side.is_acceptable(edge, 0)
+    assert not side.is_acceptable(edge, 1)
+    assert not side.is_acceptable(edge + 1, 0)
