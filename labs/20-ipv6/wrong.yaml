@@ -11,7 +11,7 @@ any address for the collector:
   loses: [The sensor finds its collector]
   says: unless you name it
 both families:
-  replace: [[--ipv4=false, ""]]
+  replace: [[-o com.docker.network.enable_ipv4=false, ""]]
   loses: [A second subnet]
   says: takes nothing away
 ten after nine:
