@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -35,6 +36,19 @@ def test_skips():
 @pytest.mark.xfail(strict=True)
 def test_expected():
     assert False
+"""
+
+NEEDS_PACKAGES = """
+import pytest
+
+@pytest.fixture
+def real(): pass
+
+def test_not_in_readme(tshark): pass
+def test_in_readme(curl): pass
+def test_docker(docker_cli): pass
+def test_real_containers(real, tshark): pass
+def test_other_reason(): pytest.skip("no user namespaces")
 """
 
 SKIPS_AS_A_MODULE = """
@@ -93,6 +107,13 @@ def test_a_skip_fails_where_none_is_allowed_and_says_why(tmp_path: Path, tests: 
     assert outcome.returncode != 0
     assert f"{reason} (and SHOAL_NO_SKIPS=1" in outcome.stdout
     assert "skipped" not in outcome.stdout.splitlines()[-1]
+
+
+def test_with_the_readmes_packages_only_what_needs_more_may_skip(tmp_path: Path) -> None:
+    said = run(tmp_path, NEEDS_PACKAGES, SHOAL_NO_SKIPS="readme", PATH="/nowhere").stdout
+    assert "1 skipped" in said
+    refused = re.findall(r"^(?:FAILED|ERROR) test_sample.py::test_(\w+)", said, re.MULTILINE)
+    assert sorted(refused) == ["docker", "in_readme", "other_reason", "real_containers"]
 
 
 def test_what_is_missing_is_named_with_its_package(tmp_path: Path) -> None:

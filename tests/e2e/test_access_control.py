@@ -19,6 +19,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.interfaces import Unreachable
+from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 
 KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT}
@@ -28,7 +29,8 @@ KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRIC
 def listening(cluster: Cluster) -> set[int]:
     """TCP ports where somebody listens at the cluster's addresses, but for those that containers publish."""
     begin = f"127.0.{cluster.block}."
-    done = subprocess.run(["ss", "-Htln"], capture_output=True, text=True, check=True)
+    ss = need_command("ss", "iproute2")
+    done = subprocess.run([ss, "-Htln"], capture_output=True, text=True, check=True)
     places = (line.split()[3].replace("[::ffff:", "").replace("]", "") for line in done.stdout.splitlines())
     ports = {int(place.rpartition(":")[2]) for place in places if place.startswith(begin)}
     return {port for port in ports if port in range(2000, 3000) or port == METRICS_PORT}

@@ -23,7 +23,8 @@ def test_real_containers_use_ipv6(real) -> None:
         return ""
 
     real("node-1", "network", "create", "--ipv6", "--subnet", "fd00:61::/64", "v6")
-    real("node-2", "network", "create", "--ipv6", "--ipv4=false", "v6")
+    only_ipv6 = ("--ipv6", "-o", "com.docker.network.enable_ipv4=false")  # --ipv4=false needs docker 28
+    assert real("node-2", "network", "create", *only_ipv6, "v6").code == 0
     try:
         options = ("--network", "v6", "--ip6", "fd00:61::80", "--link-local-ip", "fe80::80", "-p", "80")
         assert real("node-1", "run", "-d", "--name", "v6-web", *options, "traefik/whoami").code == 0

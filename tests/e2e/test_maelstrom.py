@@ -7,19 +7,20 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from scapy.utils import RawPcapNgReader
 
 from shoal.cli.main import shoal
 from shoal.cluster.record import Cluster
 from shoal.judge.verdict import Finding, Verdict
 from tests.e2e.conftest import Docker
-from tests.e2e.test_shoal_capture import Shoal, end, read
+from tests.e2e.test_shoal_capture import Shoal, end
 
 PROGRAMS = Path(__file__).parents[1] / "shoal/maelstrom/programs"
 
 
 @pytest.mark.long
 def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(
-    cluster: Cluster, real: Docker, tshark: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, real: Docker, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("shoal.maelstrom.run.REST_S", 2.0)
     path = tmp_path / "gossip.pcapng"
@@ -30,8 +31,8 @@ def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(
     end(capture)
     assert done.return_value == 0, done.output
     assert "real packets between containers" in done.output
-    gossip = read(tshark, path, "-Y", 'udp.dstport == 7000 && frame contains "gossip"')
-    places = " ".join(row["frame.interface_name"] for row in gossip)
+    with RawPcapNgReader(str(path)) as packets:
+        places = " ".join(known.ifname.decode() for data, known in packets if b"gossip" in data)
     assert "node-2 n0 eth0" in places
     assert "node-2 tunnel" in places
     drops = CliRunner().invoke(shoal, ["drops", "--name", cluster.name], standalone_mode=False).output

@@ -63,12 +63,13 @@ def test_a_published_port_answers_the_machine_itself(cluster: Cluster, docker: D
         text = first_page(cluster, 18080)
         assert "GET /?page HTTP/1.1" in text
         assert re.search(r"Server address: 172\.\d+\.0\.\d+:80", text)
-        assert docker("node-1", "port", "site").out.splitlines() == [
+        # Older docker commands print IPv6 addresses without brackets.
+        assert docker("node-1", "port", "site").out.replace(":::", "[::]:").splitlines() == [
             "80/tcp -> 0.0.0.0:18080",
             "80/tcp -> [::]:18080",
         ]
         listed = docker("node-1", "ps", "--filter", "name=site", "--format", "{{.Ports}}").out.strip()
-        assert listed == "0.0.0.0:18080->80/tcp, [::]:18080->80/tcp"
+        assert listed.replace(":::", "[::]:") == "0.0.0.0:18080->80/tcp, [::]:18080->80/tcp"
         shown = json.loads(docker("node-1", "inspect", "site").out)[0]["NetworkSettings"]["Ports"]
         assert shown == {
             "80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "18080"}, {"HostIp": "::", "HostPort": "18080"}]

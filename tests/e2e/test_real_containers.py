@@ -52,6 +52,7 @@ def test_privileged_containers_mount_unless_they_are_those_of_root(real: Docker)
         assert done.code == 0, done.err
 
 
+@pytest.mark.usefixtures("iputils_ping")
 def test_limits_and_settings_reach_the_program(real: Docker, further_ids: None) -> None:
     options = ("--ulimit", "nofile=100:200", "--shm-size", "8m", "--sysctl", "net.core.somaxconn=77")
     script = "ulimit -n; ulimit -Hn; df --output=size /dev/shm | tail -1; cat /proc/sys/net/core/somaxconn"
@@ -76,6 +77,7 @@ def test_init_is_process_1_and_passes_signals_on(real: Docker) -> None:
 
 
 def test_containers_can_share_their_processes(real: Docker) -> None:
+    need_command("ps", "procps")
     real("node-1", "run", "-d", "--name", "e2e-shown", "host", "sleep", "1000")
     assert "sleep 1000" in says(real, "ps ax", "--pid", "container:e2e-shown")
     real("node-1", "rm", "-f", "e2e-shown")
@@ -101,7 +103,7 @@ def test_a_fork_bomb_leaves_the_others_working(real: Docker) -> None:
 
 def test_inspect_shows_what_is_left_of_the_options(real: Docker) -> None:
     done = real(
-        "node-1", "create", "--name", "e2e-left", "-m", "100m", "--cap-add", "NET_ADMIN", "host", "true"
+        "node-1", "create", "--name", "e2e-left", "-m", "100m", "--cap-add", "CAP_NET_ADMIN", "host", "true"
     )
     host = json.loads(real("node-1", "inspect", "e2e-left").out)[0]["HostConfig"]
     info = json.loads(real("node-1", "info", "-f", "{{json .}}").out)
@@ -268,6 +270,7 @@ def inside(docker: Docker, container: str, command: str) -> str:
     return done.out + done.err
 
 
+@pytest.mark.usefixtures("iputils_ping")
 def test_a_container_routes_and_filters_for_others(router: Docker) -> None:
     inside(router, "e2e-a", "ip route add 10.72.0.0/24 via 10.71.0.20")
     inside(router, "e2e-b", "ip route add 10.71.0.0/24 via 10.72.0.20")
@@ -321,6 +324,7 @@ eth0.send(b"\\xff" * 6 + mac + b"\\x08\\x06" + packet)
 """Tells all neighbours who has the address now (a gratuitous ARP, as keepalived sends it)."""
 
 
+@pytest.mark.usefixtures("iputils_ping")
 def test_an_address_moves_from_one_container_to_another(router: Docker) -> None:
     router("node-1", "run", "-d", "--name", "e2e-c", "--network", "e2e-left", "host", "sleep", "1000")
     for owner in ("e2e-a", "e2e-r"):

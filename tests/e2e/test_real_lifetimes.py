@@ -16,6 +16,7 @@ from shoal.cluster.lifecycle import do_to_node, restart, start, stop
 from shoal.cluster.record import Cluster, existing
 from shoal.linux.syscalls import join_session_keyring
 from tests.e2e.conftest import Docker, Done
+from tests.support.session import need_command
 from tests.support.waiting import wait_until
 
 NAME = "lifetimes"
@@ -47,7 +48,8 @@ def on(own_cluster: Cluster, docker_at: Docker) -> On:
 
 def processes(mark: str) -> list[int]:
     """Processes of the machine with this text in their command line."""
-    found = subprocess.run(["pgrep", "-f", mark], capture_output=True, text=True, check=False)
+    pgrep = need_command("pgrep", "procps")
+    found = subprocess.run([pgrep, "-f", mark], capture_output=True, text=True, check=False)
     return [int(number) for number in found.stdout.split()]
 
 
@@ -55,6 +57,7 @@ def answers(on: On, name: str) -> bool:
     return on("node-2", "run", "--rm", "--network", "app", "host", "ping", "-c1", "-W1", name).code == 0
 
 
+@pytest.mark.usefixtures("iputils_ping")
 def test_a_frozen_node_freezes_its_containers_and_paused_ones_stay_so(on: On) -> None:
     on("node-1", "run", "-d", "--name", "pinged", "--network", "app", "host", "sleep", "7001")
     on("node-1", "run", "-d", "--name", "paused", "host", "sleep", "7002")

@@ -200,6 +200,7 @@ def test_the_choice_of_a_balancer_is_explained(cluster: Cluster, docker: Docker)
     assert re.search(r"balancer: till has 2 tasks, and it is the turn of 10\.0\.\d\.\d+\n", told)
 
 
+@pytest.mark.usefixtures("iputils_ping")  # BusyBox words the error differently
 def test_what_never_leaves_a_container_and_who_is_not_there(
     cluster: Cluster, far: str, docker: Docker
 ) -> None:

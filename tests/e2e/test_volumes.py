@@ -5,6 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+import pytest
+
+from shoal.cluster.engine_client import Engine, EngineError
 from tests.e2e.conftest import Docker
 
 
@@ -13,6 +16,23 @@ def says(docker: Docker, script: str, *options: str) -> str:
     done = docker("node-1", "run", "--rm", *options, "host", "sh", "-c", script)
     assert done.code == 0, done.err
     return done.out
+
+
+def part(volume: str, subpath: str, target: str = "/part") -> dict[str, object]:
+    """Return the mount of a part of a volume, as the Engine API takes it."""
+    return {"Type": "volume", "Source": volume, "Target": target, "VolumeOptions": {"Subpath": subpath}}
+
+
+def says_with(node: Engine, script: str, mount: dict[str, object], *binds: str) -> str:
+    """Do what `says` does, through the API: Debian 12's docker command lacks volume-subpath."""
+    body = {"Image": "host", "Cmd": ["sh", "-c", script], "HostConfig": {"Mounts": [mount], "Binds": binds}}
+    container = node.call("POST", "/containers/create", body)["Id"]
+    try:
+        node.call("POST", f"/containers/{container}/start")
+        assert node.call("POST", f"/containers/{container}/wait")["StatusCode"] == 0, node.logs(container)
+        return node.logs(container)
+    finally:
+        node.call("DELETE", f"/containers/{container}", force=1)
 
 
 def test_a_folder_of_the_machine_is_the_same_inside_and_outside(real: Docker, tmp_path: Path) -> None:
@@ -35,11 +55,13 @@ def test_the_programs_of_the_machine_are_mounted_read_only(real: Docker) -> None
     assert access == {"ro"}
 
 
-def test_a_read_only_mount_leaves_the_volume_writable_for_others(real: Docker) -> None:
-    mounts = ("-v", "e2e-both:/reader:ro", "-v", "e2e-both:/writer")
-    part = ("--mount", "type=volume,src=e2e-both,dst=/part,volume-subpath=in,readonly")
-    assert says(real, "mkdir /writer/in; ls /reader", *mounts) == "in\n"
-    refusals = says(real, "touch /reader/x /part/x /writer/in/y 2>&1; ls /part", *mounts, *part)
+def test_a_read_only_mount_leaves_the_volume_writable_for_others(real: Docker, engine) -> None:
+    reader, writer = "e2e-both:/reader:ro", "e2e-both:/writer"
+    assert says(real, "mkdir /writer/in; ls /reader", "-v", reader, "-v", writer) == "in\n"
+    script = "touch /reader/x /part/x /writer/in/y 2>&1; ls /part"
+    refusals = says_with(
+        engine("node-1"), script, part("e2e-both", "in") | {"ReadOnly": True}, reader, writer
+    )
     assert refusals.count("Read-only file system") == 2
     assert refusals.endswith("\ny\n")
     assert real("node-1", "volume", "rm", "e2e-both").code == 0
@@ -93,24 +115,25 @@ def test_a_volume_is_filled_from_the_image_kept_and_removed(real: Docker) -> Non
     assert not folder.parent.exists()
 
 
-def test_a_part_of_a_volume_never_leads_out_of_it(real: Docker) -> None:
+def test_a_part_of_a_volume_never_leads_out_of_it(real: Docker, engine) -> None:
     says(
         real,
         "mkdir /data/in; echo x >/data/in/a; ln -s / /data/out; ln -s in /data/near",
         "-v",
         "e2e-parts:/data",
     )
-    part = "type=volume,src=e2e-parts,dst=/part,volume-subpath="
-    assert says(real, "ls /part", "--mount", f"{part}in") == "a\n"
-    assert says(real, "ls /part", "--mount", f"{part}near") == "a\n"
+    node = engine("node-1")
+    assert says_with(node, "ls /part", part("e2e-parts", "in")) == "a\n"
+    assert says_with(node, "ls /part", part("e2e-parts", "near")) == "a\n"
     for subpath, error in (("out", "escapes the base directory"), ("none", "cannot access path")):
-        assert error in real("node-1", "run", "--rm", "--mount", f"{part}{subpath}", "host", "true").err
+        with pytest.raises(EngineError, match=error):
+            says_with(node, "true", part("e2e-parts", subpath))
     assert real("node-1", "volume", "rm", "e2e-parts").code == 0
 
 
-def test_an_empty_part_of_a_volume_gets_the_files_of_the_image(real: Docker) -> None:
+def test_an_empty_part_of_a_volume_gets_the_files_of_the_image(real: Docker, engine) -> None:
     says(real, "mkdir /data/empty", "-v", "e2e-filled:/data")
-    says(real, "true", "--mount", "type=volume,src=e2e-filled,dst=/etc,volume-subpath=empty")
+    says_with(engine("node-1"), "true", part("e2e-filled", "empty", "/etc"))
     assert says(real, "ls /data /data/empty/passwd", "-v", "e2e-filled:/data").split() == [
         "/data/empty/passwd",
         "/data:",

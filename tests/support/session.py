@@ -1,8 +1,9 @@
 """The rules of every test session: what a test may ask of the machine, and that nothing stays behind.
 
 A test that needs a part which pip cannot bring asks for it by fixture, and skips with a sentence that
-names the package. With SHOAL_NO_SKIPS=1, as in CI, every skip is a failure. When the session is over, no
-process that it started may still run.
+names the package. With SHOAL_NO_SKIPS=1, as in CI, every skip is a failure. SHOAL_NO_SKIPS=readme permits
+those that the README's packages cannot prevent. When the session is over, no process that it started may
+still run.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import gc
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -28,6 +30,7 @@ from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.simulator.kernel.fork_server import fork_server
+from tests.support import readme
 from tests.support.debian import cache
 
 MARK = "SHOAL_TEST_SESSION"
@@ -44,6 +47,7 @@ NEEDS_ROOT = "run it as root"
 """An ordinary user skips such a test, also in CI, where root runs it afterwards."""
 
 DOCKER_VERSION = 28
+OLD_DOCKER = f"install docker-ce-cli {DOCKER_VERSION} or newer"
 NEEDS_NEW_DOCKER = resources.files("tests") / "support/needs-docker-28.txt"
 
 LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py")
@@ -96,6 +100,12 @@ def crun() -> str:
 def curl() -> str:
     """Path of curl."""
     return need_command("curl", "curl")
+
+
+@pytest.fixture(scope="session")
+def iputils_ping() -> str:
+    """Path of the machine's ping, which the image `host` has, too."""
+    return need_command("ping", "iputils-ping")
 
 
 @pytest.fixture(scope="session")
@@ -221,7 +231,7 @@ def _skip_for_old_docker(items: list[pytest.Item]) -> None:
     if docker is None or (version := version_of(docker)[0]) >= DOCKER_VERSION:
         return
     listed = set(NEEDS_NEW_DOCKER.read_text().splitlines())
-    reason = f"the docker command has version {version}: install docker-ce-cli {DOCKER_VERSION} or newer"
+    reason = f"the docker command has version {version}: {OLD_DOCKER}"
     for item in items:
         if item.nodeid.partition("@")[0] in listed:
             item.add_marker(pytest.mark.skip(reason=reason))
@@ -258,10 +268,10 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """A test that skips, in its set-up or on its way."""
     report = yield
-    _refuse_skip(report)
+    _refuse_skip(report, has_real_containers="real" in getattr(item, "fixturenames", ()))
     return report
 
 
@@ -273,14 +283,25 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
     return report
 
 
-def _refuse_skip(report: pytest.TestReport | pytest.CollectReport) -> None:
+def _refuse_skip(
+    report: pytest.TestReport | pytest.CollectReport, *, has_real_containers: bool = False
+) -> None:
+    rule = os.environ.get("SHOAL_NO_SKIPS")
     expected_to_fail = hasattr(report, "wasxfail")
-    if report.skipped and not expected_to_fail and os.environ.get("SHOAL_NO_SKIPS") == "1":
-        reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr
-        if MACHINE_FAULT in str(reason) or (NEEDS_ROOT in str(reason) and os.geteuid()):
-            return
-        report.outcome = "failed"
-        report.longrepr = f"{reason} (and SHOAL_NO_SKIPS=1 makes that a failure)"
+    if not report.skipped or expected_to_fail or rule not in ("1", "readme"):
+        return
+    reason = str(report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr)
+    if MACHINE_FAULT in reason or (NEEDS_ROOT in reason and os.geteuid()):
+        return
+    if rule == "readme" and not has_real_containers and _asks_for_more_than_readme(reason):
+        return
+    report.outcome = "failed"
+    report.longrepr = f"{reason} (and SHOAL_NO_SKIPS={rule} makes that a failure)"
+
+
+def _asks_for_more_than_readme(reason: str) -> bool:
+    named = re.search(r"install the package (\S+)$", reason)
+    return OLD_DOCKER in reason or (named is not None and named[1] not in readme.packages())
 
 
 def pytest_configure(config: pytest.Config) -> None:

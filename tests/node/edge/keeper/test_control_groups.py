@@ -21,6 +21,7 @@ def test_a_program_killed_for_memory_is_noticed(tmp_path: Path, monkeypatch: pyt
     assert control_groups.oom_kills("web") == 1
 
 
+@pytest.mark.usefixtures("crun")
 def test_each_kill_in_a_running_container_is_reported_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,6 +13,7 @@ import pytest
 from shoal.node.edge.keeper.user_ids import find
 from shoal.node.edge.keeper_client.start import Failure, explained
 from shoal.packages import install_command
+from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 from tests.tools.machines import NOBODY, on
 
@@ -127,6 +128,7 @@ def test_every_refusal_says_what_helps(failure: Failure, setting: str, expected:
 
 
 def test_further_ids_are_asked_for_behind_those_of_others(tmp_path: Path) -> None:
+    need_command("newuidmap", "uidmap")
     (tmp_path / "subuid").write_text("alice:100000:65536\n")
     ids = find(tmp_path)
     if os.geteuid() == 0:

@@ -168,6 +168,7 @@ async def test_a_container_cannot_have_a_frame_cut_into_single_bytes(pair: Pair)
 
 
 @pytest.mark.parametrize(("pair", "mtu"), [(9000, 9000), (65_535, 65_535)], indirect=["pair"])
+@pytest.mark.usefixtures("iputils_ping")
 async def test_large_frames_are_carried_too(pair: Pair, mtu: int) -> None:
     answer = await output(pair.one, "ping", "-M", "do", "-c", "1", "-s", str(mtu - 28), TWO)
     assert "1 received" in answer
@@ -211,6 +212,7 @@ async def test_what_an_interface_refuses_is_counted_and_goes_to_nobody_else(pair
     assert await frames_of(pair.two, RECEIVED) == before + 1
 
 
+@pytest.mark.usefixtures("iputils_ping")
 async def test_what_a_node_cannot_read_in_time_is_counted(pair: Pair) -> None:
     ping = "ping", "-c", "1", "-i", "0.2", "-w", "5", TWO
     assert "ttl=64" in await output(pair.one, *ping)

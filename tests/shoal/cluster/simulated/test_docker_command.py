@@ -94,7 +94,7 @@ def test_what_needs_the_real_machine_names_a_way(type_in: Type) -> None:
     warning = type_in("docker run -d -p 8080:80 nginx").splitlines()[0]
     assert "your browser does not reach port 8080" in warning
     assert "Server name" in type_in(warning.partition("Ask from a host: ")[2])
-    type_in("docker network create --ipv6 --ipv4=false six")
+    type_in("docker network create --ipv6 -o com.docker.network.enable_ipv4=false six")
     for options in ("--network six -p 8083:80", "-p '[::]:8084:80'", "-p '[::1]:8085:80'"):
         warning = type_in(f"docker run -d {options} nginx").splitlines()[0]
         assert "Server name" in type_in(warning.partition("Ask from a host: ")[2])

@@ -68,7 +68,8 @@ NOT_BEGUN: dict[str, dict[str, str]] = {
 def standard_tests() -> None:
     """Whether this Python has its own tests."""
     if importlib.util.find_spec("test.test_httplib") is None:
-        pytest.skip(f"Python's own tests are missing: install libpython3.{sys.version_info.minor}-testsuite")
+        package = f"libpython3.{sys.version_info.minor}-testsuite"
+        pytest.skip(f"Python's own tests are missing: install the package {package}")
 
 
 @pytest.mark.usefixtures("standard_tests")

@@ -1,0 +1,15 @@
+"""Reads the commands that the README gives a new user."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+README = Path(__file__).resolve().parents[2] / "README.md"
+
+
+def packages(page: Path = README, manager: str = "apt") -> list[str]:
+    """Return the packages of the first install command of a page."""
+    found = re.search(rf"sudo {manager} install ([^#&`\n]+)", page.read_text())
+    assert found, f"{page.name} has no command `sudo {manager} install`"
+    return found[1].split()
