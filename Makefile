@@ -16,6 +16,9 @@ IGNORED := --ignore tests/checks
 PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=25) $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST))
 in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $1; first=$$?; \
 	$(PYTEST) -m "alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
+# Offers to install missing system packages, runs $1, and says what was left out, also if $1 has failed.
+with_system_packages = $(PYTHON_HERE) requirements/system.py offer || exit; ($1); status=$$?; \
+	$(PYTHON_HERE) requirements/system.py report && exit $$status
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \
@@ -23,13 +26,13 @@ help: ## show this list
 			printf '  make %-13s %s\n' "$$target" "$$first"; sed 's/^/                     /'; }; done
 
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
-	@.venv/bin/shoal demo $(ARGS)
+	@$(call with_system_packages,.venv/bin/shoal demo $(ARGS))
 
 test: dev ## test every part, in four to eight minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(call in_two_phases,$(IGNORED))
+	@$(call with_system_packages,$(call in_two_phases,$(IGNORED)))
 endif
 
 test-all: LEFT_OUT :=

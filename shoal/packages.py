@@ -17,7 +17,10 @@ ON_FEDORA: Mapping[str, str] = {
     "etcd-client": "etcd",
     "etcd-server": "etcd",
     "iproute2": "iproute",
+    "iputils-ping": "iputils",
     "nginx-common": "nginx",
+    "procps": "procps-ng",
+    "python3-venv": "python3",
     "redis-tools": "valkey-compat-redis",
     "rustc": "rust",
     "uidmap": "shadow-utils",
@@ -30,12 +33,14 @@ PROGRAMS: Mapping[str, str] = {
     "etcd-client": "etcdctl",
     "etcd-server": "etcd",
     "iproute2": "ip",
+    "iputils-ping": "ping",
     "nftables": "nft",
     "nginx-common": "nginx",
     "nodejs": "node",
+    "procps": "ps",
     "uidmap": "newuidmap",
 }
-"""The program to look for on other distributions, if it is not named like its package."""
+"""The program to look for, if it is not named like its package."""
 WITHOUT_DOCKER_CLI = ("bullseye", "bookworm")
 """Debian 11 and 12 have the docker command only in docker.io, as Ubuntu does."""
 

@@ -13,6 +13,7 @@ import pytest
 
 from shoal.cli.main import shoal
 from tests.checks.markdown import sections
+from tests.tools.compose import story
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("examples/*.md")])
@@ -76,6 +77,11 @@ def test_an_index_lists_every_file_of_its_folder(index: str, listed: str) -> Non
 def test_a_page_names_files_that_exist(page: Path) -> None:
     named = [path for path in CODE.findall(page.read_text()) if not re.search("NAME|NODE", path)]
     assert [path for path in named if not (ROOT / path).exists()] == []
+
+
+def test_the_readme_launches_the_cluster_as_the_compose_test_does() -> None:
+    row = (ROOT / "README.md").read_text().partition("| in `deploy/`:")[2].partition("\n")[0]
+    assert re.findall(r"`docker compose (.*?)`", row) == [shlex.join(story.UP), shlex.join(story.DOWN)]
 
 
 def test_the_reference_of_scenario_files_is_current() -> None:

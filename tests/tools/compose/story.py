@@ -11,6 +11,9 @@ import time
 from tests.tools.compose.project import Project
 
 NODES = 3
+UP = ("up", "--detach", "--wait", "--scale", f"node={NODES}")
+DOWN = ("down", "--volumes")
+"""The README's table of ways has these two commands."""
 UP_S_MAX = 15.0
 """From `docker compose up` to all healthy, on a machine with nothing else to do."""
 PING = ("run", "--rm", "--network", "app", "alpine", "ping", "-c", "1", "-W", "1")
@@ -19,7 +22,7 @@ PING = ("run", "--rm", "--network", "app", "alpine", "ping", "-c", "1", "-W", "1
 def comes_up(project: Project) -> str:
     """Everything starts at once and says truthfully when it is ready."""
     begun = time.monotonic()
-    project.compose("up", "--detach", "--wait", "--scale", f"node={NODES}")
+    project.compose(*UP)
     seconds = time.monotonic() - begun
     rows = [json.loads(line) for line in project.compose("ps", "--format", "json").splitlines()]
     project.expect(len(rows) == 5 + NODES, "three etcd members, a broker, the page and all nodes run", rows)
@@ -142,7 +145,7 @@ def begins_anew_at_another_address(project: Project) -> str:
 
 def goes_away(project: Project) -> str:
     """Nothing stays but images."""
-    project.compose("down", "--volumes")
+    project.compose(*DOWN)
     ours = ("--quiet", "--filter", "label=com.docker.compose.project=shoal")
     left = "".join(
         project.docker(*kind, *ours) for kind in (("ps", "--all"), ("volume", "ls"), ("network", "ls"))
