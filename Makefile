@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all quick docs bench differential stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all quick docs bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -50,6 +50,10 @@ bench: dev ## run all benchmarks; only one: make bench ONLY=requests; to update 
 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
 	@$(PYTHON_HERE) -m tests.tools.differential $(ONLY) $(ARGS)
+
+fresh: dev ## run the README's commands on a minimal Debian 12, as root; on 13, with only git, make and Python: make fresh DEBIAN=13 PACKAGES=bare
+	@$(PYTHON_HERE) -m tests.tools.fresh $(if $(DEBIAN),--debian $(DEBIAN)) $(if $(PACKAGES),--packages $(PACKAGES)) \
+		$(if $(PASSED_LIST),--passed-list $(PASSED_LIST)) $(if $(ONLY),"ARGS=$(ONLY)") $(ARGS)
 
 stock: dev ## test on an emulated Debian with systemd and Debian's kernels, as root; only a part: make stock ONLY=limits
 	@$(PYTHON_HERE) -m tests.tools.stock $(ONLY)

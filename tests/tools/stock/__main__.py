@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from tests.support.debian import NoPackages
+from tests.support.minimal_debian import NoMachine
 from tests.tools.stock import machine
 
 PYTEST = ".venv/bin/python -m pytest -v --tb=short -p no:cacheprovider"
@@ -59,7 +60,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         failed = _run(names)
-    except (machine.NoMachine, NoPackages) as trouble:
+    except (NoMachine, NoPackages) as trouble:
         print(f"The stock machine cannot be tested: {trouble}", file=sys.stderr)
         return 2
     except KeyboardInterrupt:

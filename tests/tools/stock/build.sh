@@ -1,27 +1,18 @@
 # Builds the stock machine in FOLDER, as root: Debian 13 with systemd, and the kernels of Debian 12 and 13.
 #
-#   sh build.sh FOLDER system MIRROR     root/ with the packages, and for each kernel SUITE.linux and SUITE.initrd
-#   sh build.sh FOLDER disk CHECKOUT     the checkout in /opt/shoal with its .venv, and all of root/ as the file disk
+#   sh build.sh FOLDER system SUITE MIRROR PACKAGE...   root/, and for each kernel SUITE.linux and SUITE.initrd
+#   sh build.sh FOLDER disk CHECKOUT                    the checkout in /opt/shoal with its .venv, and root/ as the file disk
 #
 # It runs in mount and PID namespaces of its own, so no mount or process outlives it.
 set -eu
 folder=$1 root=$1/root
-# The README's packages, with docker-cli for docker.io, and what Debian's installer adds.
-PACKAGES="git make python3-venv curl crun uidmap nftables iproute2 busybox-static nginx docker-cli
-    systemd-sysv udev kmod dbus dbus-user-session libpam-systemd apparmor procps ca-certificates netbase iputils-ping"
-
-inside() { chroot "$root" env -i PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
+. "$(dirname "$0")/../../support/minimal_debian.sh"
+FROM_INSTALLER="systemd-sysv udev kmod dbus dbus-user-session libpam-systemd apparmor ca-certificates netbase"
 
 system() {
-    debootstrap --variant=minbase trixie "$root" "$1"
-    mount -t proc proc "$root/proc"
-    printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d" # no service starts here
-    chmod +x "$root/usr/sbin/policy-rc.d"
-    inside apt-get update
-    inside apt-get install --yes --no-install-recommends -o Dpkg::Options::=--force-unsafe-io $PACKAGES
-    inside apt-get clean
-    kernel bookworm "$1"
-    kernel trixie "$1"
+    bootstrap "$@" --no-install-recommends $FROM_INSTALLER
+    kernel bookworm "$2"
+    kernel trixie "$2"
 
     echo stock >"$root/etc/hostname"
     printf '127.0.0.1 localhost\n127.0.1.1 stock\n::1 localhost\n' >"$root/etc/hosts"
@@ -80,12 +71,10 @@ disk() {
     mount -t proc proc "$root/proc"
     mkdir -p "$root/opt/shoal"
     find "$root/opt/shoal" -mindepth 1 -maxdepth 1 ! -name .venv -exec rm -r {} +
-    git -C "$1" ls-files -z --cached --others --exclude-standard |
-        tar -c -C "$1" --null --ignore-failed-read --files-from - | tar -x -C "$root/opt/shoal"
+    copy_checkout "$1" /opt/shoal
     inside chown -R student: /opt/shoal
-    # pip reaches PyPI as it does on this machine. Whatever Python compiles here, the emulator need not.
-    cp /etc/resolv.conf "$root/etc/resolv.conf"
-    install -m 644 "${PIP_CERT:-/etc/ssl/certs/ca-certificates.crt}" "$root/tmp/pip.crt"
+    share_network_settings
+    # Whatever Python compiles here, the emulator need not.
     inside setpriv --reuid student --regid student --clear-groups env HOME=/home/student PIP_NO_CACHE_DIR=1 \
         PIP_CERT=/tmp/pip.crt ${PIP_INDEX_URL:+"PIP_INDEX_URL=$PIP_INDEX_URL"} sh -ec 'cd /opt/shoal; make dev
         .venv/bin/python -m compileall -q shoal node kvstore tests/support
@@ -97,4 +86,5 @@ disk() {
     mkfs.ext4 -q -d "$root" "$folder/disk" 8G
 }
 
-"$2" "$3"
+shift
+"$@"

@@ -3,36 +3,24 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
-import hashlib
 import os
 import shlex
-import shutil
 import socket
 import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.support import debian
+from tests.support import debian, readme
 from tests.support.debian import Say
+from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, require
 
 BUILD = Path(__file__).with_name("build.sh")
-CHECKOUT = Path(__file__).resolve().parents[3]
-COMMANDS = {
-    "debootstrap": "debootstrap",
-    "git": "git",
-    "mkfs.ext4": "e2fsprogs",
-    "qemu-system-x86_64": "qemu-system-x86",
-}
+COMMANDS = {"mkfs.ext4": "e2fsprogs", "qemu-system-x86_64": "qemu-system-x86"}
 EXIT_MARK = "stock-exit "
 HANG_S = 3600.0
 """The timeout of one command, in real seconds."""
 SETTINGS = "SHOAL_NODE_INTERNET=false SHOAL_NO_SKIPS=1"
-
-
-class NoMachine(Exception):
-    """The machine cannot be built or does not answer; the message says why."""
 
 
 @contextlib.contextmanager
@@ -40,34 +28,14 @@ def built(say: Say) -> Iterator[Path]:
     """The folder with the kernels and a disk that has this checkout. The packages come from the cache."""
     if os.geteuid() != 0 or os.uname().machine != "x86_64":
         raise NoMachine("building it needs root on x86-64: sudo make stock")
-    if missing := [package for command, package in COMMANDS.items() if not shutil.which(command)]:
-        raise NoMachine(f"packages are missing: apt install {' '.join(missing)}")
-    folder = debian.cache() / "stock"
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    with folder.with_suffix(".lock").open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise NoMachine(f"another `make stock` uses {folder}: wait until it ends") from None
-        ready = folder / f"ready-{hashlib.sha256(BUILD.read_bytes()).hexdigest()[:12]}"
-        if not ready.exists():
-            say(f"installing Debian into {folder}, this once")
-            shutil.rmtree(folder, ignore_errors=True)
-            folder.mkdir(mode=0o700)  # it has setuid programs that get no updates
-            _build(folder, "system", debian.mirror()[0])
-            ready.touch()
+    require(COMMANDS)
+    system = Installation(debian.cache() / "stock", BUILD)
+    # docker.io would start an engine at each boot.
+    packages = ["docker-cli" if name == "docker.io" else name for name in readme.packages()]
+    with system.reserved("trixie", packages, say):
         say("putting the checkout on the disk")
-        _build(folder, "disk", str(CHECKOUT))
-        yield folder
-
-
-def _build(folder: Path, step: str, argument: str) -> None:
-    log = folder / f"{step}.log"
-    command = ["unshare", "--mount", "--pid", "--kill-child", "sh", str(BUILD), str(folder), step, argument]
-    with log.open("w") as output:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, umask=0o022)
-    if done.returncode != 0:
-        raise NoMachine(f"building it has failed: see {log}")
+        system.build("disk", str(CHECKOUT))
+        yield system.folder
 
 
 class Machine:

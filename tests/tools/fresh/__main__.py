@@ -1,0 +1,94 @@
+"""`make fresh`: the README's commands, as an ordinary user on a minimal Debian that has nothing else.
+
+Exit code 0: all commands have passed; 1: one has failed; 2: the Debian could not be installed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from requirements.system import BARE
+from tests.support import debian, readme
+from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, require
+
+STEPS = Path(__file__).with_name("steps.sh")
+SUITES = {"12": "bookworm", "13": "trixie"}
+PASSED_LIST = "home/student/passed"
+BEGUN = time.monotonic()
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Return the exit code."""
+    parser = argparse.ArgumentParser(prog="make fresh", description=__doc__.split("\n")[0])
+    parser.add_argument("--debian", choices=SUITES, default="12")
+    parser.add_argument("--packages", choices=("readme", "bare"), default="readme")
+    parser.add_argument("--install-only", action="store_true", help="only fill the cache")
+    parser.add_argument("--passed-list", type=Path, metavar="FILE", help="add the tests that pass to it")
+    parser.add_argument("variables", nargs="*", metavar="NAME=VALUE", help="variables for `make test`")
+    options = parser.parse_args(arguments)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        failed = _run(options)
+    except (NoMachine, debian.NoPackages) as trouble:
+        print(f"The minimal Debian cannot be tested: {trouble}", file=sys.stderr)
+        return 2
+    except KeyboardInterrupt:
+        return 130
+    _step(f"failed: {', '.join(failed)}" if failed else "done")
+    return 1 if failed else 0
+
+
+def _run(options: argparse.Namespace) -> list[str]:
+    """Install the Debian, run the commands in it, and return those that have failed."""
+    if os.geteuid() != 0:
+        raise NoMachine("installing it needs root: sudo make fresh")
+    require({"ip": "iproute2"})
+    is_bare = options.packages == "bare"
+    packages = BARE if is_bare else readme.packages()
+    system = Installation(debian.cache() / "fresh" / f"{options.debian}-{options.packages}", STEPS)
+    _step(f"Debian {options.debian} with {' '.join(packages)}")
+    with system.reserved(SUITES[options.debian], packages, _step):
+        if options.install_only:
+            return []
+        system.build("home", str(CHECKOUT))
+        listing = [f"PASSED_LIST=/{PASSED_LIST}"] if options.passed_list else []
+        failed = _follow_readme(system, [*options.variables, *listing], no_skips="" if is_bare else "readme")
+        passed = system.folder / "root" / PASSED_LIST
+        if options.passed_list and passed.exists():
+            with options.passed_list.open("a") as listed:
+                listed.write(passed.read_text())
+    return failed
+
+
+def _follow_readme(system: Installation, variables: Sequence[str], *, no_skips: str) -> list[str]:
+    """Run `make demo` and `make test`, and return the commands that have failed."""
+    environment = {**os.environ, "SHOAL_NO_SKIPS": no_skips}
+    # `make dev` is the part of `make test` that downloads. The tests themselves must need no network.
+    commands = {
+        "make demo": "online",
+        "make dev": "online",
+        shlex.join(["make", "test", *variables]): "offline",
+    }
+    failed = []
+    for command, network in commands.items():
+        _step(command)
+        done = subprocess.run(system.command(network, command), stdin=subprocess.DEVNULL, env=environment)
+        if done.returncode != 0:
+            failed.append(command)
+    return failed
+
+
+def _step(text: str) -> None:
+    print(f"== {text} ({time.monotonic() - BEGUN:.0f} s)", flush=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
