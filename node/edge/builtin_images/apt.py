@@ -6,6 +6,7 @@ apt checks the archive's signature on each package list, and each package agains
 from __future__ import annotations
 
 import re
+import tempfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -72,10 +73,11 @@ class Apt:
 
     def unpack(self, packages: Sequence[str], folder: Path) -> None:
         """Download packages, and unpack them into a folder. None of their scripts runs."""
-        self.run("apt-get", "download", *packages, folder=folder)
-        for archive in sorted(folder.glob("*.deb")):
-            output_of("dpkg-deb", "--extract", archive, folder)
-            archive.unlink()
+        # apt 3 can leave a refused file behind, and a second attempt in that folder would take it unchecked.
+        with tempfile.TemporaryDirectory(dir=folder) as downloads:
+            self.run("apt-get", "download", *packages, folder=Path(downloads))
+            for archive in sorted(Path(downloads).glob("*.deb")):
+                output_of("dpkg-deb", "--extract", archive, folder)
 
     def run(self, command: str, *arguments: str, folder: Path = Path("/")) -> str:
         """Run apt-get or apt-cache, and return its stdout."""

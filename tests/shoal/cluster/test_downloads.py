@@ -98,7 +98,9 @@ def test_a_package_with_another_hash_is_refused(archive, tmp_path):
     package = archive / "etcd-server.deb"
     package.write_bytes(package.read_bytes().replace(b"100644", b"100664", 1))  # still a valid package
     found = CHECKS["etcd"]()
-    assert (found.level, "Hash Sum mismatch" in found.text) == ("warning", True), found
+    assert found.level == "warning", found
+    # apt 3 gives the second message if the archive is a folder.
+    assert "Hash Sum mismatch" in found.text or "Undetermined Error" in found.text
     assert list(tmp_path.glob("cache/**/etcd")) == []
 
 
