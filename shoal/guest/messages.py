@@ -55,6 +55,8 @@ class Unpack(Message, frozen=True):
     layer: str
     is_built: bool = False
     """Whether to drop the times of its files, and to name it after what remains."""
+    drops_umask: bool = False
+    """Whether group 0 loses its right to write, which COPY takes over from a clone with the umask 002."""
 
 
 class Data(Message, frozen=True):
@@ -94,8 +96,8 @@ class Missing(msgspec.Struct, frozen=True):
     program: str
     error: int
     """The errno that the program got."""
-    was_fatal: bool
-    """Whether the process ended with an error soon afterwards."""
+    fatal_at: float | None
+    """When, in the timeline, a container or an exec has ended with an error soon after it."""
 
 
 class Played(Message, frozen=True):

@@ -1,12 +1,13 @@
 """Makes a failed run undecided if something that only the guest lacks can explain the failure.
 
-Programs probe for many features that they can do without. So a missing feature counts only if the process
-gave up soon after asking for it (patch/missing.c), or if a failure quotes the error.
+Programs probe for many features that they can do without. So a missing feature counts only if a container
+or an exec gave up soon after asking for it (patch/missing.c), or if a failure quotes the error.
 """
 
 from __future__ import annotations
 
 import errno
+import math
 import os
 import re
 from collections.abc import Iterator
@@ -26,12 +27,14 @@ ROUTINE = re.compile(
     r"|sockets of family (16 with protocol 9|\d+ with protocol 262)$"
     # limits, processors and security modules, which differ between real machines as well
     r"|/sys/(fs/(cgroup|selinux)|kernel/(mm|security)|devices/system|module/apparmor)\b"
-    r"|/proc/sys/(crypto|kernel/yama)/"
-    # what comes and goes with descriptors, threads and interfaces
-    r"|/proc/(self|thread-self)/(fd|fdinfo|task|root|cwd|attr|loginuid)\b"
+    r"|/proc/sys/(crypto|kernel/yama)/|/proc/(self|thread-self)/(attr|loginuid)\b"
+)
+"""What counts only if a failure names it: any program that fails early has just asked for it."""
+TRANSIENT = re.compile(
+    r"/proc/(self|thread-self)/(fd|fdinfo|task|root|cwd)\b"
     r"|/sys/class/net/|/proc/sys/net/ipv[46]/(conf|neigh)/(?!all/|default/)"
 )
-"""What explains no failure: any program that fails early for its own reasons has just asked for it."""
+"""What comes and goes with descriptors, threads and interfaces, on any kernel."""
 OUT_OF_REACH = re.compile(rf"shoal: (\S+) is out of reach: {re.escape(SWITCHED_OFF)}")
 
 
@@ -57,8 +60,15 @@ def _causes(played: Played, finding: Finding) -> Iterator[str]:
     """Yield what the guest lacks and a finding may follow from, each with a remedy."""
     remedy = f'try "{suggested("play")}"'
     evidence = "\n".join([finding.sentence, *(line.what for line in finding.printed)])
+    steps = [step for step in played.result.steps if step.problem and step.problem in finding.sentence]
+    ended = max((step.ended for step in steps), default=math.inf)
     for missing in reversed(played.missing):
-        if _is_special(missing) and (missing.was_fatal or _is_quoted(missing, evidence)):
+        if ROUTINE.match(missing.what):
+            explains = missing.what in finding.sentence
+        else:
+            was_fatal = missing.fatal_at is not None and missing.fatal_at <= ended
+            explains = was_fatal or _is_quoted(missing, evidence)
+        if explains and _may_exist_live(missing.what):
             yield f"the guest kernel lacks {missing.what}, which {missing.program} has asked for: {remedy}"
     if has_internet():  # a live run would have it
         output = "\n".join([evidence, *(line.what for line in played.printed.lines if line.at <= finding.at)])
@@ -69,13 +79,14 @@ def _causes(played: Played, finding: Finding) -> Iterator[str]:
             )
 
 
-def _is_special(missing: Missing) -> bool:
-    """Return whether a request is no routine probe, and might succeed in a live run."""
-    if ROUTINE.match(missing.what):
+def _may_exist_live(what: str) -> bool:
+    """Return whether the same request might succeed on this machine."""
+    if TRANSIENT.match(what):
         return False
-    # A sysctl of the network can appear here later, with its module.
-    is_file = missing.what.startswith("/") and not missing.what.startswith("/proc/sys/net/")
-    return not is_file or os.path.lexists(missing.what)
+    if not what.startswith("/") or os.path.lexists(what):
+        return True
+    # A folder of sysctls of the network can appear later, with its module.
+    return what.startswith("/proc/sys/net/") and not os.path.isdir(os.path.dirname(what))
 
 
 def _is_quoted(missing: Missing, text: str) -> bool:

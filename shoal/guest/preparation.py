@@ -62,7 +62,7 @@ class Preparation:
         own_images = built_in(self._images.built_in, Path(self._python), downloads=downloads)
         environment = None
         if "python" in self._images.built_in:
-            environment = Environment.of(interpreter(Path(self._python)), progress)
+            environment = Environment.of(interpreter(Path(self._python)), self._images, progress)
 
         self._mounts = Mounts([*paths, *environment.projects] if environment else paths)
         left_out = [kept.resolve()] if kept else []
@@ -74,7 +74,9 @@ class Preparation:
                 left_out.append(environment.folder.resolve())
         self._model = project and self._mounts.moved(portable(project))
         self._files = tempfile.TemporaryFile(dir=CACHE)  # noqa: SIM115 - it has no name, and goes with this object
-        self._contents = self._mounts.write(self._files.write, left_out)
+        self._contents = self._mounts.write(
+            self._files.write, left_out, keeps_modes=self._images.needs_group_0
+        )
         self._files.flush()
 
         tools = system.system(progress)

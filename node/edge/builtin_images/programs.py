@@ -104,7 +104,8 @@ def copy_program(program: Program, folder: Path, name: str = "") -> None:
 def _libraries(program: Program) -> Sequence[Path]:
     own = {str(path.parent) for path in program.root.glob("**/*.so*")} if program.root != Path("/") else ()
     try:
-        listed = output_of("ldd", program.path, variables={"LD_LIBRARY_PATH": os.pathsep.join(own)})
+        variables = {"LD_LIBRARY_PATH": os.pathsep.join(own), "LD_PRELOAD": ""}
+        listed = output_of("ldd", program.path, variables=variables)
     except Unavailable as error:
         if "not a dynamic executable" in str(error):
             return ()

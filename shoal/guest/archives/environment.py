@@ -17,6 +17,7 @@ from pathlib import Path
 from shoal import code_digest
 from shoal.guest.archives import mounts, system
 from shoal.guest.archives.cpio import Archive, walk
+from shoal.guest.archives.images import Images
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import Interpreter
 from shoal.node.edge.builtin_images.layers import digest
@@ -37,12 +38,12 @@ class Environment:
     python: Interpreter
 
     @classmethod
-    def of(cls, python: Interpreter, progress: Progress) -> Environment | None:
+    def of(cls, python: Interpreter, images: Images, progress: Progress) -> Environment | None:
         """Return the environment of an interpreter; None if it has none, or cannot leave its place."""
         environment = cls(python)
         if not (environment.folder / "pyvenv.cfg").is_file():
             return None
-        if reason := environment._why_unmovable():
+        if reason := environment._why_unmovable(images):
             progress.log(
                 f"The guest reads {environment.folder} from its place, because {reason}. "
                 "So its runs replay only with this copy of that environment."
@@ -93,7 +94,9 @@ class Environment:
             if top.is_dir() or top.name == "pyvenv.cfg":
                 yield from walk(top, _is_left_out)
 
-    def _why_unmovable(self) -> str:
+    def _why_unmovable(self, images: Images) -> str:
+        if images.mention(self.folder):
+            return "a built image refers to that path"
         if self.has(self.python.executable):
             return "it has its own copy of Python"
         is_output = partial(mounts.is_output, [self.folder])

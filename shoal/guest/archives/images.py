@@ -6,6 +6,7 @@ pull or build, on a cluster --> docker save --> a guest unpacks it --> one archi
 from __future__ import annotations
 
 import json
+import mmap
 import os
 import re
 import shutil
@@ -46,6 +47,8 @@ from shoal.scenario.worlds.testbed import Unsupported
 
 TRANSFER_S = 3600.0
 DOCUMENT = "config.json"
+IN_GROUP_0 = re.compile(r"[1-9]\d*|(?!0:|root:).+:(0|root)")
+"""A user other than root whose group is 0. A bare number has that group, unless /etc/passwd knows it."""
 
 
 @dataclass(slots=True)
@@ -58,12 +61,29 @@ class Images:
     """The names of Shoal's own images that are needed. Checks use alpine."""
     renamed: dict[str, str] = field(default_factory=dict)
     """A tag for each name with a digest, which only a registry could prove."""
+    needs_group_0: bool = False
+    """Whether a container's user may depend on what group 0 can write. Then all modes stay as they are."""
+
+    def mention(self, folder: Path) -> bool:
+        """Return whether an image that was built on the built-in python has this path in a file or name."""
+        for image in self.stored:
+            description = read_description(image.document)
+            if description.base == "python":
+                archives = [self.layers[layer].path for layer in description.rootfs.diff_ids]
+                if bytes(folder) in image.document or any(_has(path, bytes(folder)) for path in archives):
+                    return True
+        return False
 
     def inputs(self) -> Iterator[Input]:
         """Yield each image that is not built in."""
         for image in self.stored:
             layers = [self.layers[layer].digest for layer in read_description(image.document).rootfs.diff_ids]
             yield Input("images", f"the image {image.tags[0]}", hash_of(image.document, layers))
+
+
+def _has(path: Path, wanted: bytes) -> bool:
+    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return content.find(wanted) >= 0
 
 
 def gather(
@@ -79,6 +99,9 @@ def gather(
     later = {program.image for _, program in all_programs(scenario)}
     later |= {step.image for step in scenario.timeline if isinstance(step, UpdateServiceStep) and step.image}
     images, has_builds = Images(), any("build" in service for service in services)
+    images.needs_group_0 = any(
+        IN_GROUP_0.fullmatch(service.get("user", "")) or service.get("group_add") for service in services
+    )
     if not (cluster or has_builds) and all(map(_is_built_in, needed | later)):
         images.built_in |= {image.name for name in needed | later if (image := catalogue.find(name))}
         return images
@@ -189,9 +212,13 @@ def _add(images: Images, name: str, unpacker: _Unpacker, pulled: set[str], *, is
     with unpacker.opened:
         folder = made_once(store / unpacker.identity.replace("sha256:", "image-"), unpacker.write_document)
         description = read_description(document := (folder / DOCUMENT).read_bytes())
+        images.needs_group_0 |= bool(IN_GROUP_0.fullmatch(description.config.user))
         for layer in description.rootfs.diff_ids:
-            request = Unpack(layer, is_built and layer not in pulled)
-            folder = store / layer.replace("sha256:", "built-" if request.is_built else "exact-")
+            request, kind = Unpack(layer), "exact"
+            if is_built and layer not in pulled:
+                request = Unpack(layer, is_built=True, drops_umask=not images.needs_group_0)
+                kind = "portable" if request.drops_umask else "undated"
+            folder = store / layer.replace("sha256:", f"{kind}-")
             archive = cached(folder, partial(unpacker.write_layer, request))
             layers.append(_layer_in(archive))
             images.layers[layers[-1]] = archive

@@ -78,12 +78,9 @@ def is_output(left_out: Collection[Path], path: Path) -> bool:
 
 
 def _usual_mode(mode: int) -> int:
-    """Return the same mode for the umasks 022 and 002. Other modes were chosen, and stay.
-
-    Some servers refuse a file that its group can write, and some need a folder that group 0 can write.
-    """
+    """Return the same mode for the umasks 022 and 002. Other modes were chosen, and stay."""
     if stat.S_ISDIR(mode):
-        return stat.S_IFDIR | 0o775 if mode & 0o1777 in (0o755, 0o775) else mode
+        mode &= ~stat.S_ISGID  # inherited from the folder around the clone
     return mode & ~stat.S_IWGRP if stat.S_IMODE(mode) in (0o664, 0o775) else mode
 
 
@@ -117,16 +114,18 @@ class Mounts:
             mount[key] = self.place_of(mount[key])
         return moved
 
-    def write(self, output: Callable[[bytes], object], left_out: Collection[Path] = ()) -> Contents:
+    def write(
+        self, output: Callable[[bytes], object], left_out: Collection[Path] = (), *, keeps_modes: bool = False
+    ) -> Contents:
         """Write the archive. Raises Unsupported, NodeError."""
         contents, digest = Contents(), hashlib.sha256()
 
         def write(data: bytes) -> None:
-            digest.update(data)
+            digest.update(data)  # of the entry that the loop below is writing
             contents.deadlines |= certificate_dates(data)
             output(data)
 
-        writer = Writer(write, mode_of=_usual_mode)
+        writer = Writer(write) if keeps_modes else Writer(write, mode_of=_usual_mode)
         writer.add(PLACE, stat.S_IFDIR | 0o755)
         # A path that is mounted by itself is copied even if the folder around it leaves it out.
         for top in filter(os.path.exists, dict.fromkeys((*self._outermost, *self._real.values()))):

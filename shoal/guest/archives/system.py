@@ -196,7 +196,8 @@ def _copy_programs(root: Path, tools: Mapping[str, Path], others: Iterable[Path]
     for name, path in tools.items():
         _copy(path, root / "shoal/bin" / name)
     command = ["ldd", *map(str, (*tools.values(), *others))]  # it fails for a static program, and goes on
-    listed = subprocess.run(command, capture_output=True, text=True, check=False).stdout  # noqa: S603
+    environment = {**os.environ, "LD_PRELOAD": ""}  # ldd would list those libraries, too
+    listed = subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout  # noqa: S603
     found = {Path(os.path.normpath(path)) for _, path in programs.LIBRARY.findall(listed) if path[0] == "/"}
     usual = next((one.parent for one in sorted(found) if one.name.startswith("libc.so")), Path("/lib"))
     for library in sorted(found, key=lambda one: (one.parent == usual, one)):  # the system's own wins

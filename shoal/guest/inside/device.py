@@ -13,7 +13,7 @@ from shoal.guest.messages import LENGTH, MARK, Message, Missing, Request, Status
 
 STATUS, WAIT_FOR_STOP, MISSING = 0x5301, 0x5302, 0x5304
 MISSING_MAX = 256
-_MISSING = struct.Struct("<8x2I16s96s")
+_MISSING = struct.Struct("<8x2Q16s96s")
 _STATUS = struct.Struct("<5Q16s72s")
 
 
@@ -40,13 +40,13 @@ class Device:
         first = f'"{thread}" on {host}, at {at_ns / 1e9 - origin:.3f} s' if forced else ""
         return Status(f"{fingerprint:016x}", calls, faults, forced, first)
 
-    def missing(self) -> tuple[Missing, ...]:
-        """Return what containers have asked of the kernel in vain."""
+    def missing(self, origin: float) -> tuple[Missing, ...]:
+        """Return what containers have asked of the kernel in vain. ``origin`` is as for `status`."""
         table = bytearray(_MISSING.size * MISSING_MAX)
         fcntl.ioctl(self._file, MISSING, table)
         return tuple(
-            Missing(_text(what), _text(program), error, bool(was_fatal))
-            for error, was_fatal, program, what in _MISSING.iter_unpack(table)
+            Missing(_text(what), _text(program), error, fatal_ns / 1e9 - origin if fatal_ns else None)
+            for error, fatal_ns, program, what in _MISSING.iter_unpack(table)
             if error
         )
 

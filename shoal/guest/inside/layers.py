@@ -9,6 +9,7 @@ import hashlib
 import io
 import json
 import os
+import stat
 import tarfile
 import time
 from collections.abc import Iterable
@@ -59,10 +60,21 @@ def send_layers(device: Device, request: Request) -> None:
             for name in os.listxattr(path, follow_symlinks=False)
         ]
         (folder / ATTRIBUTES).write_bytes(msgspec.msgpack.encode(attributes))
+        if request.drops_umask:
+            _drop_umask(folder)
         _fix_times(folder, is_built=request.is_built)
         layer = _name_after_content(request.layer) if request.is_built else request.layer
         _send(device, folder, STORE.folder("layer", layer).name)
         request = device.hear()
+
+
+def _drop_umask(folder: Path) -> None:
+    """Give the files of root's group the modes that the umask 022 would have given them."""
+    root_group = folder.stat().st_gid
+    for path in walk(folder / "files"):
+        found = path.lstat()
+        if found.st_gid == root_group and stat.S_IMODE(found.st_mode) in (0o664, 0o775):
+            path.chmod(found.st_mode & ~stat.S_IWGRP)
 
 
 def _fix_times(folder: Path, *, is_built: bool) -> None:

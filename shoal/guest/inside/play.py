@@ -14,7 +14,7 @@ from shoal.cluster.testbed.play import own_cluster, play_on
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import Device
 from shoal.guest.inside.layers import add_images, store_layers
-from shoal.guest.messages import Command, Data, Play, Played, Refused, Said, Status, Stopped
+from shoal.guest.messages import Command, Data, Missing, Play, Played, Refused, Said, Status, Stopped
 from shoal.node.config import ConfigError
 from shoal.node.errors import NodeError
 from shoal.scenario.compose.project import Project
@@ -39,6 +39,9 @@ class _Stop:
 
     def status(self) -> Status:
         return self._device.status(self._origin())
+
+    def missing(self) -> tuple[Missing, ...]:
+        return self._device.missing(self._origin())
 
     def _origin(self) -> float:
         """Return the monotonic time at which the timeline began."""
@@ -116,9 +119,7 @@ async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> N
             )
         journal, status = recording.journal, stop.status()
         times = recording.origin, journal.begin, journal.now
-        device.say(
-            Played(result, status, recording.printed, *times, tuple(journal.records), device.missing())
-        )
+        device.say(Played(result, status, recording.printed, *times, tuple(journal.records), stop.missing()))
         stop.is_reached.set()
         await prompt
 

@@ -2,12 +2,14 @@
 /*
  * Lists what containers have asked for and this kernel does not have. ../missing.py decides what that explains.
  *
- * Most such requests are harmless probes. So the list also says whether the process gave up soon afterwards.
+ * Most such requests are harmless probes. So the list also says whether the process gave up soon afterwards, and then
+ * each of its parents, up to the first process of the container or of a `docker exec`. `sysctl ... || true` does not.
  */
 #include <linux/ctype.h>
 #include <linux/file.h>
 #include <linux/fs_struct.h>
 #include <linux/magic.h>
+#include <linux/pid_namespace.h>
 #include "seeded.h"
 
 #define CALLS_TO_GIVE_UP 500 /* enough to print a stack trace and to clean up */
@@ -29,7 +31,7 @@ static void __printf(2, 3) note(int error, const char *format, ...)
 	if (i == MISSING_MAX) /* the last entry is reused until it has been fatal */
 		i--;
 	count = max(count, i + 1);
-	if (seeded_missing[i].was_fatal)
+	if (seeded_missing[i].fatal_ns)
 		return;
 	seeded_missing[i] = (struct seeded_missing){ current->tgid, CALLS_TO_GIVE_UP, error };
 	strscpy(seeded_missing[i].what, what);
@@ -68,9 +70,16 @@ void seeded_note_exit(struct uml_pt_regs *regs, int number)
 			(number == __NR_tgkill && UPT_SYSCALL_ARG3(regs) == SIGABRT);
 
 	for (int i = 0; i < count; i++) {
-		if (seeded_missing[i].process == current->tgid && seeded_missing[i].calls_left) {
-			seeded_missing[i].calls_left--;
-			seeded_missing[i].was_fatal |= gives_up;
+		struct seeded_missing *missing = &seeded_missing[i];
+
+		if (missing->process != current->tgid || !missing->calls_left)
+			continue;
+		missing->calls_left--;
+		if (gives_up && task_active_pid_ns(current->real_parent) != task_active_pid_ns(current)) {
+			missing->fatal_ns = seeded_now();
+		} else if (gives_up) {
+			missing->process = current->real_parent->tgid;
+			missing->calls_left = CALLS_TO_GIVE_UP;
 		}
 	}
 }

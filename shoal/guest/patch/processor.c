@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Answers the instructions that would show a program the host: rdtsc, rdtscp and cpuid. */
 #include <linux/prctl.h>
+#include <linux/seq_file.h>
 #include "seeded.h"
 
 #define ARCH_SET_CPUID 0x1012
@@ -103,6 +104,29 @@ void __wrap_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void 
 	seeded_status.faults++;
 	__real_segv_handler(signal, info, regs, context);
 }
+
+typedef struct seq_operations seq_operations;
+extern const seq_operations __real_cpuinfo_op;
+seq_operations __wrap_cpuinfo_op;
+
+/* Adds the rate of rdtsc, and the empty line without which ps of procps 4.0.2 fails. */
+static int show_processor(struct seq_file *file, void *processor)
+{
+	int error = __real_cpuinfo_op.show(file, processor);
+
+	while (!seq_has_overflowed(file) && file->count && file->buf[file->count - 1] == '\n')
+		file->count--;
+	seq_puts(file, "\ncpu MHz\t\t: 1000.000\n\n");
+	return error;
+}
+
+static int __init complete_cpuinfo(void)
+{
+	__wrap_cpuinfo_op = __real_cpuinfo_op;
+	__wrap_cpuinfo_op.show = show_processor;
+	return 0;
+}
+pure_initcall(complete_cpuinfo);
 
 /* /proc/cpuinfo would name the host and its kernel. */
 void __wrap_setup_hostinfo(char *text, int size)

@@ -38,7 +38,7 @@ extern struct seeded_status {
 #define MISSING_MAX 256
 extern struct seeded_missing {
 	u32 process, calls_left; /* who has asked last, and for how many more calls its end counts as the effect */
-	u32 error, was_fatal;
+	u64 error, fatal_ns;     /* when a container or an exec has ended because of it, or 0 */
 	char program[TASK_COMM_LEN], what[96];
 } seeded_missing[MISSING_MAX];
 

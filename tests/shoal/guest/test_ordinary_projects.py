@@ -44,7 +44,7 @@ def test_common_settings_a_new_certificate_and_a_large_process_pass(sh):
         service,
         "openssl verify -CAfile /app/cert.pem /app/cert.pem",
         "cat /proc/self/io /proc/diskstats /proc/swaps /proc/sys/kernel/core_pattern",
-        "ionice -c 3 true; test $(stat -f -c %d /) -gt 1000",
+        "ps aux; vmstat; ionice -c 3 true; test $(stat -f -c %d /) -gt 1000",
         "python -c 'from shoal.node.edge.fast_path.rules import Rules; exit(Rules().limit or 0)'",
         "test $(/app/scatter) = whole",
     )
@@ -76,9 +76,21 @@ def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, m
 
 def test_the_probes_of_runtimes_excuse_no_failure(sh):
     commands = ["java NoSuchClass", "node -e 'throw 1'", "python3 -c 1/0", "/app/store", "cat /proc/nonsense"]
+    commands.insert(0, "touch /f; fallocate -z -l 4096 /f 2>/dev/null || true")
+    commands.append("cat /proc/sys/net/ipv4/tcp_tw_recycle")  # no Linux has it any more
     write_project(sh.folder, {"volumes": ["./app:/app"]}, *commands)
     result = sh.sim("it.yaml", 1)
-    assert (len(result["failures"]), result["undecided"]) == (len(commands), [])
+    assert (len(result["failures"]), result["undecided"]) == (len(commands) - 1, [])
+
+
+def test_a_build_keeps_its_python_and_group_0_its_rights(sh):
+    (sh.folder / "image").mkdir()
+    script = """RUN python -c 'import sys; print("#!" + sys.executable)' >/hello && chmod +x /hello"""
+    (sh.folder / "image/Dockerfile").write_text(f"FROM python\n{script}\nRUN mkdir -m 775 /data")
+    sh("install -m 664 /dev/null log")
+    service = {"image": "own", "build": "./image", "volumes": ["./log:/log"], "user": "1000:0"}
+    write_project(sh.folder, service, "echo >>/log; touch /data/new; test -e $(cut -c3- /hello)")
+    assert sh.sim("it.yaml")["passed"]
 
 
 COMPOSE = """
@@ -142,6 +154,7 @@ def test_a_failure_replays_later_in_another_clone_with_another_cache(sh):
         (cache / "shoal/guest" / kernel.name).symlink_to(kernel)
     sh.environment |= {"XDG_CACHE_HOME": str(cache), "SHOAL_NODE_LAYER_STORE": str(cache / "layers")}
     hers = clone(sh, "her home/checkout")
+    sh("chmod -R g+w .", hers)
     said = sh(f"umask 002; fails {again}", hers)
     assert "the seed has repeated" in said
     assert "no replay" not in said
