@@ -194,4 +194,4 @@ async def test_a_capture_is_refused_if_the_fast_path_stays_late(bench: Bench) ->
     with pytest.raises(Unavailable, match="still forwards packets past this capture"):
         async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()):
             pass
-    assert bench.shown.switchboard.observers.emit is None
+    await until(lambda: bench.shown.switchboard.observers.emit is None)
