@@ -1,10 +1,13 @@
-"""Reads and writes histories in Jepsen's JSON form: an array of events, or one event on each line.
+"""Reads Jepsen's histories as EDN or JSON, and writes them as JSON: an array of events, or one on each line.
 
     {"process": 0, "type": "invoke", "f": "read", "value": null, "time": 1200000}
     {"process": 0, "type": "ok",     "f": "read", "value": 7,    "time": 1900000}
 
 An operation ends with "ok", "fail" or "info", which means unknown. Times are nanoseconds. The order of the
 events decides what is concurrent. With several keys, a value is [key, value].
+
+Shoal adds two fields, which other tools ignore. "client_name" outlives a process number, which changes after
+each "info". "refused" marks a "fail" that is the system's answer, such as that of a compare-and-set.
 """
 
 from __future__ import annotations
@@ -15,8 +18,9 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeGuard
 
+from shoal.judge import edn
 from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome
 from shoal.judge.transactions import fits
 
@@ -25,20 +29,30 @@ TRANSACTION = "txn"
 EVENTS_MAX = 4 * OPERATIONS_MAX
 READS = ("read", "dequeue", "drain")
 _TYPES = {outcome: name for name, outcome in OUTCOMES.items()}
-_BETWEEN = re.compile(r"[\s,]*")
+_WITHOUT_ARGUMENT = (*READS, "acquire", "release")
+_CONDITIONAL = ("cas", "acquire", "release")
+_EDN_EVENT = re.compile(rf"#|\{{{edn.SPACE.pattern}:")
+_ARRAY_ENDS = {"[": "]", "(": ")"}
 
 
 class BadHistory(ValueError):
     """A history cannot be read. The message names the place."""
 
 
+def encodable(text: str) -> str:
+    """Escape halves of surrogate pairs, which JSON and file names can hold, but UTF-8 cannot."""
+    return text if text.isascii() else text.encode(errors="backslashreplace").decode()
+
+
 def frozen(value: Any) -> Any:
     """Return a JSON value with tuples for its lists. Raises ValueError for an object."""
     if isinstance(value, dict):
         raise ValueError("a value is a number, a text or a list, not an object")
+    if isinstance(value, str):
+        return encodable(value)
     if not isinstance(value, list | tuple):
         return value
-    return tuple(frozen(one) if isinstance(one, list | dict) else one for one in value)
+    return tuple(item if isinstance(item, int) else frozen(item) for item in value)
 
 
 def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]:
@@ -47,17 +61,18 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
     ``functions`` says for each what its value is: "any", "list", "number" or "pair"; for a transaction,
     its write.
     """
-    events = [*_events(text, name)]
-    has_keys = _has_keys([one for _, one in events if one.get("f") in READS])
+    events = [(place, event) for place, event in _events(text, name) if event.get("process") != "nemesis"]
+    has_keys = _has_keys([event for _, event in events])
     operations: list[Operation] = []
     running: dict[str, int] = {}
     written: set[Any] = set()
     now = -math.inf
     for number, (place, event) in enumerate(events):
         try:
-            if (client := _client(event)) == "nemesis":
-                continue
+            client = _process(event)
             time = event["time"] / 1e9 if isinstance(event.get("time"), int | float) else max(number, now)
+            if not math.isfinite(time):
+                raise ValueError('"time" is a number of nanoseconds')
             now = max(float(time), math.nextafter(now, math.inf))
             if event["type"] == "invoke":
                 running[client] = len(operations)  # what it had begun before stays unknown
@@ -77,12 +92,29 @@ def _dequeues(drain: Operation) -> list[Operation]:
     return [replace(drain, function="dequeue", result=item) for item in drain.result or (None,)]
 
 
-def _has_keys(reads: Sequence[Mapping[str, Any]]) -> bool:
-    """Return whether reads begin with [key, null], and are answered with pairs."""
-    pairs = [one for one in reads if isinstance(one.get("value"), list) and len(one["value"]) == 2]
-    is_answered = any(one.get("type") == "ok" for one in reads)
-    asks = any(one.get("type") == "invoke" and one["value"][1] is None for one in pairs)
-    return asks and is_answered == any(one.get("type") == "ok" for one in pairs)
+def _has_keys(events: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether values are [key, value], as jepsen.independent makes them."""
+    requests = [event for event in events if event.get("type") == "invoke"]
+    empty = [event.get("value") for event in requests if event.get("f") in _WITHOUT_ARGUMENT]
+    if not empty:
+        return all(map(_can_have_key, requests))
+    answers = [
+        event.get("value") for event in events if event.get("type") == "ok" and event.get("f") in READS
+    ]
+    if answers and not any(map(_is_pair, answers)):
+        return False
+    return any(_is_pair(value) and value[1] is None for value in empty)
+
+
+def _can_have_key(request: Mapping[str, Any]) -> bool:
+    value = request.get("value")
+    if not _is_pair(value) or isinstance(value[0], list):
+        return False
+    return isinstance(value[1], list) or request.get("f") not in ("cas", TRANSACTION, None)
+
+
+def _is_pair(value: Any) -> TypeGuard[Sequence[Any]]:
+    return isinstance(value, list | tuple) and len(value) == 2
 
 
 def _line(text: str, place: int) -> int:
@@ -91,18 +123,23 @@ def _line(text: str, place: int) -> int:
 
 def _events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yield each event with its place in the text."""
-    decoder, place, end = json.JSONDecoder(), len(text) - len(text.lstrip()), len(text.rstrip())
-    if text.startswith("[", place):
-        if not text.endswith("]", 0, end):
-            raise BadHistory(f"{name}:{_line(text, end)}: the array has no end: was the file cut off?")
-        place, end = place + 1, end - 1
+    place = _after_space(text, 0)
+    if closer := _ARRAY_ENDS.get(text[place : place + 1], ""):
+        place = _after_space(text, place + 1)
+    is_edn = bool(_EDN_EVENT.match(text, place))
+    decode = edn.decode if is_edn else json.JSONDecoder().raw_decode
     for count in itertools.count():
-        if (place := _BETWEEN.match(text, place).end()) >= end:  # type: ignore[union-attr]
+        if place == len(text):
+            if closer:
+                last = _line(text, len(text.rstrip()))
+                raise BadHistory(f"{name}:{last}: the array has no end: was the file cut off?")
+            return
+        if text[place] == closer and _after_space(text, place + 1) == len(text):
             return
         try:
-            event, after = decoder.raw_decode(text, place)
+            event, after = decode(text, place)
         except (ValueError, RecursionError) as error:
-            why = "this is EDN: convert it to JSON" if text.startswith("{:", place) else "this is no JSON"
+            why = f"this is no EDN: {error}" if is_edn else "this is no JSON"
             raise BadHistory(f"{name}:{_line(text, getattr(error, 'pos', place))}: {why}") from None
         if not isinstance(event, dict):
             raise BadHistory(
@@ -111,24 +148,31 @@ def _events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
         if count >= EVENTS_MAX:
             raise BadHistory(f"{name}:{_line(text, place)}: a history has at most {EVENTS_MAX:,} events")
         yield place, event
-        place = after
+        place = _after_space(text, after)
 
 
-def _client(event: Mapping[str, Any]) -> str:
+def _after_space(text: str, place: int) -> int:
+    space = edn.SPACE.match(text, place)
+    return space.end() if space else place
+
+
+def _process(event: Mapping[str, Any]) -> str:
     if "workload" in event and "type" not in event:
         raise ValueError("this is a file of --keep: name its folder, or the file jepsen-*.json in it")
     if event.get("type") not in ("invoke", *OUTCOMES):
         raise ValueError('"type" is invoke, ok, fail or info')
     if not isinstance(process := event.get("process"), int | str):
         raise ValueError('an event needs "process", the number of its client')
-    return process if isinstance(process, str) else f"process {process}"
+    return encodable(process) if isinstance(process, str) else f"process {process}"
 
 
 def _value(event: Mapping[str, Any], *, has_keys: bool) -> tuple[Any, Any]:
     value = frozen(event.get("value"))
-    if has_keys and not (isinstance(value, tuple) and len(value) == 2):
+    if not has_keys:
+        return "", value
+    if not _is_pair(value):
         raise ValueError("this history has keys, so each value is [key, value]")
-    return value if has_keys else ("", value)
+    return value[0], value[1]
 
 
 def _begun(event: Mapping[str, Any], functions: Mapping[str, str], has_keys: bool, now: float) -> Operation:
@@ -137,12 +181,14 @@ def _begun(event: Mapping[str, Any], functions: Mapping[str, str], has_keys: boo
         raise ValueError(f'this model has no "{function}", only {", ".join(functions)}')
     key, value = _value(event, has_keys=has_keys)
     if function == TRANSACTION:
-        _check_steps(value, functions[function])
-    elif functions[function] == "pair" and not (isinstance(value, tuple) and len(value) == 2):
+        value = _steps(value, functions[function], key)
+    elif functions[function] == "pair" and not _is_pair(value):
         raise ValueError(f"the value of {function} is [old, new]")
     elif functions[function] == "number" and not isinstance(value, int):
         raise ValueError(f"the value of {function} is a whole number")
-    return Operation(_client(event), function, key, None if function in READS else value, begin=now)
+    name = event.get("client_name")
+    client = encodable(name) if isinstance(name, str) else _process(event)
+    return Operation(client, function, key, None if function in READS else value, begin=now)
 
 
 def _ended(
@@ -152,11 +198,13 @@ def _ended(
         raise ValueError(f'{begun.client} has begun "{begun.function}", not "{event.get("f")}"')
     if (outcome := OUTCOMES[event["type"]]) is Outcome.UNKNOWN:
         return begun
+    if outcome is Outcome.FAILED and event.get("refused") is True and begun.function in _CONDITIONAL:
+        return replace(begun, result=False, end=now, outcome=Outcome.OK)
     result = None
     if outcome is Outcome.OK and begun.function in (*READS, TRANSACTION):
         result = _value(event, has_keys=has_keys)[1]
         if begun.function == TRANSACTION:
-            _check_steps(result, functions[TRANSACTION])
+            result = _steps(result, functions[TRANSACTION], begun.key)
             if not fits(replace(begun, result=result)):
                 raise ValueError(f"{begun.client} has begun a transaction with other steps")
         elif functions[begun.function] == "list" and not isinstance(result := result or (), tuple):
@@ -164,14 +212,20 @@ def _ended(
     return replace(begun, result=result, end=now, outcome=outcome)
 
 
-def _check_steps(steps: Any, write: str) -> None:
-    for step in steps if isinstance(steps, tuple) else (None,):
+def _steps(steps: Any, write: str, independent_key: Any) -> Any:
+    """Return the checked steps of a transaction. Those under different independent keys share no key."""
+    if not isinstance(steps, tuple):
+        steps = (steps,)
+    for step in steps:
         if not (isinstance(step, tuple) and len(step) == 3 and step[0] in ("r", write)):
             raise ValueError(f'a transaction is a list of ["r", key, value] and ["{write}", key, value]')
         if step[0] != "r" and step[2] is None:
             raise ValueError(f"null is written to key {step[1]}, but means that nothing was")
         if step[0] == "r" and write == "append" and not isinstance(step[2], tuple | None):
             raise ValueError(f"the read of key {step[1]} returns a list")
+    if independent_key == "":
+        return steps
+    return tuple((function, (independent_key, key), value) for function, key, value in steps)
 
 
 def _check_once(operation: Operation, written: set[Any]) -> None:
@@ -184,24 +238,40 @@ def _check_once(operation: Operation, written: set[Any]) -> None:
 
 def lines(operations: Iterable[Operation]) -> Iterator[str]:
     """Yield the lines of a history. After an unknown outcome, a client gets a new number, as in Jepsen."""
-    events: list[tuple[float, int, dict[str, Any]]] = []
+    # Operations that touch in time are concurrent, so at one time all begins come before all ends.
+    events: list[tuple[float, bool, dict[str, Any]]] = []
     processes: dict[str, int] = {}
+    busy_until: dict[str, float] = {}
     numbers = itertools.count()
-    for one in operations:
-        process = processes[one.client] if one.client in processes else next(numbers)
-        processes[one.client] = process
-        is_read = one.outcome is Outcome.OK and one.function in (*READS, TRANSACTION)
-        ends = (
-            _TYPES[one.outcome],
-            one.begin if one.end == math.inf else one.end,
-            one.result if is_read else one.argument,
-        )
-        for kind, at, value in (("invoke", one.begin, one.argument), ends):
-            event = {"process": process, "type": kind, "f": one.function, "time": round(at * 1e9)}
-            events.append((at, len(events), event | {"value": value if one.key == "" else (one.key, value)}))
-        if one.outcome is Outcome.UNKNOWN:
-            del processes[one.client]
+    for operation in operations:
+        client, is_unknown = operation.client, operation.outcome is Outcome.UNKNOWN
+        if operation.begin <= busy_until.get(client, math.inf):
+            processes[client] = next(numbers)
+        busy_until[client] = math.inf if is_unknown else operation.end
+        end = operation.begin if operation.end == math.inf else operation.end
+        for at, is_end in ((operation.begin, False), (end, True)):
+            event = {"process": processes[client], **_event(operation, at, is_end=is_end)}
+            events.append((at, is_end, event))
+    events.sort(key=lambda timed: timed[:2])
     yield "["
-    for index, (_, _, event) in enumerate(sorted(events)):
-        yield json.dumps({"index": index, **event}, separators=(",", ":")) + "," * (index + 1 < len(events))
+    for index, (_, _, event) in enumerate(events):
+        comma = "," if index + 1 < len(events) else ""
+        yield json.dumps({"index": index, **event}, separators=(",", ":")) + comma
     yield "]"
+
+
+def _event(operation: Operation, at: float, *, is_end: bool) -> dict[str, Any]:
+    is_answer = is_end and operation.outcome is Outcome.OK
+    value = (
+        operation.result if is_answer and operation.function in (*READS, TRANSACTION) else operation.argument
+    )
+    event = {
+        "type": _TYPES[operation.outcome] if is_end else "invoke",
+        "f": operation.function,
+        "time": round(at * 1e9),
+        "value": value if operation.key == "" else (operation.key, value),
+        "client_name": operation.client,
+    }
+    if is_answer and operation.function in _CONDITIONAL and operation.result is False:
+        event |= {"type": "fail", "refused": True}
+    return event

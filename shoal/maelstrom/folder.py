@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.judge import jepsen
-from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.history import Operation, answered
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.transcript import Played
 from shoal.maelstrom.workloads.transactions import BETWEEN
@@ -89,11 +89,7 @@ def _kept(one: Operation) -> OperationResult:
 def _for_jepsen(operations: Sequence[Operation], model: str, wrong: Sequence[Operation]) -> list[Operation]:
     """Return what the model can judge. Sets and counters may be stale before the final reads."""
     if model not in ("set", "counter"):
-        # Jepsen's form has no result for a compare-and-set: one that is refused has failed.
-        return [
-            replace(one, outcome=Outcome.FAILED) if one.function == "cas" and one.result is False else one
-            for one in operations
-        ]
+        return list(operations)
     last = answered(operations, LAST_READ)
     if model == "counter":  # nodes need not agree on the additions that got no answer
         last = ([one for one in last if one in wrong] or last)[:1]

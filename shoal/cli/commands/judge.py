@@ -22,23 +22,25 @@ from shoal.scenario.models.foreign import NAMES
 )
 @json_option
 def command(path: Path, model: str | None, isolation: str | None, as_json: bool) -> int:
-    """Judge a folder of --keep again, or a history in Jepsen's JSON form.
+    """Judge a folder of --keep again, or a history of Jepsen, in EDN or JSON.
 
     \b
     shoal judge run-1
     shoal judge run-1 --isolation snapshot-isolation
-    shoal judge history.json --model list-append
+    shoal judge history.edn --model list-append
 
     Exit code 0: passed; 1: failed; 2: the history cannot be read; 3: undecided.
     """
     import msgspec
 
-    from shoal.judge.jepsen import BadHistory
+    from shoal.judge.jepsen import BadHistory, encodable
     from shoal.judge.verdict import Verdict
     from shoal.report.summary import verdict_lines, workload_lines
     from shoal.scenario.models.foreign import judged_file
     from shoal.scenario.workload.kept import judged_again
 
+    if (path / "history.edn").exists() and not (path / "verdict.json").exists():  # a folder of Jepsen's store
+        path /= "history.edn"
     if path.is_dir() == bool(model):
         raise click.UsageError(
             "a folder knows its models: leave out --model" if model else "a file needs --model"
@@ -48,7 +50,10 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool)
             [judged_file(path, model, isolation or "")] if model else judged_again(path, isolation or "")
         )
     except BadHistory as error:
-        print_error(str(error))
+        print_error(encodable(str(error)))
+        return 2
+    except (MemoryError, RecursionError):
+        print_error(f"{path} is too large for the memory, or nested too deeply: judge a smaller history")
         return 2
     except OSError as error:
         print_error(f"{error.filename} cannot be read: {error.strerror}. Name a folder of --keep, or a file")
@@ -61,5 +66,5 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool)
         click.echo(msgspec.json.format(msgspec.json.encode(fields), indent=2).decode())
     else:
         lines = [line for one in results for line in workload_lines(one, is_alone=False)]
-        click.echo("\n".join([*lines, *verdict_lines(verdict, str(path))]))
+        click.echo("\n".join([*lines, *verdict_lines(verdict, encodable(str(path)))]))
     return verdict.exit_code

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from shoal.judge import Operation, Outcome, Verdict, judge_isolation, judge_lists
 from shoal.judge.history import answered
-from shoal.judge.jepsen import TRANSACTION, BadHistory, parse
+from shoal.judge.jepsen import TRANSACTION, BadHistory, encodable, parse
 from shoal.scenario.models.base import Judged
+from shoal.scenario.models.history_files import read_text
 from shoal.scenario.models.lists import of_isolation
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.fault_effects import counted
@@ -29,7 +30,7 @@ def judged_file(file: Path, name: str, isolation: str) -> WorkloadResult:
     """Judge a file in Jepsen's JSON form. Raises BadHistory and OSError."""
     if isolation and name not in WRITES:
         raise BadHistory(f"a {name} has no transactions: leave out --isolation")
-    text, level = file.read_text("utf-8-sig", errors="replace"), isolation or "serializable"
+    text, level = read_text(file), isolation or "serializable"
     if name in WRITES:
         history = parse(text, str(file), {TRANSACTION: WRITES[name]})
         found = judge_isolation(history, has_lists=name == "list-append")
@@ -54,7 +55,7 @@ def judged_file(file: Path, name: str, isolation: str) -> WorkloadResult:
         f"all {counted(done, 'confirmed operation')} are right for a {name}" if verdict else str(verdict)
     )
     return WorkloadResult(
-        name=file.name,
+        name=encodable(file.name),
         model=name,
         sentence=judged.sentence or sentence.partition("\n")[0],
         verdict=verdict,

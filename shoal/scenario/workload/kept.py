@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import random
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +15,7 @@ from shoal.judge.jepsen import BadHistory, frozen
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.models.foreign import NAMES, judged_file
+from shoal.scenario.models.history_files import read_text
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import Basis, OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -48,7 +50,7 @@ class _Run(msgspec.Struct, frozen=True):
 def judged_again(folder: Path, isolation: str = "") -> list[WorkloadResult]:
     """Judge each workload, with another level of isolation if one is given. Raises BadHistory, OSError."""
     try:
-        workloads = msgspec.json.decode((folder / VERDICT).read_bytes(), type=_Run).workloads
+        workloads = msgspec.json.decode(read_text(folder / VERDICT), type=_Run).workloads
     except msgspec.DecodeError as error:
         raise BadHistory(f"{folder / VERDICT} is not what --keep writes: {error}") from None
     if not workloads:
@@ -80,7 +82,7 @@ def _of_maelstrom(folder: Path, kept: _Workload, isolation: str) -> WorkloadResu
 
 def _lines(file: Path, workloads: dict[str, _Workload]) -> Iterator[_Line]:
     decoder = msgspec.json.Decoder(_Line)
-    with file.open("rb") as opened:
+    with io.BytesIO(read_text(file).encode()) as opened:
         for number, text in enumerate(opened, 1):
             try:
                 line = decoder.decode(text)

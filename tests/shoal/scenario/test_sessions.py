@@ -195,7 +195,7 @@ BEGUN = '{"process": 0, "type": "invoke", "f": "txn", "value": [["append", 1, 1]
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (BEGUN + "{:type :ok}", ":2: this is EDN"),
+        (BEGUN + "{:type :ok}", ":2: this is no JSON"),
         (BEGUN + BEGUN, ":2: 1 is written to key 1 again"),
         (BEGUN + BEGUN.replace("invoke", "ok").replace("0", "3"), ":2: process 3 ends an operation"),
         (BEGUN + BEGUN.replace("invoke", "done"), ':2: "type" is invoke'),

@@ -1,0 +1,146 @@
+"""What `shoal judge` reads, what it refuses, and what survives an export."""
+
+import json
+import os
+import random
+
+import pytest
+from click.testing import CliRunner
+
+from shoal.cli.commands.judge import command
+from shoal.judge import CasRegister, Lock, Operation, Outcome, edn, jepsen, linearizable
+from shoal.scenario.models import history_files
+
+NEMESIS = '{:type :info, :process :nemesis, :f :read, :value [:isolated {"n1" #{"n2"}, [1] 1/2}]}'
+CRASH = r"""{:process 7, :type :info, :f :read, :exception #error {
+  :via [{:type java.io.IOException, :at [a.b$fn__1 <init> "b.clj" -2], :message "a \"}\"; b\n"}]
+  :data #:db{:conn #object[a.Conn 0x1f "c"], :like #"\d+", :var #'a/b, :old #<Conn a@1>, :sign \}}}}"""
+
+
+@pytest.fixture
+def judged(tmp_path):
+    def judge(content, *options, model="register"):
+        file = tmp_path / "history.edn"
+        file.write_bytes(content.encode() if isinstance(content, str) else content)
+        return run(file, "--model", model, *options)
+
+    return judge
+
+
+def run(*words):
+    done = CliRunner().invoke(command, [*map(str, words)], standalone_mode=False, catch_exceptions=False)
+    return done.return_value, " ".join(done.output.split())
+
+
+def call(function, asked, answer=None, process=0, end="ok"):
+    return (
+        f"{{:process {process}, :type :invoke, :f :{function}, :value {asked}}}\n"
+        f"{{:process {process}, :type :{end}, :f :{function}, :value {answer or asked}}}\n"
+    )
+
+
+def stale(old, new):
+    return call("write", old) + call("write", new) + call("read", "nil", old)
+
+
+@pytest.mark.parametrize("whole", ["%s", "[%s]", "; a comment\n(%s) ; another"])
+@pytest.mark.parametrize("tag", ["", "#jepsen.history.Op"])
+@pytest.mark.parametrize(("read", "code"), [("2", 0), ("1", 1)])
+def test_a_history_is_read_as_jepsen_stores_it(judged, whole, tag, read, code):
+    events = (call("write", 1) + call("write", 2) + call("read", "nil", read)).splitlines()
+    events += [NEMESIS, "{:process 7, :type :invoke, :f :read}", CRASH]
+    assert judged(whole % "\n".join(tag + event for event in events))[0] == code
+
+
+def test_a_folder_of_jepsens_store_is_read(tmp_path):
+    (tmp_path / "history.edn").write_text(stale(1, 2))
+    assert run(tmp_path, "--model", "register")[0] == 1
+
+
+def test_values_of_edn():
+    text = r'[-1 2N 1.5M 1e3 nil true :a/b :nil #_ [1 :x] () [1 2] #{2 1} "\u00fc" #uuid "a"]'
+    assert edn.decode(text)[0] == [-1, 2, 1.5, 1000, None, True, "a/b", "nil", [], [1, 2], [1, 2], "ü", "a"]
+
+
+@pytest.mark.parametrize(
+    ("model", "text"),
+    [
+        ("mutex", call("acquire", "[1 nil]") + call("acquire", "[2 nil]", process=1)),
+        (
+            "set",
+            call("add", "[1 5]") + call("read", "[1 nil]", "[1 #{5}]") + call("read", "[2 nil]", "[2 #{}]"),
+        ),
+        ("cas-register", call("write", "[1 5]") + call("cas", "[1 [5 6]]")),
+        (
+            "rw-register",
+            "".join(
+                call("txn", f"[{key} [[:w :x 1]]]")
+                + call("txn", f"[{key} [[:r :x nil]]]", f"[{key} [[:r :x 1]]]")
+                for key in (1, 2)
+            ),
+        ),
+    ],
+)
+def test_independent_keys_are_judged_apart(judged, model, text):
+    code, said = judged(text, model=model)
+    assert code == 0, said
+
+
+@pytest.mark.parametrize(
+    "rest", ["{:a 1", '{:a "b}', "{:a}", "{:a [1}", "]", pytest.param("[" * 9999, id="deep")]
+)
+def test_broken_edn_is_refused_with_its_line(judged, rest):
+    code, said = judged(call("write", 1) + rest)
+    assert (code, ":3: this is no EDN" in said) == (2, True)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "cp1252", "utf-16", "utf-16-be", "utf-32"])
+def test_no_encoding_hides_a_stale_read(judged, encoding):
+    assert "stale value" in judged(stale('"Müller"', '"Möller"').encode(encoding))[1]
+
+
+@pytest.mark.parametrize("options", [(), ("--json",)])
+def test_half_a_surrogate_pair_is_a_value(judged, options):
+    text = stale(r'"\ud800"', r'"\ud801"').replace(":process 0", r':process "\udc00"')
+    assert judged(text, *options)[0] == 1
+
+
+@pytest.mark.parametrize("name", ["verdict.json", "history.jsonl", "history.edn"])
+def test_an_oversize_file_is_refused(tmp_path, name):
+    workload = {"name": "a", "model": "set", "began": 0, "ended": 1}
+    (tmp_path / "verdict.json").write_text(json.dumps({"workloads": [workload]}))
+    with (tmp_path / name).open("wb") as file:
+        file.truncate(history_files.BYTES_MAX + 1)
+    code, said = run(tmp_path / name, "--model", "set") if name.endswith("edn") else run(tmp_path)
+    assert (code, f"{name} is larger than 1,024 MiB" in said) == (2, True)
+
+
+@pytest.mark.parametrize(("limit", "code"), [(10, 2), (1000, 1)])
+def test_a_pipe_has_the_same_limit(monkeypatch, limit, code):
+    monkeypatch.setattr(history_files, "BYTES_MAX", limit)
+    reader, writer = os.pipe()
+    with open(writer, "w") as pipe:
+        pipe.write(stale(1, 2))
+    with open(reader):
+        assert run(f"/dev/fd/{reader}", "--model", "register")[0] == code
+
+
+@pytest.mark.parametrize(
+    ("model", "functions"),
+    [(Lock(), {"acquire": "any", "release": "any"}), (CasRegister(0), {"cas": "pair", "read": "any"})],
+)
+def test_an_export_keeps_the_verdict_with_lost_replies_refusals_and_equal_times(model, functions):
+    rng, words = random.Random(0), set()
+    for _ in range(300):
+        history = []
+        for begin in range(4):
+            function = rng.choice([*functions])
+            argument = (rng.randrange(2), rng.randrange(2)) if function == "cas" else None
+            result = rng.choice((0, 1) if function == "read" else (None, False))
+            end = begin + rng.randrange(2)
+            operation = Operation(rng.choice("ab"), function, "", argument, result, begin, end, Outcome.OK)
+            history.append(operation.unanswered() if rng.random() < 0.3 else operation)
+        again = jepsen.parse("\n".join(jepsen.lines(history)), "export", functions)
+        words.add(word := linearizable(history, model).word)
+        assert linearizable(again, model).word == word, history
+    assert words >= {"passed", "failed"}
