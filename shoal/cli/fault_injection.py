@@ -18,6 +18,7 @@ from urllib.parse import quote
 import click
 from msgspec.structs import fields
 
+from shoal.cli.compose_services import with_service_containers
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import (
     Command,
@@ -117,7 +118,7 @@ def scope_options(kind: type[Kind], *, on: bool = True, wire: bool = True) -> Ca
                 "--container",
                 "containers",
                 type=CONTAINER,
-                help="Only packets of this container, also within its host.",
+                help="Only packets of this container or service, also within its host.",
             ),
         ]
     if on and wire:
@@ -159,11 +160,13 @@ def inject(
     """
     cluster = existing(name)
     entries = running_nodes(cluster)
+    step, spared = with_service_containers(step, entries)
     node_injections = _injections(cluster, entries, step)
     # Clock skew still affects the host, even though its real programs keep the right time.
     identity, unreached = _inject_on_all(entries, node_injections, may_miss=isinstance(step, ClockSkewStep))
     warnings = [
         *unreached,
+        *spared,
         *_shared_namespaces(entries, step),
         *_moved_port(entries, step),
         *_nothing_to_hit(entries, step, node_injections),

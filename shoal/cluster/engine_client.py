@@ -68,11 +68,18 @@ class Engine:
                 connected.shutdown(socket.SHUT_RDWR)
 
     def request(
-        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        *,
+        timeout_s: float | None = None,
+        received: bytearray | None = None,
     ) -> tuple[int, bytes]:
         """Send a request; return the response's status and body. An HTTP error status does not raise.
 
         ``timeout_s`` is in real seconds. Without it, the client's own timeout gives the status TIMED_OUT.
+        ``received`` gets the body piece by piece.
         """
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
@@ -90,7 +97,10 @@ class Engine:
             if not timeout_s:
                 timeouts.Deadline(self._timeout_s).wait_readable(connected.fileno())
             response = connection.getresponse()
-            data, is_reusable = response.read(), not response.will_close
+            while received is not None and (piece := response.read1()):
+                received += piece
+            data = response.read() if received is None else bytes(received) + response.read()
+            is_reusable = not response.will_close
             return response.status, data
         except (OSError, http.client.HTTPException) as error:
             status = TIMED_OUT if isinstance(error, TimeoutError) and not timeout_s else 0
@@ -196,15 +206,25 @@ class Engine:
         outcome = self.outcome(container, command, timeout_s)
         return outcome.code, outcome.text
 
-    def outcome(self, container: str, command: Sequence[str], timeout_s: float | None) -> Outcome:
+    def outcome(
+        self,
+        container: str,
+        command: Sequence[str],
+        timeout_s: float | None,
+        received: bytearray | None = None,
+    ) -> Outcome:
         """Do what `docker exec` does; the result also has stdout and stderr apart."""
-        return _finish(engine_api.execute(self._sender(timeout_s or self._program_s), container, command))
+        return _finish(
+            engine_api.execute(self._sender(timeout_s or self._program_s, received), container, command)
+        )
 
-    def _sender(self, exec_timeout_s: float | None = None) -> engine_api.Send:
+    def _sender(
+        self, exec_timeout_s: float | None = None, received: bytearray | None = None
+    ) -> engine_api.Send:
         async def send(method: str, path: str, body: object) -> tuple[int, bytes]:
-            return self.request(
-                method, path, body, timeout_s=exec_timeout_s if path.endswith("/start") else None
-            )
+            if path.endswith("/start"):
+                return self.request(method, path, body, timeout_s=exec_timeout_s, received=received)
+            return self.request(method, path, body)
 
         return send
 

@@ -65,6 +65,9 @@ def _cases(result: Result) -> list[Case]:
     for case, reason in unchecked:
         if not case.element:
             case.element, case.lines = "skipped", [reason]
+    for step, case in steps:
+        if step.problem and step.said.strip() not in step.problem:
+            case.lines.append(step.said)
     return [*(case for _, case in steps), *parts.values()]
 
 

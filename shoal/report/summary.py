@@ -27,6 +27,8 @@ ANSWERS_SHOWN = 10
 ERROR_LENGTH_MAX = 40
 """How many characters of a watched command's error message are shown."""
 OUTAGES_SHOWN = 3
+OUTPUTS_SHOWN = 3
+OUTPUT_LINES = 30
 REASONS_SHOWN = 5
 """Findings to show under the verdict, and as many reasons why it is undecided."""
 EXCHANGES_SHOWN = 10
@@ -57,6 +59,8 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"{' and '.join(both.containers)} both had {both.watch}={both.value} {during}"
     yield from result.errors
     yield from fault_lines(result.faults, result.risks)
+    yield from result.notes
+    yield from _outputs(result)
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm(scenario, result)
@@ -102,6 +106,14 @@ def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]
         yield f"{anomaly.name}{'' if anomaly.is_forbidden else ' (allowed)'}: {anomaly.sentence}"
         for number, (who, steps) in enumerate(anomaly.transactions, 1):
             yield f"  T{number} = {'; '.join(steps)} ({who})"
+
+
+def _outputs(result: Result) -> Iterator[str]:
+    """Yield the end of what the first failed commands printed, unless their errors have all of it."""
+    failed = [step for step in result.steps if step.problem and step.said.strip() not in step.problem]
+    for step in failed[:OUTPUTS_SHOWN]:
+        yield f'"{step.what}" printed last:'
+        yield from (f"  {line}" for line in step.said.splitlines()[-OUTPUT_LINES:])
 
 
 def _first_line(text: str) -> str:

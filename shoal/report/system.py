@@ -32,7 +32,10 @@ def about_system(scenario: model.Scenario, result: Result) -> dict[str, Any] | N
         "sentence": _sentence(result),
         "faults": [*_bands(result)],
         "plots": [*plots, *_traffic_plots(scenario, result)],
-        "notes": [note for workload in result.workloads for note in _notes(workload, result)],
+        "notes": [
+            *result.notes,
+            *(note for workload in result.workloads for note in _notes(workload, result)),
+        ],
         "anomalies": [
             msgspec.to_builtins(one) for workload in result.workloads for one in workload.anomalies
         ],

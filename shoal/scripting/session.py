@@ -19,8 +19,10 @@ import msgspec
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.errors import NodeError
 from shoal.scenario.checks.evidence import Check
+from shoal.scenario.compose.replicas import replicas_of, steps_for
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.files.load import explain_error, explain_step, span, with_folders
+from shoal.scenario.play.background import is_background
 from shoal.scenario.play.run import Run, at_one_instant
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
@@ -143,7 +145,8 @@ class Session:
 
     def do(self, action: str, options: dict[str, Any]) -> str:
         """Run a scenario step. ``options`` are its fields. Raises ValueError, and as ``play`` does."""
-        step = _step(action, options)
+        steps = steps_for(_step(action, options), replicas_of(self.docker.containers))
+        step = steps[0]
         for _, reason in wrong_step(step):
             raise ValueError(f"{action}: {reason}")
         if has_several(step):
@@ -153,7 +156,7 @@ class Session:
             raise ValueError(reason)
         for _, reason in wrong_expectation(step) if isinstance(step, model.ExpectStep) else ():
             raise ValueError(f"{action}: {reason}")
-        return self.play(step, is_listed=not isinstance(step, model.WaitStep))
+        return "".join(self.play(step, is_listed=not isinstance(step, model.WaitStep)) for step in steps)
 
     def play(self, step: AnyStep, *, is_listed: bool = True) -> str:
         """Run a step, and return its output. Only listed steps count for default ids and ``Swarm.faults``.
@@ -170,6 +173,9 @@ class Session:
         step = _aimed(self, step, next(self._calls)) if roles_of(step) else step
         try:
             step = self._checked(step)
+            if is_background(step):
+                self.wait_for(run.background.start(next(self._steps), step))
+                return ""
             if name := _started_by(step):
                 self.logs.starts(name)
                 run.seen_exits -= {name} if isinstance(step, model.RunStep) else set()
@@ -180,7 +186,7 @@ class Session:
             kind = TimeoutError if isinstance(step, model.WaitStep) else AssertionError
             raise self.blamed(kind(f"{done.what}: {done.problem}"))
         if done.problem:
-            raise self.blamed(Refused(done.problem))
+            raise self.blamed(Refused(_with_output(done)))
         return done.said
 
     def _play_together(self, steps: list[AnyStep]) -> str:
@@ -278,6 +284,12 @@ def check_hosts(names: Sequence[str], hosts: Sequence[str]) -> None:
     for name in names:
         if name not in hosts:
             raise ValueError(f'there is no host "{name}": this swarm has {", ".join(hosts)}')
+
+
+def _with_output(done: StepResult) -> str:
+    """Return the error of a step, and the end of its output if the error does not have all of it."""
+    output = done.said.strip()
+    return done.problem if output in done.problem else f"{done.problem}\n{output}"
 
 
 def _started_by(step: AnyStep) -> str:

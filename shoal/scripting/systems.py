@@ -12,6 +12,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
 from shoal.scenario.checks.at_risk import with_risks
 from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.replicas import replicas_of, spelled_out
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
@@ -173,6 +174,7 @@ class SystemCalls:
         """Return the names of containers. Raises ValueError if one is unknown."""
         some = [containers] if isinstance(containers, str | Container) else containers
         names = [one.name if isinstance(one, Container) else one for one in some]
+        names = list(spelled_out(names, replicas_of(self._session.docker.containers)))
         for name in names:
             if name not in self._session.docker.containers:
                 raise ValueError(f'there is no container "{name}" in this swarm')

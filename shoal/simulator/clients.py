@@ -40,9 +40,14 @@ class EngineClients:
         return await self._as_client(node, ask())
 
     async def execute(
-        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
+        self,
+        node: str,
+        container: str,
+        command: tuple[str, ...],
+        timeout_s: float = TIMEOUT_S,
+        received: bytearray | None = None,
     ) -> Outcome:
-        send = partial(self._send, node)
+        send = partial(self._send, node, received=received)
         return await self._as_client(node, engine_api.execute(send, container, command), timeout_s)
 
     async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
@@ -76,7 +81,14 @@ class EngineClients:
         return await self._as_client(node, engine_api.logs(send, container, timestamps=1, tail=lines))
 
     async def _send(
-        self, node: str, method: str, path: str, body: object, *, reads_streams: bool = True
+        self,
+        node: str,
+        method: str,
+        path: str,
+        body: object,
+        *,
+        reads_streams: bool = True,
+        received: bytearray | None = None,
     ) -> tuple[int, bytes]:
         content = b"" if body is None else msgspec.json.encode(body)
         headers = {"content-type": "application/json"} if content else {}
@@ -88,7 +100,7 @@ class EngineClients:
             return answer.status, answer.body
         with closing(answer):
             if isinstance(answer, Hijack):
-                await answer.talk(listener := _Listener())
+                await answer.talk(listener := _Listener(received))
                 return HIJACKED, bytes(listener.received)
             return 200, b"".join([piece async for piece in answer.pieces] if reads_streams else ())
 
@@ -132,8 +144,8 @@ class EngineClients:
 class _Listener:
     """The hijacked connection of a client that sends nothing, and collects what the node writes."""
 
-    def __init__(self) -> None:
-        self.received = bytearray()
+    def __init__(self, received: bytearray | None) -> None:
+        self.received = bytearray() if received is None else received
 
     async def read(self) -> bytes:
         return b""

@@ -90,9 +90,14 @@ class SimulatedTestbed(WorldListener):
         return await self.clients.request(node, method, path, body)
 
     async def execute(
-        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
+        self,
+        node: str,
+        container: str,
+        command: tuple[str, ...],
+        timeout_s: float = TIMEOUT_S,
+        received: bytearray | None = None,
     ) -> Outcome:
-        return await self.clients.execute(node, container, command, timeout_s)
+        return await self.clients.execute(node, container, command, timeout_s, received)
 
     async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
         return await self.clients.attach(node, container, command)

@@ -291,9 +291,16 @@ class LiveTestbed:
         return await self._answer(node, ask)
 
     async def execute(
-        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
+        self,
+        node: str,
+        container: str,
+        command: tuple[str, ...],
+        timeout_s: float = COMMAND_S,
+        received: bytearray | None = None,
     ) -> Outcome:
-        return await self._answer(node, lambda: self._engines[node].outcome(container, command, timeout_s))
+        return await self._answer(
+            node, lambda: self._engines[node].outcome(container, command, timeout_s, received)
+        )
 
     async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
         identity = exec_id(await self._send(node, *new_exec(container, command)))

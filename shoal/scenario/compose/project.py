@@ -17,6 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from shoal.scenario.compose import deploy
+from shoal.scenario.compose.replicas import ALL, Replicas, steps_for, with_replicas
 from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.docker.container_body import FOREVER
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
@@ -200,10 +201,18 @@ class Project:
             for volume in _volumes(service):
                 if _are_apart(self, other := homes.setdefault(volume, name), name):
                     yield ("place",), f"{other} and {name} share the volume {volume}: put them on one host"
-        whole = self.completed(scenario)
+        replicas = replica_names(self)
+        whole = self.completed(with_replicas(scenario, replicas))
         own = {name: one for service in self.services for name, one in self.containers_of(service).items()}
         yield from data_folders.wrong_services(self.services, self.data)
-        yield from problems(replace(whole, compose="", place={}, data={}, containers=own | whole.containers))
+        whole = replace(whole, compose="", place={}, data={}, containers=own | whole.containers)
+        in_file = [number for number, step in enumerate(scenario.timeline) for _ in steps_for(step, replicas)]
+        for path, reason in problems(whole):
+            match path:
+                case ("timeline", int(number), *rest):
+                    yield ("timeline", in_file[number], *rest), reason
+                case _:
+                    yield path, reason
 
     def _place_problems(self) -> Iterator[Problem]:
         every = self.services
@@ -234,6 +243,13 @@ class Project:
         for key, alias, target in self._links():
             if (other := meant.setdefault((key, alias), target)) != target:
                 yield ("compose",), f'"{alias}" means both {other} and {target}: give the link another name'
+
+
+def replica_names(project: Project) -> Replicas:
+    """Return the containers that each name such as `web-*` stands for."""
+    return {
+        name + ALL: tuple(project.containers_of(name)) for name in project.services if project.hosts_of(name)
+    }
 
 
 def portable_image_names(project: Project) -> dict[str, str]:

@@ -31,6 +31,12 @@ TIMED_OUT = (124, 128 + signal.SIGTERM)
 NOT_EXECUTABLE = 126
 """Exit codes from here up mean that a command could not be started, or was killed by a signal."""
 NO_ANSWER = "no answer within"
+NO_RESULT = "so Shoal does not know its result"
+"""An error message with these words makes a run undecided, and does not fail it (observers/parties.py)."""
+SAID_MAX = 4000
+"""How many characters of a command's output are kept."""
+ERROR_MAX = 400
+"""How many of them stand in the first line of an error message."""
 REFUSED = "Connection refused"
 _BY_ID = re.compile(r"^([Cc]ontainer )[0-9a-f]{64}")
 """Matches the start of an engine's error message that has a container's id where users expect its name."""
@@ -63,18 +69,27 @@ class Commands:
         return self.containers[name].node not in self.living
 
     async def execute(
-        self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S, *, is_own: bool = False
+        self,
+        name: str,
+        command: tuple[str, ...],
+        limit_s: float = COMMAND_S,
+        *,
+        is_own: bool = False,
+        received: bytearray | None = None,
     ) -> Outcome:
         """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost.
 
         ``is_own``: the limit is Shoal's choice, not the user's, so it grows on a slow machine.
+        ``received`` gets the multiplexed output as it comes.
         """
         placed = self.containers.get(name)
         if placed is None:
             return Outcome(-1, f"container {name} does not run", is_unsent=True)
+        # This caller gives up before the connection does, which could not tell why.
+        connection_s = max(limit_s, COMMAND_S) + TIMEOUT_S
         try:
             async with (timeouts.timeout if is_own else asyncio.timeout)(limit_s):
-                outcome = await self._testbed.execute(placed.node, name, command, max(limit_s, COMMAND_S))
+                outcome = await self._testbed.execute(placed.node, name, command, connection_s, received)
         except TimeoutError:
             return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True)
         if outcome.code < 0 and placed.node not in self.living:
@@ -83,14 +98,24 @@ class Commands:
             return replace(outcome, text=_BY_ID.sub(lambda found: found[1] + name, outcome.text))
         return Outcome(-1, outcome.text) if any(one.endswith(LOST) for one in outcome.streams) else outcome
 
-    async def succeed(self, name: str, command: tuple[str, ...], within_s: float = 0.0) -> str:
-        """Run a command until it exits with 0, for at most ``within_s``. Return its last error, or ""."""
-        deadline = timeouts.Deadline(within_s)
-        while (outcome := await self.execute(name, command, max(within_s, COMMAND_S), is_own=True)).code:
-            if deadline.is_over():
-                return f"exit code {outcome.code}: " * (outcome.code > 0) + " ".join(
-                    outcome.text[-400:].split()
-                )
+    async def succeed(
+        self,
+        name: str,
+        command: tuple[str, ...],
+        within_s: float = 0.0,
+        timeout_s: float | None = None,
+        key: str = "timeout",
+    ) -> str:
+        """Run a command until it exits with 0, for at most ``within_s``. Return its last error, or "".
+
+        ``timeout_s`` is the user's limit for one attempt, and ``key`` is where a scenario sets it.
+        """
+        deadline, limit_s = timeouts.Deadline(within_s), timeout_s or COMMAND_S
+        while (outcome := await self.execute(name, command, limit_s)).code:
+            if outcome.is_late and timeout_s is None:
+                return default_limit_reached(key)
+            if deadline.is_over() or (outcome.is_late and limit_s >= within_s):
+                return _error_of(outcome)
             await self._testbed.sleep_until(self._testbed.now() + timeouts.GAP_S)
         return ""
 
@@ -159,6 +184,27 @@ class Commands:
         begun = self._testbed.now()
         outcome = await self.execute(name, ("sh", "-c", text), limit_s)
         return outcome, self._testbed.now() - begun
+
+
+def default_limit_reached(key: str) -> str:
+    """Return the message for a command that has outlasted a limit which the user did not choose."""
+    return f"it had not ended after {COMMAND_S:g} s, {NO_RESULT}: give it more time, as in `{key}: 10m`"
+
+
+def _error_of(outcome: Outcome) -> str:
+    error = " ".join(outcome.text[-ERROR_MAX:].split())
+    if outcome.code > 0:
+        error = f"exit code {outcome.code}: {error}"
+    if len(outcome.text) > ERROR_MAX:
+        error += f"\n{end_of_output(outcome.text).rstrip()}"
+    return error
+
+
+def end_of_output(text: str) -> str:
+    """Return the part of a command's output that is kept: its end, where test runners print failures."""
+    if len(text) <= SAID_MAX:
+        return text
+    return f"({len(text) - SAID_MAX:,} earlier characters are left out)\n{text[-SAID_MAX:]}"
 
 
 def last_line(text: str) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from shoal import timeouts
 from shoal.node.errors import TimedOut
 from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.model import Scenario
@@ -38,8 +39,9 @@ async def set_up(
 async def run_setup(scenario: Scenario, docker: DockerClient) -> str:
     """Run the commands of `setup` in their order. Return the first error, or ""."""
     for one in scenario.setup:
+        timeout_s = one.within if one.within >= COMMAND_S else None
         for name in one.containers:
-            if problem := await docker.succeed(name, one.command, one.within):
+            if problem := await docker.succeed(name, one.command, one.within, timeout_s, "within"):
                 return f"the setup command {shlex.join(one.command)} fails in {name}: {problem}"
     return ""
 

@@ -42,14 +42,15 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     if not scenario.chaos:
         return with_single_targets(scenario, seed)
     steps: list[model.AnyStep] = []
+    until: dict[str, float] = {}
     for number, chaos in enumerate(scenario.chaos):
-        steps += _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps()
-    steps = [replace(step, id=f"chaos-{number}") for number, step in enumerate(steps)]
-    timeline = sorted([*scenario.timeline, *steps], key=lambda step: step.at)
-    ids = frozenset(step.id for step in steps)
-    return with_single_targets(
-        replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=ids), seed
-    )
+        for step in _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps():
+            identity = f"chaos-{len(steps)}"
+            steps.append(replace(step, id=identity))
+            until[identity] = chaos.until
+    timeline = tuple(sorted([*scenario.timeline, *steps], key=lambda step: step.at))
+    variant = replace(Variant.of(scenario), chaos=(), timeline=timeline, drawn=frozenset(until), until=until)
+    return with_single_targets(variant, seed)
 
 
 def is_random(scenario: Scenario) -> bool:

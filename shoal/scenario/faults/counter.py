@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
+from shoal.scenario.compose.replicas import spared
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultRecord, Share
 from shoal.scenario.results.fault_effects import FaultEffect, Unit
@@ -123,6 +124,10 @@ class FaultCounter:
             else _of_others(fault, subject)
             for fault in self._record.faults.values()
         ]
+        steps = [fault.step for fault in self._record.faults.values()]
+        for place, note in enumerate(spared(steps, self._user.containers)):
+            if note:
+                effects[place] = replace(effects[place], notes=(*effects[place].notes, note))
         return (*(replace(one, dropped_before=self._record.dropped) for one in effects[:1]), *effects[1:])
 
 

@@ -78,11 +78,11 @@ class Lifecycle:
         """Run the user's own fault, and schedule its `undo`. Return an error message, or ""."""
 
         async def undo() -> None:
-            if problem := await self._docker.succeed(step.container, step.undo, UNDO_S):
+            if problem := await self._docker.succeed(step.container, step.undo, UNDO_S, step.timeout):
                 self._not_returned(fault, f"its undo has failed: {problem}")
 
         fault = self._record.begin(number, step)
-        if problem := await self._docker.succeed(step.container, step.command):
+        if problem := await self._docker.succeed(step.container, step.command, timeout_s=step.timeout):
             fault.warnings.append(problem)
             self._record.close(fault, "refusal")
         elif step.undo:

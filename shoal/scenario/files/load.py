@@ -24,7 +24,8 @@ from shoal.node.chaos import durations
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import NotText, decode_text
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import Project, replica_names
+from shoal.scenario.compose.replicas import with_replicas
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain
 from shoal.scenario.files.yaml12 import (
@@ -68,6 +69,12 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
 
     With ``simulated``, reject what only a live cluster can play. ``read_model`` parses its Compose file.
     """
+    scenario, positions = read_file(path)
+    return resolved(scenario, positions, path, simulated=simulated, read_model=read_model)
+
+
+def read_file(path: Path) -> tuple[Scenario, Positions]:
+    """Read a scenario file, but none of the files that it names. Raises ScenarioError."""
     try:
         with path.open("rb") as file:
             content = file.read(FILE_BYTES_MAX + 1)
@@ -89,15 +96,29 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
             "(docs/compose-projects.md)"
         )
-    scenario = scenario_of(value, positions, str(path))
+    return scenario_of(value, positions, str(path)), positions
+
+
+def resolved(
+    scenario: Scenario,
+    positions: Positions,
+    path: Path,
+    *,
+    simulated: bool = False,
+    read_model: Callable[[Path], Any] | None = None,
+) -> Scenario:
+    """Check and resolve the folders and the project that a scenario file names. Raises ScenarioError."""
     for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):
         raise _error(str(path), _position(positions, key), reason)
     for key, reason in (*wrong_names(scenario), *unreadable_programs(scenario, path.parent)):
         raise _error(str(path), _position(positions, key), reason)
     if scenario.compose:
         compose = (path.parent / scenario.compose).absolute()
-        for key, reason in Project.of(read_model(compose), scenario).problems(scenario) if read_model else ():
-            raise _error(str(path), _position(positions, key), reason)
+        if read_model is not None:
+            project = Project.of(read_model(compose), scenario)
+            for key, reason in project.problems(scenario):
+                raise _error(str(path), _position(positions, key), reason)
+            scenario = with_replicas(scenario, replica_names(project))
         scenario = msgspec.structs.replace(scenario, compose=str(compose))
     return with_folders(scenario, path.parent)
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.results.workload_result import WorkloadResult
 
 RECENT_S = 15.0
@@ -108,6 +109,8 @@ class Parties:
         )
 
     def _excuse(self, finding: Finding, *, is_history: bool) -> str:
+        if NO_RESULT in finding.sentence:
+            return finding.sentence
         seen = f"this does not count: {finding.sentence}"
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
         for one in self.troubles if finding.kind not in ("crash", "invariant") else ():

@@ -58,6 +58,10 @@ class RecoveryMeter:
         ):
             self.measuring.append(self._tasks.start(self._measure(done), f"recovery {done.number}"))
 
+    def leave_out(self, number: int) -> None:
+        """Stop expecting a step."""
+        self._ahead.pop(number, None)
+
     def _may_ping(self) -> bool:
         is_near = any(at - PING_MARGIN_S < self._testbed.now() for at in self._ahead.values())
         return not is_near and not any(_counts_pings(fault.step) for fault in self._record.in_force())

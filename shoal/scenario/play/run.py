@@ -33,6 +33,7 @@ from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallWatch
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
+from shoal.scenario.play.background import BackgroundSteps
 from shoal.scenario.play.log import Emit, RunLog, ignore
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -64,6 +65,7 @@ class Run:
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker, self._services = DockerClient(testbed), ServiceHistory(self.log.say)
         self.tasks = TaskScope(self._crashed)
+        self.background = BackgroundSteps(self.tasks, self.do)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say)
         self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
         self.faults, self.lifecycle = self._executor.record, self._executor.lifecycle
@@ -213,6 +215,7 @@ class Run:
 
     async def finish(self) -> None:
         """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
+        await self.background.wait()
         try:
             await self._executor.heal(model.HealStep(at=Seconds()))
         except StepFailed as error:
@@ -262,7 +265,7 @@ class Run:
         )
         log.add(testbed.take_crashes())
         checked = sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict())
-        verdict = log.verdict(checked)
+        verdict = log.verdict(checked + self.background.unfinished())
         printed = [*evidence.output.lines, *log.outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
         findings = (with_printed(one, printed) for one in sorted(verdict.findings, key=lambda one: one.at))

@@ -7,12 +7,15 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.docker.set_up import run_setup, set_up
+from shoal.scenario.play.background import is_background
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import with_single_targets
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
 
 
@@ -59,17 +62,27 @@ async def _play(run: Run) -> bool:
 async def _steps(run: Run, scenario: model.Scenario) -> bool:
     """Return whether all steps were done."""
     begun = run.testbed.now()
-    for number, step in enumerate(scenario.timeline):
+    for number, step in enumerate(map(_with_timeout, scenario.timeline)):
         await run.testbed.sleep_until(begun + step.at)
         if isinstance(step, model.WaitStep) or roles_of(step):
             run.log.fail(
                 "step", describe(step), f"{describe(step)}: there is no watch here to look up a role"
             )
             return False
-        if (done := await run.do(number, step)).problem:
+        if is_background(step):
+            await run.background.start(number, step)
+        elif (done := await run.do(number, step)).problem:
             if isinstance(step, model.ExpectStep):  # a lab says in its own words what it expects
                 run.log.found[number] = Verdict((Finding("step", done.problem, done.ended),))
             return False
+    await run.background.wait()
     if scenario.lasts:
         await run.testbed.sleep_until(begun + scenario.lasts)
     return True
+
+
+def _with_timeout(step: model.AnyStep) -> model.AnyStep:
+    """Make the default limit of a command the lab's own: an answer under which it hangs is wrong."""
+    if isinstance(step, model.ExecStep) and step.timeout is None and not step.within:
+        return replace(step, timeout=Seconds(COMMAND_S))
+    return step

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient, error_message, is_done
-from shoal.scenario.docker.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.faults.counter import FaultCounter
 from shoal.scenario.faults.damage import damage
 from shoal.scenario.faults.lifecycle import Lifecycle
 from shoal.scenario.faults.record import Fault, FaultRecord
-from shoal.scenario.observers.expectations import RETRY_S, Expectations
+from shoal.scenario.observers.expectations import Expectations
 from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.play.exec_step import run_exec
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
@@ -23,9 +22,6 @@ from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.swarm_steps import SwarmStep
 from shoal.scenario.worlds.testbed import Outcome, Testbed, Unsupported, problem_of
 
-SAID_MAX = 4000
-"""How many characters of a command's output are kept."""
-QUOTED_MAX = 200
 RETURN_S = 0.001
 """`heal` cuts the time of a lost store member down to this."""
 
@@ -87,7 +83,10 @@ class StepExecutor:
             case model.WaitStep():
                 problem = await self._watches.wait(step)
             case model.ExecStep():
-                return await self._command(step)
+                problem, output = await run_exec(step, self._testbed, self._docker, self.record)
+                if problem:
+                    raise StepFailed(problem, output)
+                return output
             case SwarmStep():
                 problem = _mismatch(await self._swarm.do(step), step.fails)
             case _:
@@ -194,40 +193,10 @@ class StepExecutor:
                 return await docker.change_network(step.container, step.network, "disconnect")
         raise AssertionError(f"{type(step).__name__} is no request")
 
-    async def _command(self, step: model.ExecStep) -> str:
-        """Run the command of an `exec` step. With `within`, retry until it gives the expected result."""
-        deadline = self._testbed.now() + step.within
-        while True:
-            limit_s = max(RETRY_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S
-            outcome = await self._docker.execute(step.container, step.command, limit_s)
-            output = outcome.text[:SAID_MAX]
-            if outcome.code < 0 <= step.code:
-                problem = f"it has no exit code: {last_line(output)}"
-            elif outcome.code != step.code:
-                problem = f"exit code {outcome.code}, not {step.code}: {last_line(output)}"
-            elif step.prints not in outcome.text:
-                problem = f'it did not print "{step.prints}": {last_line(output)}'
-            elif step.prints_exactly is not None and _lines(outcome.text) != _lines(step.prints_exactly):
-                problem = f"it printed {_quoted(outcome.text)}, not {_quoted(step.prints_exactly)}"
-            else:
-                return output
-            if self._testbed.now() + RETRY_S > deadline:
-                raise StepFailed(problem, output)
-            await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
-
 
 def _undone_after(fault: Fault) -> tuple[bool, bool]:
     """Sort nodes first, then containers, and then the commands that run in them."""
     return not getattr(fault.step, "node", ""), isinstance(fault.step, model.CommandStep)
-
-
-def _lines(text: str) -> str:
-    return text.rstrip("\r\n")
-
-
-def _quoted(text: str) -> str:
-    text = _lines(text)
-    return json.dumps(text if len(text) <= QUOTED_MAX else f"{text[:QUOTED_MAX]}...", ensure_ascii=False)
 
 
 def _mismatch(outcome: Outcome, fails: str) -> str:

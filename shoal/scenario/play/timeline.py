@@ -16,19 +16,26 @@ from msgspec.structs import replace
 
 from shoal import timeouts
 from shoal.judge.verdict import Verdict
+from shoal.scenario.compose.replicas import spared
 from shoal.scenario.docker.client import is_restarting
 from shoal.scenario.docker.set_up import StartProject, run_setup, set_up
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.observers.recovery_meter import RecoveryMeter
+from shoal.scenario.play.background import is_background
+from shoal.scenario.play.delays import Delays, held_by, late_faults
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.run import Run, at_one_instant
+from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.result import SET_UP, Result
 from shoal.scenario.schema import model
+from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import are_at_once
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import Variant
 from shoal.scenario.worlds.testbed import Testbed
 
+SLOW_MACHINE = "the machine was busy"
 ELECTION_S = 10.0
 """How long a random fault waits for its role: the fault before it may have removed the leader."""
 
@@ -51,6 +58,15 @@ class Timeline:
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""
         self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
+        self._until = scenario.until if isinstance(scenario, Variant) else {}
+        self._delays = Delays()
+        self._why_late: dict[int, str] = {}
+        self._left_out: list[int] = []
+        """The steps of `chaos` whose turn came after its `until`."""
+        self._shift_s = 0.0
+        """How much later than their `at` the next steps are due."""
+        self._stood_s = 0.0
+        """For how long the timeline has stood still on purpose. `until` moves by this time."""
 
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
         """Play the scenario to its end, or to time ``until``."""
@@ -70,11 +86,33 @@ class Timeline:
             if self.on_interrupt is not None:
                 await run.tasks.close()
                 run.log.add(Verdict(undecided=("the run was interrupted",)))
-                self.on_interrupt(await run.result(is_cut=True))
+                self.on_interrupt(self._with_notes(await run.result(is_cut=True)))
             raise
         finally:
             await run.tasks.close()
-        return replace(await run.result(is_cut=not is_whole), recoveries=tuple(self._meter.recoveries))
+        result = self._with_notes(await run.result(is_cut=not is_whole))
+        return replace(result, recoveries=tuple(self._meter.recoveries))
+
+    def _with_notes(self, result: Result) -> Result:
+        """Add which steps came late, were left out, or spared replicas."""
+        timeline, steps = self._scenario.timeline, list(result.steps)
+        for place, done in enumerate(steps):
+            if reason := self._why_late.get(done.number):
+                late_s = round(done.began - timeline[done.number].at, 6)
+                steps[place] = replace(done, late_s=late_s, why_late=reason)
+        notes = list(late_faults(timeline, steps))
+        if self._left_out:
+            notes.append(self._why_left_out())
+        played = [timeline[done.number] for done in steps]
+        for step, note in zip(played, spared(played, self._run.docker.containers), strict=True):
+            if note and not model.is_fault(step):  # a fault has this note in its own line
+                notes.append(f"{describe(step)}: {note}")
+        return replace(result, steps=tuple(steps), notes=(*result.notes, *notes))
+
+    def _why_left_out(self) -> str:
+        text = f"chaos left out {counted(len(self._left_out), 'fault')} that came too late for its `until`"
+        reason = self._why_late.get(self._left_out[0])
+        return f"{text}, because {reason}" if reason else text
 
     async def _play_until(self, until: float) -> bool:
         """Return whether the timeline was played to its end."""
@@ -95,7 +133,10 @@ class Timeline:
         run = self._run
         run.log.say("the scenario begins")
         await run.begin()
-        await self._testbed.sleep_until(self._scenario.lasts + await self._steps())
+        await self._steps()
+        if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
+            run.log.add(Verdict(undecided=(f"no random fault happened: {self._why_left_out()}",)))
+        await self._testbed.sleep_until(self._scenario.lasts + self._shift_s)
         for fault in run.faults.in_force():
             if model.duration_of(fault.step):
                 await run.faults.wait(fault)
@@ -103,49 +144,85 @@ class Timeline:
         await run.finish()
         await _all_done(self._meter.measuring)
 
-    async def _steps(self) -> float:
-        """Execute every step at its time. Return the seconds for which waits have held the timeline up.
-
-        Steps with `within` run concurrently with the later ones.
-        """
-        run, scenario = self._run, self._scenario
+    async def _steps(self) -> None:
+        """Execute every step at its time, or as soon as the one before it is done."""
+        run, timeline = self._run, self._scenario.timeline
         running: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
         together: dict[int, model.AnyStep] = {}
-        shift_s, drawn = 0.0, scenario.drawn or () if isinstance(scenario, Variant) else ()
-        for number, written in enumerate(scenario.timeline):
-            due = written.at + self._late(written)
-            await self._testbed.sleep_until(due + shift_s)
-            shift_s += await self._until_back(written)
-            step: model.AnyStep | None = written
-            if isinstance(written, model.WaitStep):
-                step = None
-                await self._do(number, written)
-            elif roles_of(written):
-                step = await run.aim(number, written, ELECTION_S if written.id in drawn else 0.0)
-            if step is not written:
-                shift_s = self._testbed.now() - due  # slow steps before it count, too
-            if step is None:
-                self._meter.step_over(run.log.steps[number][1])
-            else:
-                together[number] = step
-            if not together or any(
-                are_at_once(written, one) for one in scenario.timeline[number + 1 : number + 2]
-            ):
+        for number, written in enumerate(timeline):
+            if (aimed := await self._prepare(number, written)) is not None:
+                together[number] = aimed
+            has_partner = number + 1 < len(timeline) and are_at_once(written, timeline[number + 1])
+            if not together or has_partner:
                 continue
-            step = [*together.values()][-1]
-            if not isinstance(step, model.ExpectStep):
+            if not isinstance(written, model.ExpectStep):
                 await _all_done(expected_now)  # this step would change what they see
                 expected_now.clear()
-            if _runs_beside(step):
+                self._blame(written, "an `expect` before it had not ended")
+            steps, together = self._in_time(together), {}
+            step = steps.get(number)
+            if step is not None and _runs_beside(step):
                 running.append(run.tasks.start(self._do(number, step), f"step {number}"))
-                expected_now += running[-1:] if isinstance(step, model.ExpectStep) and not step.within else ()
-            else:
-                for done in await at_one_instant(run, together):
+                if isinstance(step, model.ExpectStep) and not step.within:
+                    expected_now.append(running[-1])
+                if is_background(step):
+                    await asyncio.sleep(0)  # it begins before the next step
+            elif steps:
+                for done in await at_one_instant(run, steps):
                     self._meter.step_over(done)
-            together = {}
         await _all_done(running)
-        return shift_s
+
+    async def _prepare(self, number: int, written: model.AnyStep) -> model.AnyStep | None:
+        """Wait until a step can begin. Return it with names for its roles; None if nothing is left to do."""
+        run, now = self._run, self._testbed.now
+        due = written.at + self._late(written)
+        cause = held_by(self._scenario.timeline[number - 1]) if number else SLOW_MACHINE
+        self._delays.update(max(now() - written.at, self._shift_s), cause)
+        await self._testbed.sleep_until(due + self._shift_s)
+        self._blame(written, SLOW_MACHINE)
+        if self._left_s(written) <= 0:
+            return written  # it will be left out, so it waits for nothing
+        began = now()
+        self._shift_s += await self._until_back(written)
+        self._blame(written, "a container or host was not yet back from an earlier fault")
+        step: model.AnyStep | None = written
+        if isinstance(written, model.WaitStep):
+            step = None
+            await self._do(number, written)
+        elif roles := roles_of(written):
+            step = await run.aim(number, written, ELECTION_S if written.id in self._until else 0.0)
+            self._blame(written, f"the timeline waited to learn who has {', '.join(roles)}")
+        if written.id not in self._until:  # chaos does not move its own end
+            self._stood_s += now() - began
+        if step is not written:
+            self._shift_s = now() - due  # slow steps before it count, too
+        if step is None:
+            self._meter.step_over(run.log.steps[number][1])
+        return step
+
+    def _blame(self, step: model.AnyStep, cause: str) -> None:
+        self._delays.update(self._testbed.now() - step.at, cause)
+
+    def _left_s(self, step: model.AnyStep) -> float:
+        """Return the time that is left until the `until` of a drawn step; infinity for other steps."""
+        return self._until.get(step.id, math.inf) + self._stood_s - self._testbed.now()
+
+    def _in_time(self, steps: dict[int, model.AnyStep]) -> dict[int, model.AnyStep]:
+        """Return the steps that may begin now. A late fault of `chaos` is cut to end at its `until`."""
+        kept, reason = {}, self._delays.reason()
+        for number, step in steps.items():
+            if reason:
+                self._why_late[number] = reason
+            left_s = round(self._left_s(step), 3)
+            if left_s <= 0:
+                self._left_out.append(number)
+                self._meter.leave_out(number)
+            elif reason and left_s < model.duration_of(step):
+                kept[number] = replace(step, lasts=Seconds(left_s))
+            else:
+                kept[number] = step
+        return kept
 
     async def _until_back(self, step: model.AnyStep) -> float:
         """Wait for the containers of a step that should be back by its time. Return the seconds waited.
@@ -178,7 +255,7 @@ class Timeline:
 def _runs_beside(step: model.AnyStep) -> bool:
     """Return whether a step runs in the background, so that later steps do not wait for it."""
     if isinstance(step, model.ExecStep):
-        return step.within > 0
+        return step.background or step.within > 0
     return isinstance(step, model.ExpectStep) or (
         isinstance(step, model.RestartStep) and bool(step.container)
     )

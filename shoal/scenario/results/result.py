@@ -34,6 +34,9 @@ class StepResult(msgspec.Struct, frozen=True, kw_only=True):
     """The node or container that it kills, pauses, starts or restarts."""
     is_skipped: bool = False
     """Whether it was not done: its role had no holder, or it is optional and was refused."""
+    late_s: float = 0.0
+    """How long after its `at` it began; 0 if it was on time."""
+    why_late: str = ""
 
 
 class Sample(msgspec.Struct, frozen=True, kw_only=True):
@@ -154,6 +157,12 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The history of each container of a Compose project."""
     faults: tuple[FaultEffect, ...] = ()
     """What each fault has affected."""
+    notes: tuple[str, ...] = ()
+    """Where the steps differed from what the file says, such as faults that came late."""
+    engine_reason: str = ""
+    """Which engine has played a run on virtual time, and why."""
+    stubs: tuple[str, ...] = ()
+    """The images that the simulator has replaced by its own programs."""
     errors: tuple[str, ...] = ()
     """Messages about the first programs under test that exited with an error, and have not run since."""
     recoveries: tuple[Recovered, ...] = ()

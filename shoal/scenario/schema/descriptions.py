@@ -73,7 +73,8 @@ def describe(step: Step) -> str:
             return f"docker network disconnect {step.network} {step.container}"
         case model.ExecStep():
             within = f" within {span(step.within)}" if step.within else ""
-            return f"docker exec {step.container} {' '.join(step.command)}{within}"
+            background = " in the background" if step.background else ""
+            return f"docker exec {step.container} {' '.join(step.command)}{within}{background}"
     raise AssertionError(f"{type(step).__name__} has no description")
 
 

@@ -132,6 +132,8 @@ class CommandStep(Step, tag="command", frozen=True, kw_only=True):
     """The command that ends the fault. It is tried for 30 s, until it exits with 0."""
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """`undo` runs after this time."""
+    timeout: Seconds | None = None
+    """A command that takes longer has failed. Without this, the run is undecided after 60 s."""
     optional: bool = False
     """If `command` fails, it is reported as not done, and the run does not fail. `chaos` sets this."""
 
@@ -145,6 +147,18 @@ class HealStep(Step, tag="heal", frozen=True, kw_only=True):
     def ends(self, step: Step) -> bool:
         """Return whether it ends the fault of an earlier step."""
         return duration_of(step) > 0 and (not self.ids or step.id in self.ids)
+
+
+def is_fault(step: Step) -> bool:
+    """Return whether a step begins a fault. Kills, pauses and restarts are faults, too."""
+    return isinstance(
+        step, FaultStep | KillStep | PauseStep | RestartStep | DiskStep | DamageStep | CommandStep
+    )
+
+
+def is_disruptive(step: Step) -> bool:
+    """Return whether a step is a fault, or a docker command that takes a container away."""
+    return is_fault(step) or isinstance(step, StopStep | RemoveStep | DisconnectStep)
 
 
 def duration_of(step: Step) -> float:
@@ -240,6 +254,10 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)
     """The command is retried until it gives the expected result, for at most this duration."""
+    timeout: Seconds | None = None
+    """A command that takes longer has failed. Without this and `within`, the run is undecided after 60 s."""
+    background: bool = False
+    """Later steps keep their times, and do not wait for the command. The end of the run does."""
 
 
 class WaitStep(Step, tag="wait", frozen=True, kw_only=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from msgspec import field
 from msgspec.structs import asdict
 
 from shoal.scenario.schema.model import Scenario
@@ -12,6 +13,8 @@ class Variant(Scenario, frozen=True, kw_only=True):
 
     drawn: frozenset[str] | None = None
     """The ids of the steps that `chaos` has added; None if the file has no `chaos`."""
+    until: dict[str, float] = field(default_factory=dict)
+    """For each of these ids, the `until` of its entry of `chaos`."""
     is_fork: bool = False
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""

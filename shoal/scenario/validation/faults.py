@@ -28,6 +28,9 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield key, f"write either flip, with 1 to {FLIPS_MAX:,} bits, or truncate, with a number of bytes"
         if not step.file.startswith("/") or "/../" in step.file:
             yield (*key, "file"), "write an absolute path in a data folder, as in /data/log"
+    timeout = step.timeout if isinstance(step, model.ExecStep | model.CommandStep) else None
+    if timeout is not None and not 0 < timeout <= model.DURATION_S_MAX:
+        yield (*key, "timeout"), "the timeout of a command is more than 0s, and at most 24h"
     if isinstance(step, model.CommandStep):
         if not step.command:
             yield (*key, "command"), "a command has at least the name of a program"

@@ -165,9 +165,17 @@ class Testbed(Hosts, Protocol):
         """Send a request to the Engine API of a node. The outcome has the response's status and body."""
 
     async def execute(
-        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = ...
+        self,
+        node: str,
+        container: str,
+        command: tuple[str, ...],
+        timeout_s: float = ...,
+        received: bytearray | None = None,
     ) -> Outcome:
-        """Run a command as `docker exec` does, and return its exit code and output."""
+        """Run a command as `docker exec` does, and return its exit code and output.
+
+        ``received`` gets the multiplexed output as it comes, for a caller that may stop waiting.
+        """
 
     async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
         """Start a command as `docker exec -i` does. Raises EngineError."""

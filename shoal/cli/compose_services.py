@@ -1,0 +1,44 @@
+"""Lets `shoal chaos` name the containers of `docker compose up` by their service."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from shoal.cluster.engine_client import containers_of, name_of, task_names
+from shoal.cluster.record import ClusterError, NodeEntry
+from shoal.scenario.compose.replicas import ALL, sparing, with_lists
+from shoal.scenario.schema.step import FaultStep
+
+LABEL = "com.docker.compose."
+
+
+def with_service_containers(step: FaultStep, entries: Sequence[NodeEntry]) -> tuple[FaultStep, list[str]]:
+    """Return the step with containers in place of services, and a warning if it spares replicas.
+
+    `web` means all replicas, as `web-*` does, unless a container or a swarm service has that name.
+    Raises ClusterError if several projects have the service.
+    """
+    named = (*step.containers, *step.to)
+    if not named:
+        return step, []
+    taken: set[str] = set()
+    projects: dict[str, dict[str, list[str]]] = {}
+    for entry in entries:
+        for container in sorted(containers_of(entry, ended=True) or (), key=name_of):
+            taken.update((name_of(container), *task_names(container)))
+            labels = container["Labels"] or {}
+            if labels.get(f"{LABEL}oneoff") == "False" and f"{LABEL}service" in labels:
+                replicas = projects.setdefault(labels.get(f"{LABEL}project", ""), {})
+                replicas.setdefault(labels[f"{LABEL}service"] + ALL, []).append(name_of(container))
+    meant = {}
+    for name in named:
+        pattern = name.removesuffix(ALL) + ALL
+        owners = [project for project, replicas in projects.items() if pattern in replicas]
+        if name in taken or not owners:
+            continue
+        if owners[1:]:
+            raise ClusterError(f'the projects {", ".join(owners)} each have "{name}": name its containers')
+        meant[name] = projects[owners[0]][pattern]
+    step = with_lists(step, meant)
+    notes = [sparing((*step.containers, *step.to), replicas) for replicas in projects.values()]
+    return step, [f"{note[0].upper()}{note[1:]}." for note in notes if note]

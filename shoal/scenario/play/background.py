@@ -1,0 +1,45 @@
+"""Runs the steps with `background: true` beside the later steps."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from shoal.judge.verdict import Verdict
+from shoal.node.tasks import TaskScope
+from shoal.scenario.schema import model
+from shoal.scenario.schema.descriptions import describe
+
+
+def is_background(step: model.AnyStep) -> bool:
+    """Return whether a step has `background: true`."""
+    return isinstance(step, model.ExecStep) and step.background
+
+
+class BackgroundSteps:
+    """The background steps of one run. ``do`` executes a step, and records its result."""
+
+    def __init__(self, tasks: TaskScope, do: Callable[[int, model.AnyStep], Awaitable[object]]) -> None:
+        self._tasks, self._do = tasks, do
+        self._running: dict[asyncio.Task[None], model.AnyStep] = {}
+
+    async def start(self, number: int, step: model.AnyStep) -> None:
+        """Begin a step, and do not wait for its end."""
+
+        async def do() -> None:
+            await self._do(number, step)
+
+        task = self._tasks.start(do(), f"step {number}")
+        self._running[task] = step
+        task.add_done_callback(self._running.pop)
+        await asyncio.sleep(0)  # it begins before the next step
+
+    async def wait(self) -> None:
+        """Wait until all have ended."""
+        if self._running:
+            await asyncio.wait(list(self._running))
+
+    def unfinished(self) -> Verdict:
+        """Return undecided while one of them runs."""
+        running = [describe(step) for task, step in self._running.items() if not task.done()]
+        return Verdict(undecided=tuple(f'"{what}" has not ended: call finish()' for what in running))
