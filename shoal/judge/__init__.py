@@ -1,5 +1,6 @@
 """Checks a user's program for correctness, from its clients' history or from its output.
 
+    by_model/           one judge for each model of a workload, which all front ends call
     history.py          records the clients' requests and responses, with their times
     lines.py            parses a history from lines that clients print in containers
     jepsen.py           reads and writes histories in Jepsen's JSON form

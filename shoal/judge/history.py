@@ -13,13 +13,14 @@ from __future__ import annotations
 import enum
 import itertools
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, TypeAlias
 
 OPERATIONS_MAX = 1_000_000
 """The default limit on the operations in one history."""
+Phase: TypeAlias = Literal["first", "run", "final", "marker"]
 
 
 class Outcome(enum.Enum):
@@ -48,6 +49,8 @@ class Operation:
     outcome: Outcome = Outcome.UNKNOWN
     server: str = ""
     """The server that got the request; "" if it does not matter."""
+    phase: Phase = field(default="run", repr=False)
+    """A workload reads first, runs, and does final reads. If they differ, it writes and reads markers."""
 
     def returned(self, value: object) -> bool:
         """Return whether the result may have been ``value``. Always true if the outcome is unknown."""
@@ -61,6 +64,15 @@ class Operation:
 def answered(operations: Iterable[Operation], function: str) -> list[Operation]:
     """Return the successful operations with this function name."""
     return [one for one in operations if one.function == function and one.outcome is Outcome.OK]
+
+
+def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...]:
+    """Return a reason for "undecided" if one of these functions has no successful operation.
+
+    An empty history gives no reason: such a run is only a script, which has its own checks.
+    """
+    missing = [name for name in functions if operations and not answered(operations, name)]
+    return tuple(f'no "{name}" has succeeded, so there is nothing to judge' for name in missing[:1])
 
 
 class HistoryFull(Exception):

@@ -6,8 +6,9 @@
 An operation ends with "ok", "fail" or "info", which means unknown. Times are nanoseconds. The order of the
 events decides what is concurrent. With several keys, a value is [key, value].
 
-Shoal adds two fields, which other tools ignore. "client_name" outlives a process number, which changes after
+Shoal adds some fields, which other tools ignore. "client_name" outlives a process number, which changes after
 each "info". "refused" marks a "fail" that is the system's answer, such as that of a compare-and-set.
+"shoal" in the first event is a note about the run. With it, "phase" and "node" are those of an Operation.
 """
 
 from __future__ import annotations
@@ -18,10 +19,10 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeGuard
+from typing import Any, TypeGuard, get_args
 
 from shoal.judge import edn
-from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome
+from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome, Phase
 from shoal.judge.transactions import fits
 
 OUTCOMES = {"ok": Outcome.OK, "fail": Outcome.FAILED, "info": Outcome.UNKNOWN}
@@ -63,6 +64,7 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
     """
     events = [(place, event) for place, event in _events(text, name) if event.get("process") != "nemesis"]
     has_keys = _has_keys([event for _, event in events])
+    has_note = note_of(text, name) is not None
     operations: list[Operation] = []
     running: dict[str, int] = {}
     written: set[Any] = set()
@@ -77,6 +79,8 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
             if event["type"] == "invoke":
                 running[client] = len(operations)  # what it had begun before stays unknown
                 operations.append(_begun(event, functions, has_keys, now))
+                if has_note:
+                    operations[-1] = _with_origin(operations[-1], event)
                 _check_once(operations[-1], written)
             elif client not in running:
                 raise ValueError(f"{client} ends an operation that it has not begun")
@@ -86,6 +90,18 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
         except (ValueError, RecursionError, OverflowError) as error:
             raise BadHistory(f"{name}:{_line(text, place)}: {error}") from None
     return [each for one in operations for each in (_dequeues(one) if one.function == "drain" else (one,))]
+
+
+def note_of(text: str, name: str) -> Any:
+    """Return the note that ``lines`` has put into a history, or None. Raises BadHistory."""
+    first = next(_events(text, name), None)
+    return None if first is None else first[1].get("shoal")
+
+
+def _with_origin(operation: Operation, event: Mapping[str, Any]) -> Operation:
+    if (phase := event.get("phase", "run")) not in get_args(Phase):
+        raise ValueError(f'"phase" is one of {", ".join(get_args(Phase))}')
+    return replace(operation, phase=phase, server=encodable(str(event.get("node", ""))))
 
 
 def _dequeues(drain: Operation) -> list[Operation]:
@@ -236,7 +252,7 @@ def _check_once(operation: Operation, written: set[Any]) -> None:
             written.add((key, value))
 
 
-def lines(operations: Iterable[Operation]) -> Iterator[str]:
+def lines(operations: Iterable[Operation], note: Any = None) -> Iterator[str]:
     """Yield the lines of a history. After an unknown outcome, a client gets a new number, as in Jepsen."""
     # Operations that touch in time are concurrent, so at one time all begins come before all ends.
     events: list[tuple[float, bool, dict[str, Any]]] = []
@@ -255,6 +271,8 @@ def lines(operations: Iterable[Operation]) -> Iterator[str]:
     events.sort(key=lambda timed: timed[:2])
     yield "["
     for index, (_, _, event) in enumerate(events):
+        if index == 0 and note is not None:
+            event["shoal"] = note
         comma = "," if index + 1 < len(events) else ""
         yield json.dumps({"index": index, **event}, separators=(",", ":")) + comma
     yield "]"
@@ -272,6 +290,10 @@ def _event(operation: Operation, at: float, *, is_end: bool) -> dict[str, Any]:
         "value": value if operation.key == "" else (operation.key, value),
         "client_name": operation.client,
     }
+    if operation.phase != "run":
+        event["phase"] = operation.phase
+    if operation.server:
+        event["node"] = operation.server
     if is_answer and operation.function in _CONDITIONAL and operation.result is False:
         event |= {"type": "fail", "refused": True}
     return event

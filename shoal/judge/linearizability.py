@@ -70,7 +70,7 @@ def linearizable(
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
-        by_key.setdefault(operation.key, []).append(_with_fixed_values(operation))
+        by_key.setdefault(operation.key, []).append(with_fixed_values(operation))
     answered = {one.function for found in by_key.values() for one in found if one.outcome is Outcome.OK}
     undecided = list(operations.gaps if isinstance(operations, History) else ())
     blind = next((functions for kind, functions in BLIND.items() if _steps_like(model, kind)), ())
@@ -193,7 +193,7 @@ def _given_up(key: Hashable, count: int, limit: TooManySteps, steps_max: int) ->
     return f"{subject}, and the search stopped after {steps_max:,} steps: {advice}, or a larger steps_max"
 
 
-def _with_fixed_values(operation: Operation) -> Operation:
+def with_fixed_values(operation: Operation) -> Operation:
     """Return the operation with a hashable argument and result: lists become tuples, and so on."""
     if not isinstance(operation.argument, _CONTAINERS) and not isinstance(operation.result, _CONTAINERS):
         return operation

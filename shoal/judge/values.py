@@ -19,3 +19,8 @@ def short(value: object) -> str:
 def moment(seconds: float) -> str:
     """Format a time in the run, such as "1.25 s"."""
     return f"{seconds:.2f} s"
+
+
+def counted(number: int, unit: str) -> str:
+    """Format a number with its unit: "1 packet", "1,200 packets"."""
+    return f"{number:,} {unit}{'' if number == 1 else 's'}"

@@ -38,7 +38,7 @@ MaelstromKind = Literal[
     "broken rule",
 ]  # fmt: skip
 """Every kind of finding in a Maelstrom run."""
-ScenarioKind = Literal["invariant", "step", "traffic", "recovery", "crash", "judge"]
+ScenarioKind = Literal["replicas differ", "invariant", "step", "traffic", "recovery", "crash", "judge"]
 """The parts of a scenario or script that can fail."""
 Word = Literal["passed", "failed", "undecided"]
 EXIT_CODES: dict[Word, int] = {"passed": 0, "failed": 1, "undecided": 3}

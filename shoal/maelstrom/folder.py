@@ -3,45 +3,37 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from shoal.judge import jepsen
-from shoal.judge.history import Operation, answered
+from shoal.judge.by_model.databases import implied_level
+from shoal.judge.by_model.terms import Terms
+from shoal.judge.history import Operation
+from shoal.maelstrom.result import Result
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.transcript import Played
-from shoal.maelstrom.workloads.transactions import BETWEEN
+from shoal.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.maelstrom.workloads.workload import LAST_READ, Workload, with_phases
 from shoal.report.folder import write_history, write_lines, write_logs, write_verdict
 from shoal.report.summary import moment
+from shoal.scenario.models.foreign import NAMES, RunNote, exported
 from shoal.scenario.results.workload_result import OperationResult
 
-MODELS = {
-    "lin-kv": "cas-register",
-    "txn-list-append": "list-append",
-    "txn-rw-register": "rw-register",
-    "broadcast": "set",
-    "g-set": "set",
-    "g-counter": "counter",
-    "pn-counter": "counter",
-}
-"""The workloads that have a model in `shoal judge`."""
-LAST_READ = "last read"
 READS = ("read", LAST_READ, "poll", "assign", "echo")
 
 
 def keep(folder: Path, settings: Settings, played: Played, text: Iterable[str], again: str) -> None:
     """Write all files but the page into an empty folder. ``text`` is the summary. Raises OSError."""
-    result, model = played.result, MODELS.get(settings.workload, "")
-    level = next(iter(settings.options.consistency_models), "") if settings.workload.startswith("txn") else ""
+    result, kind = played.result, WORKLOADS.get(settings.workload, Workload)
+    model, terms = kind.model if kind.model in NAMES else "", kind.terms(settings.options)
     workload: dict[str, Any] = {
         "name": settings.workload,
         "model": model,
         "began": 0.0,
         "ended": settings.time_limit_s,
         "history": model and f"jepsen-1-{model}.json",
-        "isolation": BETWEEN[level][0] if level in BETWEEN else level,
+        "isolation": implied_level(terms.isolation[0]) if settings.workload.startswith("txn") else "",
         "undecided": [
             *(
                 f"the run has failed for more than this history shows: {one.sentence}"
@@ -54,8 +46,8 @@ def keep(folder: Path, settings: Settings, played: Played, text: Iterable[str], 
     write_lines(folder / "events.log", (moment(one.at_s, one.text) for one in result.faults))
     write_history(folder, ((settings.workload, _kept(one)) for one in result.operations))
     if model:
-        wrong = [operation for one in result.mistakes for operation in one.operations]
-        write_lines(folder / workload["history"], jepsen.lines(_for_jepsen(result.operations, model, wrong)))
+        note = RunNote(terms=terms, undecided=tuple(workload["undecided"]))
+        write_lines(folder / workload["history"], exported(_for_jepsen(result, terms), model, note))
     logs: dict[str, list[str]] = {name: [] for name in settings.options.nodes}
     for line in played.transcript.lines():
         logs[line.source].append(moment(line.at, line.text))
@@ -86,12 +78,13 @@ def _kept(one: Operation) -> OperationResult:
     )
 
 
-def _for_jepsen(operations: Sequence[Operation], model: str, wrong: Sequence[Operation]) -> list[Operation]:
-    """Return what the model can judge. Sets and counters may be stale before the final reads."""
-    if model not in ("set", "counter"):
-        return list(operations)
-    last = answered(operations, LAST_READ)
-    if model == "counter":  # nodes need not agree on the additions that got no answer
-        last = ([one for one in last if one in wrong] or last)[:1]
-    adds = [one for one in operations if one.function == "add"]
-    return [*adds, *(replace(one, function="read") for one in last)]
+def _for_jepsen(result: Result, terms: Terms) -> list[Operation]:
+    """Return the history without the reads that may be stale: they are large, and other tools fail them."""
+    wrong = [operation for mistake in result.mistakes for operation in mistake.operations]
+    return [
+        operation
+        for operation in with_phases(result.operations)
+        if not terms.is_eventual
+        or (operation.function, operation.phase) != ("read", "run")
+        or operation in wrong
+    ]

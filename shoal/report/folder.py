@@ -9,13 +9,12 @@ from urllib.parse import quote
 
 import msgspec
 
-from shoal.judge import Operation, jepsen
 from shoal.node.model.visible import visible
 from shoal.report.summary import failure, moment, summary
-from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.result import Result
-from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
+from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.workload.kept import in_jepsens_form
 from shoal.scenario.worlds.transcript import Printed
 
 PAGE = "report.html"
@@ -36,7 +35,7 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
     for number, workload in enumerate(result.workloads, 1):
         if workload.basis is not None and not workload.basis.has_leftovers:
             file = folder / f"jepsen-{number}-{workload.model}.json"
-            write_lines(file, jepsen.lines(_for_jepsen(workload)))
+            write_lines(file, in_jepsens_form(workload, workload.basis))
     logs: dict[str, list[str]] = {program.container: [] for program in printed.programs}
     for line in printed.lines:
         logs.setdefault(line.who, []).append(moment(line.at, line.what))
@@ -63,18 +62,6 @@ def write_logs(folder: Path, logs: Mapping[str, Iterable[str]]) -> None:
     (folder / "logs").mkdir(exist_ok=True)
     for name, lines in logs.items():
         write_lines(folder / "logs" / f"{quote(name, safe='')}.log", lines)
-
-
-def _for_jepsen(workload: WorkloadResult) -> list[Operation]:
-    """Return the operations with whole reads. Earlier final reads may be stale, so only the last count."""
-    model = MODELS[workload.model]
-    last = {(one.container, one.key): one for one in workload.operations if one.phase == "final"}
-    kept = (
-        one if one.values is None else msgspec.structs.replace(one, result=one.values)
-        for one in workload.operations
-        if one.phase != "final" or model.read_takes or last[one.container, one.key] is one
-    )
-    return model.in_jepsens_form([one.judged() for one in kept])
 
 
 def write_lines(file: Path, lines: Iterable[str]) -> None:

@@ -18,7 +18,12 @@ from shoal.scenario.results.workload_result import KINDS, OperationResult, Workl
 from shoal.scenario.schema import model
 
 Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong"]
-PHASES = {"first": " (the first read)", "run": "", "final": " (a final read)"}
+PHASES = {
+    "first": " (the first read)",
+    "run": "",
+    "final": " (a final read)",
+    "marker": " (to compare replicas)",
+}
 VALUE_LENGTH_MAX = 100
 
 

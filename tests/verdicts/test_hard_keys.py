@@ -1,11 +1,10 @@
 """A key that is quickly found wrong hides no earlier finding on a key that needs a long search."""
 
 import json
-import random
 
 from shoal.judge import Operation, Outcome
+from shoal.judge.by_model.table import judge
 from shoal.scenario.files.load import parse
-from shoal.scenario.models.table import MODELS
 from shoal.scenario.observers.parties import Parties, Trouble
 from shoal.simulator.play import play
 
@@ -44,5 +43,5 @@ def test_a_workload_fails_at_its_earliest_finding():
         return [*found, Operation("b", "read", key, None, None, at + 2, at + 3, Outcome.OK)]
 
     history = [*stale_read("hard", OVERLAPPING, 0), *stale_read("easy", 1, 10)]
-    verdict = MODELS["register"](random.Random(0)).judge(history).verdict
+    verdict = judge("register", history).verdict
     assert ([finding.at for finding in verdict.findings], verdict.undecided) == ([3, 13], ())

@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
-from shoal.judge.history import Operation, answered
-from shoal.judge.subset_sums import SubsetSums
-from shoal.judge.values import moment
-from shoal.judge.verdict import Finding
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, indefinite, unjudged
+from shoal.maelstrom.workloads.workload import LAST_READ, Request, Workload, field_of
 
 DELTA_MAX = 5
 
@@ -19,6 +14,7 @@ class GrowingCounter(Workload):
     """The g-counter workload: clients add non-negative numbers, and read the sum."""
 
     has_last_requests = True
+    model = "counter"
 
     delta_min = 0
 
@@ -33,34 +29,11 @@ class GrowingCounter(Workload):
         return Request("add", {"type": "add", "delta": delta}, argument=delta)
 
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
-        if request.function == "last read":
+        if request.function == LAST_READ:
             self._has_read.add(client)
 
     def last_request(self, client: str) -> Request | None:
-        return None if client in self._has_read else _read("last read")
-
-    def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """Check that each final read equals the acknowledged adds plus a subset of the indefinite ones."""
-        sure = sum(one.argument for one in answered(operations, "add"))
-        unsure = [one.argument for one in indefinite(operations, "add")]
-        sums = SubsetSums(unsure)
-        least, most = sure + sums.least, sure + sums.most
-        reads = answered(operations, "last read")
-        wrong = [one for one in reads if not sums.has(one.result - sure)]
-        expected = f"{sure}" if least == most else f"{least} to {most}"
-        figures = {"right sum": expected}
-        if not wrong:
-            return Judgement((), unjudged(operations, "add", "last read"), figures)
-        first = wrong[0]
-        because = f", as {len(unsure)} additions were not answered" if unsure else ""
-        difference = first.result - (most if first.result > most else least)
-        kind = f"{difference} too many" if difference > 0 else f"{-difference} too few"
-        shown = ", ".join(f"{one.server} {one.result}" for one in reads)
-        text = (
-            f"{first.server} shows {first.result} at {moment(first.end)}, but the sum of all additions is "
-            f"{expected}{because}: that is {kind} (last reads: {shown})"
-        )
-        return Judgement((Finding("wrong sum", text, first.end, (first,)),), figures=figures)
+        return None if client in self._has_read else _read(LAST_READ)
 
 
 class Counter(GrowingCounter):

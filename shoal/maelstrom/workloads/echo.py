@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.judge.history import Operation, answered
+from shoal.judge.history import Operation, answered, unjudged
 from shoal.judge.values import key_of, moment, short
 from shoal.judge.verdict import Finding
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, unjudged
+from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of
 
 
 class Echo(Workload):

@@ -8,11 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.judge.history import Operation
-from shoal.judge.logs import judge_logs
 from shoal.judge.values import short
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, unjudged
+from shoal.maelstrom.workloads.workload import Request, Workload, field_of
 
 KEY_COUNT = 4
 """How many logs are in use at a time: the default of --key-count."""
@@ -27,6 +25,7 @@ class Kafka(Workload):
     """The kafka workload: generates sends, polls and offset commits, which judge/logs.py checks."""
 
     has_last_requests = True
+    model = "kafka"
 
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
@@ -71,11 +70,6 @@ class Kafka(Workload):
             self._positions[client] = dict.fromkeys(self._written, 0)
             return _poll(self._positions[client])
         return _poll(self._positions[client]) if self._last_polls[client] else None
-
-    def judge(self, operations: Sequence[Operation]) -> Judgement:
-        verdict, count = judge_logs(operations)
-        undecided = () if verdict.findings else unjudged(operations, "send", "poll") or verdict.undecided
-        return Judgement(verdict.findings, undecided, {"messages in the logs": f"{count:,}"})
 
     def _send(self) -> Request:
         key = self.rng.choice(self._keys)

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge.history import Operation, Outcome, answered
-from shoal.judge.values import key_of, moment, short
-from shoal.judge.verdict import Finding
+from shoal.judge.by_model.eventual import element_keys
+from shoal.judge.history import Operation, answered
 from shoal.maelstrom.messages import Body
 from shoal.maelstrom.workloads.topologies import TOPOLOGIES
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, listed, unjudged
+from shoal.maelstrom.workloads.workload import LAST_READ, Judgement, Request, Workload, field_of
 
 
 class GrowingSet(Workload):
     """The g-set workload: clients add elements and read the whole set."""
 
     has_last_requests = True
+    model = "set"
 
     add_type = "add"
     element_field = "element"
@@ -37,11 +37,11 @@ class GrowingSet(Workload):
         return Request("add", {"type": self.add_type, self.element_field: element}, argument=element)
 
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
-        if request.function == "last read":
+        if request.function == LAST_READ:
             self._has_read.add(client)
 
     def last_request(self, client: str) -> Request | None:
-        return None if client in self._has_read else self._read("last read")
+        return None if client in self._has_read else self._read(LAST_READ)
 
     def _read(self, function: str) -> Request:
         def elements(answer: Body) -> list[Any]:
@@ -52,14 +52,8 @@ class GrowingSet(Workload):
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
         """Check for invented, refused, duplicated and lost elements, and measure propagation time."""
-        adds = {_key(one.argument): one for one in operations if one.function == "add"}
-        reads = answered(operations, "read") + answered(operations, "last read")
-        seen = {id(one): _keys(one.result) for one in reads}
-        last_reads = answered(operations, "last read")
-        findings = (*_wrong_element(adds, reads, seen), *_lost(adds, last_reads, seen))
-        return replace(
-            _spread(adds, reads, seen), findings=findings, undecided=unjudged(operations, "add", "last read")
-        )
+        judgement = super().judge(operations)
+        return replace(_spread(operations), findings=judgement.findings, undecided=judgement.undecided)
 
 
 class Broadcast(GrowingSet):
@@ -75,81 +69,14 @@ class Broadcast(GrowingSet):
         return Request("topology", {"type": "topology", "topology": topology})
 
 
-Key = int | str
-"""An integer, or the canonical JSON of any other element: in Python, 1 equals 1.0 and True."""
-Adds = dict[Key, Operation]
-"""The add operation of each element."""
-Seen = dict[int, list[Key]]
-"""The elements that each read returned, keyed by the id() of the operation."""
-
-
-def _key(element: object) -> Key:
-    return element if type(element) is int else key_of(element)
-
-
-def _keys(elements: list[Any]) -> list[Key]:
-    """Return the keys of a read. A long run reads millions of elements, and a right answer needs no copy."""
-    return elements if set(map(type, elements)) <= {int} else list(map(_key, elements))
-
-
-def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[Finding]:
-    """Find the first element that was never added, whose add was refused, or that a read returns twice."""
-    allowed = {key for key, one in adds.items() if one.outcome is not Outcome.FAILED}
-    for read in reads:
-        if len(allowed.intersection(seen[id(read)])) == len(read.result):
-            continue
-        once: set[Key] = set()
-        for element, key in zip(read.result, seen[id(read)], strict=True):
-            shows = f"{read.server} shows {short(element)} at {moment(read.end)}"
-            if key not in adds:
-                yield Finding("invented value", f"{shows}, but no client has ever sent it", read.end, (read,))
-                return
-            if adds[key].outcome is Outcome.FAILED:
-                reason = f"{shows}, but {adds[key].server} had refused it"
-                yield Finding("refused value", reason, read.end, (adds[key], read))
-                return
-            if key in once:
-                yield Finding("doubled value", f"{shows} twice in one answer", read.end, (read,))
-                return
-            once.add(key)
-
-
-def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Finding]:
-    """Find elements that were acknowledged or appear in some final read, but are missing on a node."""
-    expected = {key: one for key, one in adds.items() if one.outcome is Outcome.OK}
-    for read in last_reads:
-        expected |= {key: adds[key] for key in seen[id(read)] if key in adds}
-    missing = {read.server: expected.keys() - set(seen[id(read)]) for read in last_reads}
-    if not any(missing.values()):
-        return
-    end = last_reads[0].end
-    if everywhere := set.intersection(*missing.values()):
-        gone = sorted((expected[key] for key in everywhere), key=lambda one: one.end)
-        reason = (
-            f"{len(gone):,} accepted values are on no node any more: "
-            f"{listed([one.argument for one in gone])}; {gone[0].server} had accepted "
-            f"{short(gone[0].argument)} at {moment(gone[0].end)}"
-        )
-        yield Finding("lost value", reason, end, tuple(gone[:1]))
-        return
-    node, lost = max(missing.items(), key=lambda item: len(item[1]))
-    gone = sorted((expected[key] for key in lost), key=lambda one: one.begin)
-    others = sum(bool(keys) for keys in missing.values()) - 1
-    reason = (
-        f"{node} has never got {len(gone):,} of {len(expected):,} values: "
-        f"{listed([one.argument for one in gone])}; {gone[0].server} got {short(gone[0].argument)} "
-        f"from a client at {moment(gone[0].begin)}" + (f"; {others} more nodes lack values" if others else "")
-    )
-    yield Finding("missing value", reason, end, tuple(gone[:1]))
-
-
-def _spread(adds: Adds, reads: list[Operation], seen: Seen) -> Judgement:
+def _spread(operations: Sequence[Operation]) -> Judgement:
     """Measure how long after its acknowledgement each element was still missing from some read."""
-    known = {key: one.end for key, one in adds.items() if one.outcome is Outcome.OK}
+    reads = answered(operations, "read") + answered(operations, LAST_READ)
+    known = {add.argument: add.end for add in answered(operations, "add")}
     last_absent = dict.fromkeys(known, 0.0)
     never_absent = set(known)
     for read in sorted(reads, key=lambda one: one.begin, reverse=True):
-        absent = never_absent.difference(seen[id(read)])
+        absent = never_absent.difference(element_keys(read.result))
         never_absent -= absent
         last_absent |= dict.fromkeys(absent, read.begin)
     times = sorted(max(0.0, last_absent[key] - at) for key, at in known.items())

@@ -7,11 +7,10 @@ key short enough to check.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 from shoal.judge.history import Operation
-from shoal.judge.linearizability import linearizable
-from shoal.judge.models import CasRegister
 from shoal.maelstrom.messages import Body
 from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of
 
@@ -26,6 +25,8 @@ ABSENT, DIFFERENT = 20, 22
 
 class LinearizableStore(Workload):
     """The lin-kv workload: random reads, writes and compare-and-sets, checked for linearizability."""
+
+    model = "cas-register"
 
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
@@ -52,8 +53,7 @@ class LinearizableStore(Workload):
         )
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        verdict = linearizable(operations, CasRegister(), must_read=True, every_key=True)
-        return Judgement(verdict.findings, verdict.undecided, {"keys": f"{len(self._requests)}"})
+        return replace(super().judge(operations), figures={"keys": f"{len(self._requests)}"})
 
     def _choose_key(self) -> int:
         at = self.rng.randrange(len(self._keys))

@@ -6,98 +6,31 @@ operations, with the values that were read filled in. Each value is written to i
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge.explanations import NAMED_MAX
-from shoal.judge.history import Operation, Outcome
-from shoal.judge.isolation.levels import STRICT, Isolation, judge_isolation
-from shoal.judge.linearizability import linearizable
-from shoal.judge.models import IMPOSSIBLE, Model
+from shoal.judge.by_model.databases import forbids, implied_level
+from shoal.judge.by_model.table import judge
+from shoal.judge.by_model.terms import Terms
+from shoal.judge.history import Operation
+from shoal.judge.isolation.anomalies import OF_VALUES
+from shoal.judge.isolation.levels import STRICT
 from shoal.judge.transactions import judge_lists, judge_registers
 from shoal.judge.values import short
-from shoal.judge.verdict import Finding, FindingKind, Verdict
+from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom.messages import Body, Malformed
-from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of
+from shoal.maelstrom.workloads.workload import Judgement, Options, Request, Workload, field_of
 
 KEY_COUNT = 5
 """How many keys are in use at a time: the default of --key-count."""
 
-UNCOMMITTED = "read-uncommitted"
-BETWEEN = {
-    "strong-serializable": (STRICT, STRICT),
-    "strong-session-serializable": ("serializable", STRICT),
-    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-snapshot-isolation"),
-    "cursor-stability": ("read-committed", "serializable"),
-    **dict.fromkeys(
-        ("consistent-view", "monotonic-atomic-view", "monotonic-view", "read-atomic"),
-        ("read-committed", "snapshot-isolation"),
-    ),
-}
-"""For each model that is no level of the judge: a level that it implies, and one that implies it."""
-STEPS_MAX = 300_000
-"""The step limit of the search for a serial order of all transactions."""
 FINDINGS_MAX = 3
-DIRTY_READS = frozenset({"aborted read", "intermediate read"})
-"""The anomalies that "read uncommitted" allows."""
+STALE_READ = "G-single-realtime"
+"""The anomaly of an append that later reads lack."""
 
 Step = tuple[str, Any, Any]
 Steps = tuple[Step, ...]
-
-
-class Database(Model):
-    """A sequential model of the whole database, in which each transaction is one atomic step.
-
-    To stay small, the state omits keys that no later operation reads.
-    """
-
-    initial: Hashable = frozenset()
-    reads = frozenset()
-    knows_clients = False
-
-    def __init__(self, operations: Sequence[Operation]) -> None:
-        self._last_reads = {
-            key: one.end for one, key, _ in _reads(sorted(operations, key=lambda one: one.end))
-        }
-
-    def step(self, state: Any, operation: Operation) -> Hashable:
-        """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
-        is_answered = operation.outcome is Outcome.OK
-        pairs = dict(state)
-        for kind, key, value in operation.result if is_answered else operation.argument:
-            if kind == "w":
-                pairs[key] = value
-            elif kind == "append":
-                pairs[key] = (*pairs.get(key, ()), value)
-            elif is_answered and (None if value == () else value) != pairs.get(key):
-                return IMPOSSIBLE
-        last_reads = self._last_reads
-        return frozenset(
-            pair for pair in pairs.items() if last_reads.get(pair[0], -math.inf) >= operation.begin
-        )
-
-    def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """Return the unanswered transactions with a write that was read. The others can be ignored."""
-        seen = {
-            (key, value)
-            for _, key, read in _reads(answered)
-            for value in (read if isinstance(read, tuple) else (read,))
-        }
-        return [
-            one
-            for one in unanswered
-            if any(kind != "r" and (key, value) in seen for kind, key, value in one.argument)
-        ]
-
-
-def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, Any]]:
-    """Yield (transaction, key, value) for each read in the successful transactions."""
-    for one in operations:
-        for kind, key, value in one.result if one.outcome is Outcome.OK else ():
-            if kind == "r":
-                yield one, key, value
 
 
 class Transactions(Workload):
@@ -117,28 +50,36 @@ class Transactions(Workload):
         steps = tuple(self._choose() for _ in range(self.rng.randint(1, self.options.max_txn_length)))
 
         def completed(answer: Body) -> Steps:
-            return _completed(steps, field_of(answer, "txn", list))
+            return _completed(steps, field_of(answer, "txn", list), has_lists=self.write == "append")
 
         return Request("txn", {"type": "txn", "txn": steps}, argument=steps, read_answer=completed)
 
+    @classmethod
+    def terms(cls, options: Options) -> Terms:
+        return Terms(isolation=options.consistency_models)
+
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """Check the values read, and then the level of isolation that each model needs."""
+        """Judge the transactions against each consistency model."""
+        judged = judge(self.model, operations, self.terms(self.options))
+        verdict, models = judged.verdict, ", ".join(self.options.consistency_models)
+        figures = {"checked": f"values that were read; {models}{' not decided' if verdict.undecided else ''}"}
+        if judged.isolation and judged.isolation.strongest:
+            figures["the history allows"] = " and ".join(judged.isolation.strongest)
+        findings = self._reworded(verdict.findings[0], operations) if verdict.findings else ()
+        return Judgement(findings, verdict.undecided, figures)
+
+    def _reworded(self, anomaly: Finding, operations: Sequence[Operation]) -> tuple[Finding, ...]:
+        """Explain a failure with the kinds that labs know. A wrong value is easier to follow than a cycle."""
         models = self.options.consistency_models
-        is_dirty = {*models} == {UNCOMMITTED}
-        verdict = self.judge_by_value(operations)
-        findings = tuple(one for one in verdict.findings if not (is_dirty and one.kind in DIRTY_READS))
-        verdict = Verdict(findings[:FINDINGS_MAX], verdict.undecided)
-        notes = {"checked": "values that were read"}
-        if verdict and next(_reads(operations), None) is None:
-            verdict = Verdict(
-                undecided=("no transaction that reads was answered, so there is nothing to judge",)
-            )
-        if verdict:
-            found = judge_isolation(operations, has_lists=self.write == "append")
-            verdict = sum((_of_model(model, found, operations) for model in models), Verdict())
-            notes["checked"] += f"; {', '.join(models)}{' not decided' * bool(verdict.undecided)}"
-            notes |= {"the history allows": " and ".join(found.strongest)} if found.strongest else {}
-        return Judgement((*dict.fromkeys(verdict.findings),)[:FINDINGS_MAX], verdict.undecided, notes)
+        wrong_values = [
+            finding
+            for finding in self.judge_by_value(operations).findings
+            if any(forbids(model, OF_VALUES.get(finding.kind, STALE_READ)) for model in models)
+        ]
+        if wrong_values:
+            return tuple(wrong_values[:FINDINGS_MAX])
+        is_strict = STRICT in map(implied_level, models)
+        return (replace(anomaly, kind="not strict-serializable" if is_strict else "contradiction"),)
 
     def _choose(self) -> Step:
         at = self.rng.randrange(len(self._keys))
@@ -156,6 +97,7 @@ class Transactions(Workload):
 class ListTransactions(Transactions):
     """The txn-list-append workload."""
 
+    model = "list-append"
     write = "append"
     judge_by_value = staticmethod(judge_lists)
 
@@ -163,54 +105,12 @@ class ListTransactions(Transactions):
 class RegisterTransactions(Transactions):
     """The txn-rw-register workload."""
 
+    model = "rw-register"
     write = "w"
     judge_by_value = staticmethod(judge_registers)
 
 
-def _of_model(model: str, found: Isolation, operations: Sequence[Operation]) -> Verdict:
-    """Judge one consistency model. Where the reads leave it open, search for a strictly serial order."""
-    least, enough = BETWEEN.get(model, (model, model))
-    if findings := found.verdict(least).findings:
-        kind: FindingKind = "not strict-serializable" if least == STRICT else "contradiction"
-        return Verdict((replace(findings[0], kind=kind),))
-    if enough in found.allowed:
-        return Verdict()
-    strict = linearizable(operations, Database(operations), steps_max=STEPS_MAX)
-    if strict.undecided:
-        count = len(operations)
-        reason = (
-            f"the search for one order of all {count:,} transactions gave up: lower --rate or --concurrency"
-        )
-        return Verdict(undecided=(reason,))
-    if strict.findings and least != STRICT:
-        shown = " and ".join(found.strongest) or "no level"
-        return Verdict(undecided=(f"no anomaly breaks {model}, but the reads prove only {shown}",))
-    return Verdict(tuple(map(_explained, strict.findings)))
-
-
-def _explained(found: Finding) -> Finding:
-    """Reword a linearizability finding in terms of the transactions that contradict each other."""
-    *others, last = found.operations
-    against = ", ".join(map(_describe, others[-NAMED_MAX:])) or "what was there before"
-    if len(others) > NAMED_MAX:
-        against += f" and {len(others) - NAMED_MAX:,} earlier ones"
-    text = f"no order of all transactions explains {_describe(last)}, together with {against}"
-    return Finding("not strict-serializable", text, found.at, found.operations)
-
-
-def _describe(operation: Operation) -> str:
-    """Describe a transaction: "read 3: nothing, write 3: 1 from n5 at 0.51 s"."""
-    words = {"r": "read", "w": "write"}
-    steps = operation.result if operation.outcome is Outcome.OK else operation.argument
-    texts = [
-        f"{words.get(kind, kind)} {key}: {'nothing' if value in (None, ()) else value}"
-        for kind, key, value in steps
-    ]
-    when = f"at {operation.end:.2f} s" if operation.outcome is Outcome.OK else "without an answer"
-    return f"({', '.join(texts)}) from {operation.server} {when}"
-
-
-def _completed(asked: Steps, answered: list[Any]) -> Steps:
+def _completed(asked: Steps, answered: list[Any], *, has_lists: bool) -> Steps:
     """Return the operations of a response, after validating them against the request. Raises Malformed."""
     if len(answered) != len(asked):
         raise Malformed(f"the transaction had {len(asked)} operations, and the answer has {len(answered)}")
@@ -224,5 +124,10 @@ def _completed(asked: Steps, answered: list[Any]) -> Steps:
         read = tuple(answer[2]) if isinstance(answer[2], list) else answer[2]
         if any(isinstance(one, (list, dict)) for one in (read if isinstance(read, tuple) else (read,))):
             raise Malformed(f"the answer to {short(list(question))} is {short(answer)}: values are numbers")
+        if kind == "r" and read is not None and isinstance(read, tuple) != has_lists:
+            wanted = "a list" if has_lists else "one value"
+            raise Malformed(
+                f"the answer to {short(list(question))} is {short(answer)}: a read returns {wanted}, or null"
+            )
         steps.append((kind, key, read))
     return tuple(steps)

@@ -9,18 +9,19 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.by_model.table import judge
+from shoal.judge.by_model.terms import Terms
+from shoal.judge.history import Operation
 from shoal.judge.values import short
 from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Body, Malformed
 
 TIMEOUT_S = 5.0
 """The default timeout of a client's request."""
-SHOWN_MAX = 5
-"""The most values that a finding lists."""
+LAST_READ = "last read"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,10 +82,17 @@ class Workload:
 
     has_last_requests = False
     """Whether clients make final reads after all faults are healed."""
+    model = ""
+    """Its row in the judge's table of models, if it has one."""
 
     def __init__(self, options: Options, rng: random.Random) -> None:
         self.options = options
         self.rng = rng
+
+    @classmethod
+    def terms(cls, options: Options) -> Terms:
+        """Return what the nodes must guarantee."""
+        return Terms(is_eventual=cls.has_last_requests)
 
     def preparation(self) -> Request | None:
         """Return the setup request that each node gets right after ``init``, if there is one."""
@@ -104,7 +112,8 @@ class Workload:
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
         """Judge all operations of a run."""
-        raise NotImplementedError
+        judged = judge(self.model, with_phases(operations), self.terms(self.options))
+        return Judgement(judged.verdict.findings, judged.verdict.undecided, judged.figures)
 
 
 def field_of(body: Body, name: str, kind: type | tuple[type, ...] = object) -> Any:
@@ -117,22 +126,9 @@ def field_of(body: Body, name: str, kind: type | tuple[type, ...] = object) -> A
     return value
 
 
-def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...]:
-    """Return a reason for "undecided" if one of these functions has no successful operation.
-
-    An empty history gives no reason: such a run is only a script, which has its own checks.
-    """
-    missing = [name for name in functions if operations and not answered(operations, name)]
-    return tuple(f'no "{name}" has succeeded, so there is nothing to judge' for name in missing[:1])
-
-
-def indefinite(operations: Sequence[Operation], function: str) -> list[Operation]:
-    """Return the indefinite operations with this function name: they may or may not have taken effect."""
-    return [one for one in operations if one.function == function and one.outcome is Outcome.UNKNOWN]
-
-
-def listed(values: Sequence[object]) -> str:
-    """Format the first SHOWN_MAX values, followed by "and N more" if there are others."""
-    rest = len(values) - SHOWN_MAX
-    text = ", ".join(short(value) for value in values[:SHOWN_MAX])
-    return f"{text} and {rest} more" if rest > 0 else text
+def with_phases(operations: Sequence[Operation]) -> list[Operation]:
+    """Return the operations as the judge takes them: a last read is a read of the final phase."""
+    return [
+        replace(operation, function="read", phase="final") if operation.function == LAST_READ else operation
+        for operation in operations
+    ]

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.results.fault_effects import FaultEffect, counted
 from shoal.scenario.results.workload_result import Risk, WorkloadResult
 
@@ -20,7 +21,7 @@ def with_risks(
 
     A pass becomes undecided if a written fault came too early, or all drawn faults did.
     """
-    writes = (one for one in result.operations if one.kind == "write" and one.outcome == "ok")
+    writes = confirmed_writes(result.operations)
     ends = sorted((one.ended for one in writes) if ends is None else ends)
     risks = {fault: _risk(fault, ends) for fault in faults if fault.matched}
     result = replace(result, risks=tuple(risks.values()))

@@ -11,9 +11,11 @@ from shoal.judge import (
     Operation,
     Outcome,
     Verdict,
-    linearizable,
     read_history,
 )
+from shoal.judge.by_model.table import judge
+from shoal.judge.by_model.terms import Judged, Terms
+from shoal.judge.jepsen import TRANSACTION
 from shoal.scenario.checks.at_risk import with_risks
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.models.base import WorkloadModel
@@ -22,6 +24,7 @@ from shoal.scenario.results.workload_result import (
     OperationResult,
     WorkloadResult,
     silences,
+    with_anomalies,
     with_silences,
 )
 from shoal.scenario.schema.rules import ScenarioRule, describe_rule, judge_counts
@@ -43,21 +46,21 @@ def rules(run: Evidence) -> Verdict:
     """Return the first finding of each rule, or why it is undecided."""
     whole = Verdict()
     for rule in run.scenario.judge:
-        verdict, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
+        judged, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
         if history:
             model = MODELS[rule.model]
             ends = [one.end for one in history if one.outcome is Outcome.OK and not _reads(model, one)]
-            shown = _shown(describe_rule(rule), model, history, verdict)
+            shown = _shown(describe_rule(rule), model, history, judged)
             run.histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
-        whole += shown.verdict if history else run.parties.attributed(verdict)
+        whole += shown.verdict if history else run.parties.attributed(judged.verdict)
     return whole
 
 
 def judge_rule(
     rule: ScenarioRule, printed: Printed, end: float, late_s: float
-) -> tuple[Verdict, History | None]:
+) -> tuple[Judged, History | None]:
     """Return the verdict of one rule, and the history that it has read. ``end`` is now."""
-    name, history = describe_rule(rule), None
+    name, history, judged = describe_rule(rule), None, Judged(Verdict())
     gaps = printed.gaps_of(rule.containers)
     verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
     if not rule.model:
@@ -65,7 +68,8 @@ def judge_rule(
     elif not gaps:  # a missing write would make a correct read look wrong
         try:
             history = read_history(_lines(rule, printed, late_s))
-            verdict = _modelled(rule, history)
+            judged = _modelled(rule, history)
+            verdict = Verdict(judged.headlines, judged.verdict.undecided)
             if late_s and not verdict.findings:
                 verdict += _in_own_order(rule, printed, late_s)
         except ValueError as error:  # a BadLine, or a function that the model does not know
@@ -73,12 +77,12 @@ def judge_rule(
         except HistoryFull as error:
             verdict = Verdict(undecided=(str(error),))
     if not verdict.findings:
-        return Verdict(
-            undecided=tuple(f"{name}: {reason}" for reason in verdict.undecided[:GAPS_MAX])
-        ), history
+        reasons = tuple(f"{name}: {reason}" for reason in verdict.undecided[:GAPS_MAX])
+        return judged._replace(verdict=Verdict(undecided=reasons)), history
     first = min(verdict.findings, key=lambda one: one.at)
     at = end if first.kind == SELDOM else first.at
-    return Verdict((Finding("judge", first.sentence, at, first.operations, name),)), history
+    finding = Finding("judge", first.sentence, at, first.operations, name)
+    return judged._replace(verdict=Verdict((finding,))), history
 
 
 def _lines(rule: ScenarioRule, printed: Printed, late_s: float = 0.0) -> list[tuple[float, str, str]]:
@@ -110,27 +114,27 @@ def _in_own_order(rule: ScenarioRule, printed: Printed, late_s: float) -> Verdic
             if line.who != client
         ]
         history = read_history([*own, *others])
-        model, steps_max = MODELS[rule.model].checker(), STEPS_FOR_EACH * len(history)
-        if findings := linearizable(history, model, steps_max=steps_max, every_key=True).findings:
+        if findings := judge(rule.model, history, Terms(steps_max=STEPS_FOR_EACH * len(history))).headlines:
             return Verdict(findings)
     return Verdict()
 
 
-def _modelled(rule: ScenarioRule, history: History) -> Verdict:
+def _modelled(rule: ScenarioRule, history: History) -> Judged:
     who = ", ".join(rule.containers) or "the containers"
     if not len(history):
-        return Verdict(undecided=(f"{who} printed no operation",))
+        return Judged(Verdict(undecided=(f"{who} printed no operation",)))
     if not any(operation.outcome is Outcome.OK for operation in history):
-        return Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",))
-    # An unplanned fault excuses the findings after it, so the earliest one must be found.
-    return linearizable(history, MODELS[rule.model].checker(), must_read=True, every_key=True)
+        return Judged(Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",)))
+    return judge(rule.model, history)
 
 
 def _reads(model: type[WorkloadModel], operation: Operation) -> bool:
+    if operation.function == TRANSACTION and isinstance(operation.argument, list):
+        return all(isinstance(step, list) and step[:1] == ["r"] for step in operation.argument)
     return operation.function in (model.read, "contains")
 
 
-def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Verdict) -> WorkloadResult:
+def _shown(name: str, model: type[WorkloadModel], history: History, judged: Judged) -> WorkloadResult:
     """Return the result for a history that clients have printed, and that a rule has judged."""
     operations = tuple(
         OperationResult(
@@ -148,14 +152,14 @@ def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Ver
         for one in itertools.islice(history, PRINTED_MAX)
     )
     answered = [one for one in history if one.outcome is Outcome.OK]
-    if verdict:
-        sentence = f"all {len(answered):,} confirmed operations are linearizable as a {model.name}"
+    if verdict := judged.verdict:
+        sentence = judged.sentence
     else:
         sentence = (
             verdict.findings[0].sentence if verdict.findings else f"not decided: {verdict.undecided[0]}"
         )
     outages, is_cut = tuple(silences(operations)), len(history) > PRINTED_MAX
-    return WorkloadResult(
+    result = WorkloadResult(
         name=name,
         model=model.name,
         sentence=sentence if is_cut else with_silences(sentence, outages),
@@ -164,7 +168,9 @@ def _shown(name: str, model: type[WorkloadModel], history: History, verdict: Ver
         ended=max(one.ended for one in operations),
         confirmed=sum(not _reads(model, one) for one in answered),
         lost=None,
+        doubled=judged.doubled,
         operations=operations,
         outages=outages,
         notes=(f"only the first {PRINTED_MAX:,} of {len(history):,} operations are shown",) if is_cut else (),
     )
+    return with_anomalies(result, judged.isolation, Terms().isolation)

@@ -1,4 +1,4 @@
-"""Defines WorkloadModel: what the clients of a workload do, and how their history is judged."""
+"""Defines WorkloadModel: what the clients of a workload do. shoal/judge/by_model judges their history."""
 
 from __future__ import annotations
 
@@ -7,9 +7,7 @@ import random
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, ClassVar, Literal, NamedTuple, TypeAlias
 
-from shoal.judge import Isolation, Model, Operation, Verdict, linearizable
 from shoal.judge.jepsen import TRANSACTION as TRANSACTION
-from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.workload_result import Kind, OperationResult
 
 Shape: TypeAlias = Literal["write", "conditional", "value", "values"]
@@ -24,27 +22,10 @@ class Request(NamedTuple):
     key: Hashable = None
 
 
-class Judged(NamedTuple):
-    """The verdict on a history, with a sentence for it if the usual one does not fit."""
-
-    verdict: Verdict
-    sentence: str = ""
-    isolation: Isolation | None = None
-
-
-class Missing(NamedTuple):
-    """The confirmed writes that a read lacks. ``writes`` is empty if only their number is known."""
-
-    number: int
-    writes: tuple[OperationResult, ...] = ()
-
-
 class WorkloadModel:
     """One kind of workload. Each workload has its own instance, which chooses its operations."""
 
     name: ClassVar[str]
-    checker: ClassVar[type[Model]]
-    """The judge's model of a correct object."""
     functions: ClassVar[dict[str, Shape]]
     """The keys of its commands, and what each prints. The first is the first write."""
     optional: ClassVar[dict[str, Shape]] = {}
@@ -64,6 +45,8 @@ class WorkloadModel:
     """Whether each write has a value of its own, which its command must take."""
     read_takes: ClassVar[bool] = False
     """Whether a read removes what it returns."""
+    write_replaces: ClassVar[bool] = False
+    """Whether a write hides the earlier writes of its key."""
     prints_counts: ClassVar[bool] = False
     """Whether a write usually answers with the new size."""
 
@@ -91,7 +74,7 @@ class WorkloadModel:
         """Choose a client's next operation."""
         if (self.latest is not None or self.begins_empty) and self._rng.random() < self._reads:
             return Request(self.read)
-        return Request(next(iter(self.functions)), next(self.values) if self.has_own_values else 1)
+        return self.write(None)
 
     def kind_of(self, function: str, argument: Any) -> Kind:
         """Return whether an operation counts as a read or as a write."""
@@ -105,26 +88,9 @@ class WorkloadModel:
         """Return the keys of the final reads."""
         return [*dict.fromkeys(key for one in confirmed_writes(operations) for key in self.keys_of(one))]
 
-    def lacking(self, operations: Sequence[OperationResult], reads: Sequence[OperationResult]) -> Missing:
-        """Return the confirmed writes that the final reads of one container lack."""
-        if reads[0].key is None:
-            return self.missing(operations, reads[0])
-        writes: dict[Hashable, list[OperationResult]] = {}
-        for one in operations:
-            for key in self.keys_of(one) if one.kind == "write" else ():
-                writes.setdefault(key, []).append(one)
-        lacked = {id(one): one for read in reads for one in self.missing(writes[read.key], read).writes}
-        return Missing(len(lacked), tuple(lacked.values()))
-
-    @classmethod
-    def in_jepsens_form(cls, history: Sequence[Operation]) -> list[Operation]:
-        """Return the operations with the functions that Jepsen has for this model."""
-        return list(history)
-
-    def judge(self, history: Sequence[Operation]) -> Judged:
-        """Judge all operations, with the final reads if they have all writes."""
-        # An unplanned fault excuses the findings after it, so the earliest one must be found.
-        return Judged(linearizable(history, self.checker(), must_read=True, every_key=True))
+    def write(self, key: Hashable) -> Request:
+        """Return a plain write of a new value."""
+        return Request(next(iter(self.functions)), next(self.values) if self.has_own_values else 1, key)
 
     def answered(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         """Learn how an operation has ended, and return what to record. ``is_refused``: the system said no."""
@@ -132,20 +98,12 @@ class WorkloadModel:
             self.latest = operation.value
         return operation
 
-    def missing(self, operations: Sequence[OperationResult], read: OperationResult) -> Missing:
-        """Return the confirmed writes that a final read lacks."""
-        raise NotImplementedError(f"a {self.name} has no read")
-
     def doubt(self, operations: Sequence[OperationResult]) -> str:
-        """Return why writes may be lost although ``missing`` finds none, or ""."""
+        """Return why the clients have not tested what they were to test, or ""."""
         return ""
-
-    def passed(self, operations: Sequence[OperationResult]) -> str:
-        """Return what a history without findings shows."""
-        answered = sum(one.outcome == "ok" for one in operations)
-        return f"all {counted(answered, 'confirmed operation')} are linearizable as a {self.name}"
 
 
 def confirmed_writes(operations: Sequence[OperationResult]) -> list[OperationResult]:
-    """Return the writes that have succeeded."""
-    return [one for one in operations if one.kind == "write" and one.outcome == "ok"]
+    """Return the writes that have succeeded, without markers."""
+    writes = (operation for operation in operations if operation.kind == "write")
+    return [write for write in writes if write.outcome == "ok" and write.phase != "marker"]

@@ -1,92 +1,103 @@
-"""Judges a history that another tool has recorded, with the models of workloads."""
+"""Judges a history file in Jepsen's form, and exports a history so that it gets the verdict of its run."""
 
 from __future__ import annotations
 
-import random
-from collections.abc import Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from pathlib import Path
 
-from shoal.judge import Operation, Outcome, Verdict, judge_isolation, judge_lists
-from shoal.judge.history import answered
-from shoal.judge.jepsen import TRANSACTION, BadHistory, encodable, parse
-from shoal.scenario.models.base import Judged
+import msgspec
+from msgspec.structs import replace
+
+from shoal.judge import Finding, Operation, Outcome, Verdict, jepsen
+from shoal.judge.by_model.databases import as_transaction, implied_level
+from shoal.judge.by_model.table import JUDGES, judge
+from shoal.judge.by_model.terms import Ending, Judged, Terms
+from shoal.judge.isolation.levels import LEVELS
+from shoal.judge.jepsen import TRANSACTION, BadHistory, encodable
 from shoal.scenario.models.history_files import read_text
-from shoal.scenario.models.lists import of_isolation
-from shoal.scenario.models.table import MODELS
-from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.results.workload_result import AnomalyResult, WorkloadResult
+from shoal.scenario.results.workload_result import WorkloadResult, with_anomalies
 
-WRITES = {"list-append": "append", "rw-register": "w"}
-"""The models of transactions, each with the name of its write."""
-SPECIAL = {"cas-register": {"cas": "pair"}, "counter": {"add": "number"}, "total-queue": {"drain": "list"}}
-"""The functions whose values have a form of their own."""
-ALIASES = {"mutex": "lock"}
-WHOLE = ("log", "total-queue")
-"""The models that need final reads to find a lost value."""
-NAMES = (*dict.fromkeys((*MODELS, *WRITES, *ALIASES)),)
+NAMES = tuple(name for name, model in JUDGES.items() if model.functions)
 
 
-def judged_file(file: Path, name: str, isolation: str) -> WorkloadResult:
-    """Judge a file in Jepsen's JSON form. Raises BadHistory and OSError."""
-    if isolation and name not in WRITES:
+class RunNote(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """What a run knew beside its history."""
+
+    terms: Terms = Terms()
+    ending: Ending | None = None
+    undecided: tuple[str, ...] = ()
+    """Why the history cannot pass, such as a fault that came too early."""
+    not_recovered: tuple[tuple[str, float], ...] = ()
+    is_excused: bool = False
+    """Trouble of Shoal or of the machine can explain its findings."""
+
+
+def exported(history: Sequence[Operation], name: str, note: RunNote) -> Iterator[str]:
+    """Yield the lines of a file with the history of a model."""
+    if TRANSACTION in JUDGES[name].functions:
+        history = [as_transaction(operation) for operation in history]
+    return jepsen.lines(history, msgspec.to_builtins(note))
+
+
+def judged_file(
+    file: Path, name: str, isolation: str, initial: Hashable = None, *, default: RunNote | None = None
+) -> WorkloadResult:
+    """Judge a file. ``default`` stands in for a note that it lacks. Raises BadHistory and OSError."""
+    model = JUDGES[name]
+    if isolation and TRANSACTION not in model.functions:
         raise BadHistory(f"a {name} has no transactions: leave out --isolation")
-    text, level = read_text(file), isolation or "serializable"
-    if name in WRITES:
-        history = parse(text, str(file), {TRANSACTION: WRITES[name]})
-        found = judge_isolation(history, has_lists=name == "list-append")
-        judged = of_isolation(found, level, len(answered(history, TRANSACTION)))
-        if judged.verdict and (reason := _doubt(history)):
-            judged = Judged(Verdict(undecided=(reason,)), "", found)
-    else:
-        model = MODELS[ALIASES.get(name, name)](random.Random(0))
-        shapes = {one: "list" if shape == "values" else "any" for one, shape in model.functions.items()}
-        history = parse(text, str(file), shapes | SPECIAL.get(name, {}))
-        if name in WHOLE and any(one.key != "" for one in history):
-            raise BadHistory(f"{file} has several keys, and a {name} has none: write a file for each key")
-        try:
-            judged = model.judge(history)
-        except (TypeError, ValueError) as error:
-            raise BadHistory(f"the values in {file} do not fit a {name}: {error}") from None
-        if judged.verdict and name in WHOLE and (unseen := _never_read(history)):
-            reason = f"no read has {counted(unseen, 'confirmed value')}: they are late, or lost"
-            judged = Judged(Verdict(undecided=(reason,)))
-    verdict, done = judged.verdict, sum(one.outcome is Outcome.OK for one in history)
-    sentence = (
-        f"all {counted(done, 'confirmed operation')} are right for a {name}" if verdict else str(verdict)
-    )
-    return WorkloadResult(
+    if initial is not None and not model.has_initial:
+        raise BadHistory(f"a {name} has no initial value: leave out --initial")
+    text = read_text(file)
+    history = jepsen.parse(text, str(file), model.functions)
+    note = _note_in(text, file) or default or RunNote()
+    terms = replace(note.terms, initial=initial)
+    if isolation and (isolation,) != terms.isolation:
+        terms = replace(terms, isolation=(isolation,))
+        if note.ending is None:  # the reasons of a Maelstrom run include its findings at its own level
+            note = replace(note, undecided=())
+    try:
+        judged = with_note(judge(name, history, terms, note.ending), note)
+    except ValueError as error:
+        raise BadHistory(f"the values in {file} do not fit a {name}: {error}") from None
+    sentence = judged.sentence
+    if judged.verdict.findings and judged.isolation is None:
+        sentence = f"{judged.verdict.findings[0].kind}: {sentence}"
+    result = WorkloadResult(
         name=encodable(file.name),
         model=name,
-        sentence=judged.sentence or sentence.partition("\n")[0],
-        verdict=verdict,
-        began=min((one.begin for one in history), default=0.0),
-        ended=max((one.begin for one in history), default=0.0),
-        confirmed=done,
-        lost=None,
-        anomalies=tuple(AnomalyResult.of(one, level) for one in judged.isolation.anomalies)
-        if judged.isolation
-        else (),
-        allows=judged.isolation.strongest if judged.isolation else (),
+        sentence=sentence,
+        verdict=judged.verdict,
+        began=min((operation.begin for operation in history), default=0.0),
+        ended=max((operation.begin for operation in history), default=0.0),
+        confirmed=sum(operation.outcome is Outcome.OK for operation in history),
+        lost=None if judged.lost is None else judged.lost.number,
+        doubled=judged.doubled,
     )
+    return with_anomalies(result, judged.isolation, terms.isolation)
 
 
-def _never_read(history: Sequence[Operation]) -> int:
-    """Count the confirmed values that no read has returned. They are late, or lost."""
-    done = [one for one in history if one.outcome is Outcome.OK]
-    seen = {
-        value for one in done for value in (one.result if isinstance(one.result, tuple) else (one.result,))
-    }
-    return len({one.argument for one in done if one.argument is not None} - seen)
+def _note_in(text: str, file: Path) -> RunNote | None:
+    wrong = f'{file}: the field "shoal" of the first event is not what --keep writes'
+    try:
+        note: RunNote | None = msgspec.convert(jepsen.note_of(text, str(file)), RunNote | None)
+    except (msgspec.ValidationError, UnicodeError) as error:
+        raise BadHistory(f"{wrong}: {error}") from None
+    if note is not None:
+        levels = {*map(implied_level, note.terms.isolation)}
+        if not levels or not levels <= LEVELS.keys():
+            raise BadHistory(f"{wrong}: it has no known level of isolation")
+    return note
 
 
-def _doubt(history: Sequence[Operation]) -> str:
-    """Return why transactions without an anomaly are no pass, or ""."""
-    functions = {step[0] for one in answered(history, TRANSACTION) for step in one.argument}
-    if len(functions) < 2:
-        return "the committed transactions have no reads, or no writes, so there is nothing to judge"
-    lost = (
-        [one for one in judge_lists(history).findings if one.kind == "lost append"]
-        if "append" in functions
-        else []
-    )
-    return f"{counted(len(lost), 'append')} may be lost: {lost[0].sentence}" if lost else ""
+def with_note(judged: Judged, note: RunNote) -> Judged:
+    """Add what the run knew to the verdict on its history."""
+    if note.not_recovered:
+        findings = tuple(Finding("recovery", sentence, at) for sentence, at in note.not_recovered)
+        sentence = judged.sentence if judged.verdict.findings else findings[0].sentence
+        judged = judged._replace(verdict=judged.verdict + Verdict(findings), sentence=sentence)
+    if note.undecided and (note.is_excused or judged.verdict.word == "passed"):
+        return judged._replace(
+            verdict=Verdict(undecided=note.undecided), sentence=f"not decided: {note.undecided[0]}"
+        )
+    return judged

@@ -2,33 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
 from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.judge import Lock, Operation
+from shoal.judge.by_model.objects import AGAIN
 from shoal.scenario.models.base import Request, WorkloadModel
 from shoal.scenario.results.workload_result import OperationResult
 
 RELEASES_MAX = 2
 """After this many failed releases a client acquires once: the user's `failed` may match "not the holder"."""
-AGAIN = "again"
-"""The argument of an acquire that was granted to a client that may have held the lock."""
-
-
-class _Lock(Lock):
-    """A lock that can be re-entrant."""
-
-    def step(self, state: Any, operation: Operation) -> Hashable:
-        is_again = operation.argument == AGAIN and state == operation.client
-        return state if is_again else super().step(state, operation)
 
 
 class LockModel(WorkloadModel):
     """Each client acquires the lock, and releases it until the lock itself has answered."""
 
-    name, checker, functions = "lock", _Lock, {"acquire": "conditional", "release": "conditional"}
+    name, functions = "lock", {"acquire": "conditional", "release": "conditional"}
     read, begins_empty = "", False
 
     def __init__(self, *given: Any, **options: Any) -> None:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable
 from typing import Any
 
-from shoal.judge import CasRegister, Register
-from shoal.scenario.models.base import Missing, Request, WorkloadModel, confirmed_writes
+from shoal.scenario.models.base import Request, WorkloadModel
 from shoal.scenario.results.workload_result import OperationResult
 
 
@@ -15,7 +13,7 @@ class RegisterModel(WorkloadModel):
     """Clients write distinct values. A read returns the last one."""
 
     name, functions, begins_empty = "register", {"write": "write", "read": "value"}, False
-    checker, keys = Register, 0
+    keys, write_replaces = 0, True
 
     def __init__(self, *given: Any, **options: Any) -> None:
         super().__init__(*given, **options)
@@ -32,19 +30,11 @@ class RegisterModel(WorkloadModel):
             self._latest[operation.key] = operation.value
         return super().answered(operation, is_refused=is_refused)
 
-    def missing(self, operations: Sequence[OperationResult], read: OperationResult) -> Missing:
-        """Return the writes that began after the write of the value that was read had ended."""
-        ends = (one.judged().end for one in operations if one.kind == "write" and one.value == read.result)
-        end = next(ends, -math.inf if read.result is None else math.inf)
-        writes = tuple(one for one in confirmed_writes(operations) if one.began > end)
-        return Missing(len(writes), writes)
-
 
 class CasRegisterModel(RegisterModel):
     """Half of the writes replace the last confirmed value, and are refused if it has changed."""
 
     name, functions = "cas-register", {"write": "write", "cas": "conditional", "read": "value"}
-    checker = CasRegister
 
     @classmethod
     def placeholders(cls, function: str) -> set[str]:

@@ -1,4 +1,4 @@
-"""The table of workload models. A new model is a subclass of WorkloadModel, and a row here.
+"""The table of workload models. A new model is a subclass of WorkloadModel, a row here and one in JUDGES.
 
 The keys of scenario files and their schema follow from the table.
 """

@@ -11,6 +11,8 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from shoal.judge.values import counted as counted
+
 LINES_MAX = 40
 """How many faults a summary lists."""
 
@@ -89,8 +91,3 @@ def fault_lines(
     if rest := effects[LINES_MAX:]:
         idle = sum(not effect.matched for effect in rest)
         yield f"and {counted(len(rest), 'more fault')}, {idle} of which touched nothing: --json lists all"
-
-
-def counted(number: int, unit: str) -> str:
-    """Format a number with its unit: "1 packet", "1,200 packets"."""
-    return f"{number:,} {unit}{'' if number == 1 else 's'}"

@@ -8,12 +8,12 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from shoal.judge import Operation, Outcome, Verdict
+from shoal.judge import Isolation, Operation, Outcome, Verdict
+from shoal.judge.by_model.databases import forbids
+from shoal.judge.history import Phase
 from shoal.judge.isolation.anomalies import Anomaly, steps_of, when
-from shoal.judge.isolation.levels import LEVELS
 
 Kind: TypeAlias = Literal["write", "read"]
-Phase: TypeAlias = Literal["first", "run", "final"]
 KINDS: tuple[Kind, ...] = ("write", "read")
 SILENCE_S = 1.0
 """A shorter time without a success is not reported."""
@@ -35,7 +35,8 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     said: str = ""
     """The output of a command that was not confirmed, or why it has none."""
     phase: Phase = "run"
-    """The first read comes before the clients start, and the final reads after all faults."""
+    """The first read comes before the clients start, and the final reads after all faults. Markers, and
+    the reads after them, come last."""
     is_lost: bool = False
     """It is a confirmed write that the final reads lack."""
     container: str = ""
@@ -59,8 +60,11 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     def judged(self) -> Operation:
         """Return it as the judge takes it."""
         end = math.inf if self.outcome == "unknown" else self.ended
-        outcome, result, key = Outcome(self.outcome), self.result, "" if self.key is None else self.key
-        return Operation(self.client, self.function, key, self.argument, result, self.began, end, outcome)
+        result = self.result if self.values is None else self.values
+        outcome, key = Outcome(self.outcome), "" if self.key is None else self.key
+        return Operation(
+            self.client, self.function, key, self.argument, result, self.began, end, outcome, phase=self.phase
+        )
 
 
 class Silence(msgspec.Struct, frozen=True, kw_only=True):
@@ -86,12 +90,12 @@ class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
     """For a cycle, from each transaction to the next: the kind of dependency, its key, and a sentence."""
 
     @classmethod
-    def of(cls, anomaly: Anomaly, level: str) -> AnomalyResult:
+    def of(cls, anomaly: Anomaly, levels: Sequence[str]) -> AnomalyResult:
         """Describe an anomaly."""
         return cls(
             name=anomaly.name,
             sentence=anomaly.sentence,
-            is_forbidden=anomaly.name in LEVELS[level],
+            is_forbidden=any(forbids(level, anomaly.name) for level in levels),
             transactions=tuple((when(one), tuple(steps_of(one))) for one in anomaly.operations),
             links=tuple((*link,) for link in anomaly.links),
         )
@@ -109,6 +113,7 @@ class Basis(msgspec.Struct, frozen=True, kw_only=True):
     has_final_reads: bool
     down: tuple[str, ...]
     unsettled: str
+    may_differ: bool = False
     not_recovered: tuple[tuple[str, float], ...] = ()
     """The finding of the rule `recovery`, with its time."""
     is_excused: bool = False
@@ -165,6 +170,14 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
         )
         plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict(), operations=(*short,)))
         return {**plain, **self.verdict.as_json()}
+
+
+def with_anomalies(result: WorkloadResult, found: Isolation | None, levels: Sequence[str]) -> WorkloadResult:
+    """Add what the judge has found in transactions, if there were any. ``levels`` are the claimed ones."""
+    if found is None:
+        return result
+    anomalies = tuple(AnomalyResult.of(anomaly, levels) for anomaly in found.anomalies)
+    return msgspec.structs.replace(result, anomalies=anomalies, allows=found.strongest)
 
 
 def silences(operations: Sequence[OperationResult], every_s: float = 0.0) -> Iterator[Silence]:

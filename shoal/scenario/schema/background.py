@@ -113,6 +113,9 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     read."""
     settle: Seconds | None = None
     """Writes are lost once the final reads have gained none of them for this long; by default 30s."""
+    may_differ: bool | None = None
+    """With true, the replicas behind the containers of a workload need not agree at the end. It is enough if
+    one final read has all writes."""
 
     @property
     def sources(self) -> tuple[str, ...]:

@@ -7,23 +7,22 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import json
 import math
 import random
-from collections.abc import Awaitable, Callable, Collection, Hashable, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import replace
-from typing import TypeAlias
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
-from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.models.base import Request
-from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
+from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.operations import NEW_KEY, Client, Operations
 from shoal.scenario.workload.programs import Commands, Session
-from shoal.scenario.workload.recording import FinalReads, Recording
+from shoal.scenario.workload.recording import Recording
+from shoal.scenario.workload.settling import ROUND_S, Settling, Unsettled
 from shoal.scenario.workload.verdict import judge_workload
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -32,14 +31,9 @@ ELEMENTS_MAX = 10_000_000
 """For all reads of a set together. At either limit the clients stop, and the workload is undecided."""
 OPEN_MAX = 96
 """For the programs of all clients of a run that have outlived their timeout."""
-ROUND_S = 0.5
-"""The pause between two rounds of final reads."""
 BLOCK, BLOCKS = 1_000_000, 2_000
 """A run that needs values of its own draws one of these blocks. They fit into a signed 32-bit column."""
 PAUSED = "clients paused while too many commands hung, which can lengthen the times without success"
-
-Unsettled: TypeAlias = Callable[[], Awaitable[str]]
-"""Returns why the system is not in its final state yet, or ""."""
 
 
 class Workload:
@@ -99,7 +93,9 @@ class Workload:
         self._is_stopping.set()
         await self._has_stopped.wait()
         if self._model.read and self._model.latest is not None and not self._recording.has_leftovers:
-            await self._settle(unsettled, say)
+            readers = [self._client(name, name) for name in self.spec.sources]
+            settling = Settling(self._recording, self._operations, readers, self._testbed, self._docker)
+            self._recording.ending = await settling.run(unsettled, say)
         self._is_over.set()
 
     def result(self) -> WorkloadResult:
@@ -199,55 +195,3 @@ class Workload:
         return Verdict(
             (Finding("recovery", f"no write succeeded {late}", since + limit_s, (), recording.name),)
         )
-
-    # -- the final reads --------------------------------------------------------------------------
-
-    async def _settle(self, unsettled: Unsettled, say: Callable[[str], None]) -> None:
-        """Read until all is there, or the reads have gained nothing for `settle`."""
-        operations = self._recording.operations
-        keys, earlier = self._model.final_keys(operations), len(operations)
-        deadline, fewest, has_said = self._testbed.now() + self.spec.settle_s, math.inf, False
-        while True:
-            if keys[1:]:  # only the last round is judged, and each can have thousands of reads
-                del operations[earlier:]
-            began, reason = self._testbed.now(), await unsettled()
-            reads = await asyncio.gather(*(self._final_reads(name, keys) for name in self.spec.sources))
-            silent = [some[0].container for some in reads if some[-1].outcome != "ok"]
-            down = [name for name in silent if await self._is_down(name)]
-            final = FinalReads.of(reads, down, reason or await unsettled())
-            if self._recording.has_leftovers:
-                return
-            now = self._testbed.now()
-            lacking = sum(self._model.lacking(operations, some).number for some in final.answers.values())
-            if final.is_whole and lacking < fewest:
-                deadline, fewest = now + self.spec.settle_s, lacking
-            if began >= deadline or (final.is_whole and not lacking and not final.differing):
-                self._recording.final = final
-                return
-            if final.is_whole and lacking and not has_said:
-                say(f"the final reads lack writes: they have {self.spec.settle_s:g} s to catch up (`settle`)")
-                has_said = True
-            await self._testbed.sleep_until(now + ROUND_S)
-
-    async def _final_reads(self, container: str, keys: Sequence[Hashable]) -> list[OperationResult]:
-        """Read each key until one fails. If reads take items, read until none is left, or too many came."""
-        client, model = self._client(container, container), self._model
-        reads: list[OperationResult] = []
-        for key in keys:
-            for _ in range(len(self._recording.operations) if model.read_takes else 1):
-                read = await self._operations.do(client, Request(model.read, key=key), "final")
-                if read.result is None:
-                    break
-            if read.outcome != "ok" and reads:  # one failure is not to spoil the reads of many keys
-                read = await self._operations.do(client, Request(model.read, key=key), "final")
-            reads.append(read)
-            if read.outcome != "ok":
-                break
-        return reads
-
-    async def _is_down(self, name: str) -> bool:
-        """Return whether a container is known to be removed, to have exited, or to have lost its host."""
-        if name not in self._docker.containers or self._docker.has_lost_host(name):
-            return True
-        answer = await self._docker.ask(name, "GET", "/json")
-        return not json.loads(answer.text)["State"]["Running"] if ok(answer) else answer.code == 404

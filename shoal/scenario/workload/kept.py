@@ -1,4 +1,4 @@
-"""Reads the workloads of a folder of `--keep`, so that they can be judged again."""
+"""Reads the workloads of a folder of `--keep`, so that they can be judged again, and exports them."""
 
 from __future__ import annotations
 
@@ -11,17 +11,18 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from shoal.judge.by_model.terms import Ending, Judged, Terms
 from shoal.judge.jepsen import BadHistory, frozen
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.models.base import TRANSACTION
-from shoal.scenario.models.foreign import NAMES, judged_file
+from shoal.scenario.models.foreign import NAMES, RunNote, exported, judged_file, with_note
 from shoal.scenario.models.history_files import read_text
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import Basis, OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.recording import FinalReads, Recording
-from shoal.scenario.workload.verdict import judge_workload
+from shoal.scenario.workload.recording import Recording
+from shoal.scenario.workload.verdict import for_judge, judge_workload
 
 HISTORY, VERDICT = "history.jsonl", "verdict.json"
 NOT_WHOLE = "the folder lacks its whole history, which clients printed or an older Shoal kept: play it again"
@@ -71,13 +72,9 @@ def judged_again(folder: Path, isolation: str = "") -> list[WorkloadResult]:
 def _of_maelstrom(folder: Path, kept: _Workload, isolation: str) -> WorkloadResult:
     if not kept.history or kept.model not in NAMES:
         raise BadHistory(f"there is no model for the workload {kept.name}: its verdict is in verdict.txt")
-    result = judged_file(folder / Path(kept.history).name, kept.model, isolation or kept.isolation)
-    # The run knew more than this history, such as a program that exited.
-    if result.verdict and kept.undecided and not isolation:
-        return replace(
-            result, verdict=Verdict(undecided=kept.undecided), sentence=f"not decided: {kept.undecided[0]}"
-        )
-    return result
+    # The file of an older Shoal has no note of its own.
+    note = RunNote(terms=Terms(isolation=(kept.isolation or "serializable",)), undecided=kept.undecided)
+    return judged_file(folder / Path(kept.history).name, kept.model, isolation, default=note)
 
 
 def _lines(file: Path, workloads: dict[str, _Workload]) -> Iterator[_Line]:
@@ -113,6 +110,7 @@ def _judged(kept: _Workload, operations: list[OperationResult], isolation: str) 
         model=kept.model,
         every=Seconds(basis.every_s),
         settle=Seconds(basis.settle_s),
+        may_differ=basis.may_differ,
         isolation=isolation or basis.isolation or None,
     )
     recording = Recording(
@@ -123,13 +121,22 @@ def _judged(kept: _Workload, operations: list[OperationResult], isolation: str) 
         tuple(Finding("recovery", *one, (), kept.name) for one in basis.not_recovered)
     )
     if basis.has_final_reads:
-        last = {(one.container, one.key): one for one in operations if one.phase == "final"}
-        reads = [[one for one in last.values() if one.container == name] for name in basis.containers]
-        recording.final = FinalReads.of(reads, basis.down, basis.unsettled)
+        recording.ending = Ending(settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled)
     result = judge_workload(recording)
     # The run knew more than its history: a fault that came too early, or a host that stalled.
-    if basis.is_excused or (kept.undecided and result.verdict):
-        return replace(
-            result, verdict=Verdict(undecided=kept.undecided), sentence=f"not decided: {kept.undecided[0]}"
-        )
-    return result
+    note = RunNote(undecided=kept.undecided, is_excused=basis.is_excused)
+    judged = with_note(Judged(result.verdict, result.sentence), note)
+    return replace(result, verdict=judged.verdict, sentence=judged.sentence)
+
+
+def in_jepsens_form(workload: WorkloadResult, basis: Basis) -> Iterator[str]:
+    """Yield the lines of a file that gets the verdict of the workload."""
+    history, terms, ending = for_judge(workload.model, workload.operations, basis)
+    note = RunNote(
+        terms=terms,
+        ending=ending,
+        undecided=workload.verdict.undecided,
+        not_recovered=basis.not_recovered,
+        is_excused=basis.is_excused,
+    )
+    return exported(history, workload.model, note)

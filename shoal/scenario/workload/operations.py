@@ -12,9 +12,9 @@ from typing import NamedTuple
 from msgspec import structs
 
 from shoal.judge import Outcome as Known
-from shoal.judge.history import Timestamps
+from shoal.judge.history import Phase, Timestamps
 from shoal.scenario.models.base import TRANSACTION, Request
-from shoal.scenario.results.workload_result import OperationResult, Phase
+from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload.programs import Commands, Session
 from shoal.scenario.workload.recording import Recording
 from shoal.scenario.workload.replies import Counts, Reply, is_error, reply_of
@@ -76,7 +76,8 @@ class Operations:
             phase=phase,
         )
         operations.append(operation)
-        timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if phase == "final" else spec.timeout_s
+        is_final_read = phase in ("final", "marker") and operation.kind == "read"
+        timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if is_final_read else spec.timeout_s
         work = self._transaction if request.function == TRANSACTION else self._call
         reply, said, *_ = await work(client, request, timeout_s)
         operation = structs.replace(

@@ -13,7 +13,8 @@ from shoal.scenario.docker.commands import last_line
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.clients import Unsettled, Workload
+from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.settling import Unsettled
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 OPEN_MAX = 64

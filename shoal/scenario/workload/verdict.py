@@ -1,74 +1,57 @@
-"""Judges what a workload has recorded: counts the lost writes, and gives its history to the judge.
-
-A write is lost only if every final read lacks it, and every running client got such a read. Whatever else
-keeps the final reads from showing all writes leaves the workload undecided.
-"""
+"""Gives the history of a workload to the judge, and adds what its clients and their commands have shown."""
 
 from __future__ import annotations
 
+import dataclasses
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from shoal.judge import Finding, Operation, Verdict
-from shoal.judge.isolation.anomalies import steps_of
-from shoal.scenario.models.base import TRANSACTION, Missing, confirmed_writes
+from shoal.judge.by_model.final_reads import repeats
+from shoal.judge.by_model.table import judge
+from shoal.judge.by_model.terms import Ending, Missing, Terms
+from shoal.scenario.models.base import confirmed_writes
+from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.workload_result import (
-    AnomalyResult,
     Basis,
     OperationResult,
     WorkloadResult,
     silences,
+    with_anomalies,
     with_silences,
 )
-from shoal.scenario.workload.recording import FinalReads, Recording
+from shoal.scenario.workload.recording import Recording
 
 
 def judge_workload(recording: Recording) -> WorkloadResult:
     """Return the result of a workload."""
-    spec, model, final = recording.spec, recording.model, recording.final or FinalReads()
+    spec, basis = recording.spec, _basis(recording)
     confirmed = len(confirmed_writes(recording.operations))
-    missing = {name: model.lacking(recording.operations, reads) for name, reads in final.answers.items()}
-    lost = _in_all(list(missing.values())) if final.is_whole and confirmed else None
-    lacks_writes = bool(lost and lost.number)
-    if lost and lacks_writes and (keepers := _may_keep(recording, lost)):
-        lacking = f"the {counted(lost.number, 'confirmed write')} that the others lack"
-        lost, reasons = None, [f"{keepers} down, and may still have {lacking}: let the run start it again"]
-    else:
-        reasons = [*_reasons(recording, confirmed, missing, lost)]
-    if lost and not lost.number and (doubt := model.doubt(recording.operations)):
-        lost, reasons = None, [*reasons, doubt]
-    doubled, doubles = _doubles(recording)
-    reasons += (*doubles.undecided, *recording.recovery.undecided)
-    judged, own_sentence, isolation = model.judge(_history(recording, missing))
-    others = [
-        one for one in judged.findings if not (lacks_writes and one.kind in ("lost write", "lost item"))
-    ]
+    history, terms, ending = for_judge(spec.model, recording.operations, basis)
+    judged = judge(spec.model, history, terms, ending)
     findings = [
-        Finding("traffic", own_sentence or one.sentence, one.at, one.operations, recording.name)
-        for one in others[:1]
-    ] + [*doubles.findings, *recording.recovery.findings]
-    undecided = reasons if reasons or (lost and lost.number) else list(judged.undecided)
-    if lost and lost.number:
-        are = "was" if lost.number == 1 else "were"
-        least = "at least " if not lost.writes else ""
-        sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
-        at = max(reads[-1].ended for reads in final.answers.values())
-        first = tuple(one.judged() for one in lost.writes[:1])
-        findings.insert(0, Finding("traffic", sentence + _which(lost), at, first, recording.name))
-    elif findings:
-        sentence = findings[0].sentence
+        *(_named(finding, recording.name) for finding in judged.headlines),
+        *recording.recovery.findings,
+    ]
+    undecided = [*_reasons(recording, confirmed)]
+    if ending is not None or not undecided:  # else the judge only repeats that the history is too short
+        undecided += judged.verdict.undecided
+    undecided += recording.recovery.undecided
+    if not findings and not undecided and (doubt := recording.model.doubt(recording.operations)):
+        undecided.append(doubt)
+    sentence = judged.sentence
+    if findings:
+        sentence = sentence if judged.headlines else findings[0].sentence
     elif undecided:
         sentence = f"not decided: {undecided[0]}"
-    else:
-        sentence = own_sentence or model.passed(recording.operations)
-        if recording.power_failures and not any(recording.power_failures):
-            sentence += "; no unsynced data were at risk, because the power failure hit no `data` folder"
-    operations = tuple(_shown(recording, lost))
+    elif recording.power_failures and not any(recording.power_failures):
+        sentence += "; no unsynced data were at risk, because the power failure hit no `data` folder"
+    operations = tuple(_shown(recording, judged.lost))
     outages = tuple(silences(operations, spec.every_s))
-    return WorkloadResult(
+    result = WorkloadResult(
         name=recording.name,
         model=spec.model,
         sentence=with_silences(sentence, outages) if confirmed else sentence,
@@ -76,21 +59,53 @@ def judge_workload(recording: Recording) -> WorkloadResult:
         began=recording.began,
         ended=recording.ended,
         confirmed=confirmed,
-        lost=None if lost is None else lost.number,
-        doubled=doubled,
+        lost=None if judged.lost is None else judged.lost.number,
+        doubled=judged.doubled,
         operations=operations,
         outages=outages,
-        notes=(*recording.notes, *(f"{name} was down, and did no final read" for name in final.down)),
-        anomalies=tuple(AnomalyResult.of(one, model.isolation) for one in isolation.anomalies)
-        if isolation
-        else (),
-        allows=isolation.strongest if isolation else (),
-        basis=_basis(recording),
+        notes=(*recording.notes, *(f"{name} was down, and did no final read" for name in basis.down)),
+        basis=basis,
+    )
+    return with_anomalies(result, judged.isolation, terms.isolation)
+
+
+def for_judge(
+    model: str, operations: Sequence[OperationResult], basis: Basis
+) -> tuple[list[Operation], Terms, Ending | None]:
+    """Return the arguments of the judge, which an exported file has, too.
+
+    Final reads before the last round may be stale, so they count only if they take items or double values.
+    """
+    terms = Terms(isolation=(basis.isolation or "serializable",), may_differ=basis.may_differ)
+    if basis.has_leftovers:
+        return [], terms, None
+    last = {(read.container, read.key): read for read in operations if read.phase == "final"}
+    history = []
+    for operation in operations:
+        judged = operation.judged()
+        is_last = operation.phase == "marker" or last.get((operation.container, operation.key)) is operation
+        always_counts = operation.phase in ("first", "run") or MODELS[model].read_takes
+        if always_counts or (basis.has_final_reads and (is_last or repeats(judged))):
+            history.append(judged)
+    if not basis.has_final_reads:
+        return history, terms, None
+    said = {read.container: read.said for read in last.values() if read.outcome != "ok"}
+    return (
+        history,
+        terms,
+        Ending(settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled, said=said),
     )
 
 
+def _named(finding: Finding, name: str) -> Finding:
+    """Return a finding of the judge as one of a scenario."""
+    if finding.kind == "replicas differ":
+        return dataclasses.replace(finding, subject=name)
+    return dataclasses.replace(finding, kind="traffic", subject=name)
+
+
 def _basis(recording: Recording) -> Basis:
-    spec, final = recording.spec, recording.final or FinalReads()
+    spec, ending = recording.spec, recording.ending
     return Basis(
         containers=spec.sources,
         isolation=recording.model.isolation if recording.model.judges_isolation else "",
@@ -98,83 +113,18 @@ def _basis(recording: Recording) -> Basis:
         settle_s=float(spec.settle_s),
         stopped=recording.stopped,
         has_leftovers=recording.has_leftovers,
-        has_final_reads=recording.final is not None,
-        down=final.down,
-        unsettled=final.unsettled,
+        has_final_reads=ending is not None,
+        down=ending.down if ending else (),
+        unsettled=ending.unsettled if ending else "",
+        may_differ=bool(spec.may_differ),
         not_recovered=tuple((one.sentence, one.at) for one in recording.recovery.findings),
     )
 
 
-def _in_all(missing: Sequence[Missing]) -> Missing:
-    """Return the writes that each of these reads lacks."""
-    if not all(one.writes for one in missing):
-        return Missing(min(one.number for one in missing))
-    common = set(missing[0].writes).intersection(*(one.writes for one in missing[1:]))
-    return Missing(len(common), tuple(one for one in missing[0].writes if one in common))
-
-
-def _may_keep(recording: Recording, lost: Missing) -> str:
-    """Return "db is" if containers that are down have confirmed all the missing writes; else ""."""
-    assert recording.final is not None, "they are missing in the final reads"
-    theirs = [one for one in confirmed_writes(recording.operations) if one.container in recording.final.down]
-    if len(theirs) < lost.number or not {*lost.writes} <= {*theirs}:
-        return ""
-    names = sorted({one.container for one in lost.writes or theirs})
-    return f"{' and '.join(names)} {'are' if names[1:] else 'is'}"
-
-
-def _doubles(recording: Recording) -> tuple[int, Verdict]:
-    """Count the values that one read has returned more than once, and judge the read with the most."""
-    reads = [one for one in recording.operations if one.has_values and one.phase != "first"]
-    read = max(reads, key=lambda one: len(one.result) - len({*one.result}), default=None)
-    times = Counter(read.result if read and not recording.has_leftovers else ())
-    doubled = [value for value, number in times.items() if number > 1]
-    if read is None or not doubled:
-        return 0, Verdict()
-    sentence = (
-        f"{len(doubled):,} of {counted(len(times), 'value')} came more than once in the read of "
-        f"{read.client} at {read.began:.2f} s, though each was written once"
-    )
-    if len({*times.values()}) == 1:
-        why = "either each write is doubled, or the read prints each value twice: then correct its `values`"
-        return len(doubled), Verdict(undecided=(f"{sentence}; {why}",))
-    finding = Finding("traffic", f"{sentence}: the first is {doubled[0]}", read.ended, (), recording.name)
-    return len(doubled), Verdict((finding,))
-
-
-def _which(lost: Missing) -> str:
-    if not lost.writes:
-        return ""
-    first, last = min(lost.writes, key=lambda one: one.ended), max(one.ended for one in lost.writes)
-    what = f"({'; '.join(steps_of(first.judged()))})" if first.function == TRANSACTION else first.value
-    which = f"{what}, confirmed to {first.client} at {first.ended:.2f} s"
-    return (
-        f": the first is {which}; the last was confirmed at {last:.2f} s" if lost.number > 1 else f": {which}"
-    )
-
-
-def _history(recording: Recording, missing: dict[str, Missing]) -> list[Operation]:
-    """Return the operations to judge. Of the final reads, that is the best of the last round.
-
-    The others may be stale, as a system may take time to settle. A dequeue changes the queue, so all count.
-    """
-    if recording.has_leftovers:
-        return []
-    takes = recording.model.read_takes
-    history = [one for one in recording.operations if takes or one.phase != "final"]
-    if missing and not takes and (final := recording.final):
-        best = min(missing, key=lambda name: missing[name].number)
-        if not missing[best].number:  # else they are lost, or there is a reason why that is undecided
-            history += final.answers[best]
-    return [one.judged() for one in history]
-
-
-def _reasons(
-    recording: Recording, confirmed: int, missing: dict[str, Missing], lost: Missing | None
-) -> Iterator[str]:
+def _reasons(recording: Recording, confirmed: int) -> Iterator[str]:
     """Yield why a workload cannot pass, apart from what the judge says."""
-    spec, final = recording.spec, recording.final
-    model, operations = recording.model, recording.operations
+    model = recording.model
+    operations = [operation for operation in recording.operations if operation.phase != "marker"]
     if recording.stopped:
         yield recording.stopped
     if unreadable := [one for one in operations if one.is_unreadable]:
@@ -193,24 +143,8 @@ def _reasons(
         tried = [one for one in operations if one.function == function and one.phase == "run"]
         if tried and not any(one.outcome == "ok" for one in tried):
             yield f"no {function} succeeded while the clients ran{_mostly(tried)}"
-    if not model.read or recording.has_leftovers:
-        return
-    late = f"{spec.settle_s:g} s after the last fault"
-    if final is None:
+    if model.read and not recording.has_leftovers and recording.ending is None:
         yield "the run ended before the final read"
-    elif final.silent:
-        name, said = next(iter(final.silent.items()))
-        yield f'the final read does not succeed in {", ".join(final.silent)} {late}; {name} says "{said}"'
-    elif not final.answers:
-        yield f"the final read never succeeded: {', '.join(final.down)} did not run any more"
-    elif final.unsettled:
-        yield f"{final.unsettled} {late}: make settle longer"
-    elif final.differing and not any(one.number for one in missing.values()):
-        yield f"the final reads in {' and '.join(final.differing)} still differ {late}: make settle longer"
-    for name, lacks in missing.items():
-        if lacks.number > (lost.number if lost else 0):
-            but = ", but another has some of them: make settle longer" if lost is not None else ""
-            yield f"the final read in {name} lacks {lacks.number:,} of {confirmed:,} confirmed writes{but}"
 
 
 def _mostly(operations: Iterable[OperationResult]) -> str:
@@ -223,7 +157,7 @@ def _mostly(operations: Iterable[OperationResult]) -> str:
 
 
 def _shown(recording: Recording, lost: Missing | None) -> Iterator[OperationResult]:
-    gone = {id(one) for one in lost.writes} if lost else set()
+    gone = {(write.client, write.begin) for write in lost.writes} if lost else set()
     for one in recording.operations:
         result, values = (len(one.result), one.result) if one.has_values else (one.result, None)
-        yield replace(one, result=result, values=values, is_lost=id(one) in gone)
+        yield replace(one, result=result, values=values, is_lost=(one.client, one.began) in gone)

@@ -8,7 +8,7 @@ import pytest
 
 from shoal.cli.commands.maelstrom import MODELS
 from shoal.judge import Operation, Outcome
-from shoal.maelstrom.workloads import transactions
+from shoal.judge.by_model import serial_order
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Options
 from tests.shoal.maelstrom.runs import run
@@ -35,7 +35,7 @@ def test_a_stale_read_is_found_beside_many_unanswered_writes():
 
 
 def test_a_search_that_gives_up_is_no_pass(monkeypatch):
-    monkeypatch.setattr(transactions, "STEPS_MAX", 2)
+    monkeypatch.setattr(serial_order, "STEPS_MAX", 2)
     assert workload("txn-rw-register").judge(STALE).word == "undecided"
 
 

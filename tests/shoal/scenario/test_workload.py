@@ -119,9 +119,7 @@ def test_missing_evidence_is_undecided(where, verb, text, reason):
     result = run(changed("set", odd), ", settle: 2s")
     assert result.verdict.word == "undecided"
     assert result.sentence.startswith("not decided: ")
-    assert (
-        reason.replace("202", str(sum(one.kind == "write" for one in result.operations))) in result.sentence
-    )
+    assert reason.replace("202", str(sum(one.phase == "run" for one in result.operations))) in result.sentence
 
 
 def test_nothing_is_called_lost_while_all_clients_are_down_or_two_lead():
@@ -206,16 +204,17 @@ def test_a_loss_counts_after_all_of_settle(settle, seconds):
 
 
 @pytest.mark.parametrize("model", ["set", "register", "counter"])
-@pytest.mark.parametrize(("until", "verdict"), [(8, "passed"), (100, "undecided")])
-def test_the_final_reads_must_agree(model, until, verdict):
+@pytest.mark.parametrize(("until", "verdict"), [(8, "passed"), (100, "failed")])
+@pytest.mark.parametrize("where", ["aa", "bb"])
+def test_no_replica_may_end_with_an_invented_value(where, model, until, verdict):
     async def inventing(asked, honest):
-        if (asked.container, asked.verb) == ("bb", "read") and 5 < asked.at < until:
+        if (asked.container, asked.verb) == (where, "read") and 5 < asked.at < until:
             return (await honest() if model == "set" else "") + "9999\n"
         return await honest()
 
     result = run(changed(model, inventing), ", reads: 0")
     assert result.verdict.word == verdict
-    assert ("the final reads in aa and bb still differ" in result.sentence) == (verdict == "undecided")
+    assert ("9999" in result.sentence.replace(",", "")) == (verdict == "failed")
 
 
 def test_items_that_only_unknown_dequeues_explain_leave_a_queue_undecided():

@@ -1,0 +1,104 @@
+"""Judges transactions on lists or on registers against the levels of isolation that a system claims."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from shoal.judge.by_model.serial_order import strictly_serial
+from shoal.judge.by_model.terms import Judged, Operations, Terms
+from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.isolation.levels import LEVELS, STRICT, Isolation, judge_isolation
+from shoal.judge.jepsen import TRANSACTION
+from shoal.judge.transactions import judge_lists
+from shoal.judge.values import counted
+from shoal.judge.verdict import Verdict
+
+BETWEEN = {
+    "strong-serializable": (STRICT, STRICT),
+    "strong-session-serializable": ("serializable", STRICT),
+    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-snapshot-isolation"),
+    "cursor-stability": ("read-committed", "serializable"),
+    **dict.fromkeys(
+        ("consistent-view", "monotonic-atomic-view", "monotonic-view", "read-atomic"),
+        ("read-committed", "snapshot-isolation"),
+    ),
+}
+"""For each consistency model that is not in LEVELS: a level that it implies, and one that implies it."""
+
+
+def judge_list_append(history: Operations, terms: Terms) -> Judged:
+    """Judge transactions that append to lists, and read them."""
+    transactions = [as_transaction(operation) for operation in history]
+    judged = _of_transactions(transactions, terms, has_lists=True)
+    if not judged.verdict or any(operation.phase == "final" for operation in history):
+        return judged
+    # Without final reads, a stale snapshot looks like a loss. The levels that forbid both have failed above.
+    if lost := [finding for finding in judge_lists(transactions).findings if finding.kind == "lost append"]:
+        reason = f"{counted(len(lost), 'append')} may be lost: {lost[0].sentence}"
+        return Judged(Verdict(undecided=(reason,)), "", judged.isolation)
+    return judged
+
+
+def judge_rw_register(history: Operations, terms: Terms) -> Judged:
+    """Judge transactions that write registers, and read them."""
+    return _of_transactions(history, terms, has_lists=False)
+
+
+def implied_level(claimed: str) -> str:
+    """Return the strongest of LEVELS that a level or a consistency model implies."""
+    return BETWEEN[claimed][0] if claimed in BETWEEN else claimed
+
+
+def forbids(claimed: str, anomaly: str) -> bool:
+    """Return whether a level or a consistency model forbids an anomaly."""
+    return anomaly in LEVELS[implied_level(claimed)]
+
+
+def as_transaction(operation: Operation) -> Operation:
+    """Return a single read or append as a transaction of one step. Raises ValueError."""
+    if operation.function == TRANSACTION:
+        return operation
+    if operation.function == "read":
+        asked, done = ("r", operation.key, None), ("r", operation.key, operation.result)
+    elif operation.function == "append":
+        asked = done = ("append", operation.key, operation.argument)
+    else:
+        raise ValueError(
+            f'this model does not know the function "{operation.function}" of {operation.client}: '
+            "it has txn, append and read"
+        )
+    result = (done,) if operation.outcome is Outcome.OK else None
+    return replace(operation, function=TRANSACTION, key="", argument=(asked,), result=result)
+
+
+def _of_transactions(history: Operations, terms: Terms, *, has_lists: bool) -> Judged:
+    found = judge_isolation(history, has_lists=has_lists)
+    allows = f"the history allows {' and '.join(found.strongest) or 'no level of isolation'}"
+    for level in terms.isolation:
+        if broken := found.breaking(implied_level(level)):
+            names = ", ".join(anomaly.name for anomaly in broken)
+            return Judged(found.verdict(implied_level(level)), f"not {level}: {names}; {allows}", found)
+    committed = [transaction for transaction in answered(history, TRANSACTION) if transaction.phase == "run"]
+    kinds = {
+        "read" if step[0] == "r" else "write" for transaction in committed for step in transaction.argument
+    }
+    for kind in ("read", "write"):
+        if kind not in kinds:
+            reason = f"no transaction with a {kind} has committed, so there is nothing to judge"
+            return Judged(Verdict(undecided=(reason,)), "", found)
+    if not (verdict := _proven(history, terms, found)):
+        return Judged(verdict, "", found)
+    number, levels = counted(len(committed), "committed transaction"), " or ".join(terms.isolation)
+    return Judged(verdict, f"{number} show no anomaly that {levels} forbids; {allows}", found)
+
+
+def _proven(history: Operations, terms: Terms, found: Isolation) -> Verdict:
+    """Judge levels that no anomaly breaks. Where the reads leave one open, search for a serial order."""
+    unproven = [level for level in terms.isolation if BETWEEN.get(level, (level,))[-1] not in found.allowed]
+    if not unproven:
+        return Verdict()
+    strict = strictly_serial(history, terms.steps_max)
+    if strict or STRICT in map(implied_level, unproven):
+        return strict
+    shown = " and ".join(found.strongest) or "no level"
+    return Verdict(undecided=(f"no anomaly breaks {unproven[0]}, but the reads prove only {shown}",))

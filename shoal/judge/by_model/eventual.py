@@ -1,0 +1,134 @@
+"""Judges sets and counters whose reads may be stale, until the final read of each node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from shoal.judge.by_model.terms import Judged, Operations
+from shoal.judge.history import Operation, Outcome, answered, unjudged
+from shoal.judge.subset_sums import SubsetSums
+from shoal.judge.values import key_of, moment, short
+from shoal.judge.verdict import Finding, Verdict
+
+SHOWN_MAX = 5
+"""The most values that a finding lists."""
+Key = int | str
+"""An integer, or the canonical JSON of any other element: in Python, 1 equals 1.0 and True."""
+Adds = dict[Key, Operation]
+"""The add operation of each element."""
+Seen = dict[int, list[Key]]
+"""The elements that each read returned, keyed by the id() of the operation."""
+
+
+def judge_eventual_set(history: Operations) -> Judged:
+    """Check for invented, refused, duplicated and lost elements."""
+    adds = {_key(operation.argument): operation for operation in history if operation.function == "add"}
+    reads = answered(history, "read")
+    seen = {id(read): element_keys(read.result) for read in reads}
+    findings = (*_wrong_element(adds, reads, seen), *_lost(adds, _final_reads(history), seen))
+    return Judged(Verdict(findings, _unjudged(history)))
+
+
+def judge_eventual_counter(history: Operations) -> Judged:
+    """Check that each final read equals the acknowledged adds plus a subset of the indefinite ones."""
+    adds = [operation for operation in history if operation.function == "add"]
+    sure = sum(add.argument for add in adds if add.outcome is Outcome.OK)
+    unsure = [add.argument for add in adds if add.outcome is Outcome.UNKNOWN]
+    sums = SubsetSums(unsure)
+    least, most = sure + sums.least, sure + sums.most
+    reads = _final_reads(history)
+    wrong = [read for read in reads if not sums.has(read.result - sure)]
+    expected = f"{sure}" if least == most else f"{least} to {most}"
+    figures = {"right sum": expected}
+    if not wrong:
+        return Judged(
+            Verdict(undecided=_unjudged(history)), "all final reads have a right sum", figures=figures
+        )
+    first = wrong[0]
+    because = f", as {len(unsure)} additions were not answered" if unsure else ""
+    difference = first.result - (most if first.result > most else least)
+    kind = f"{difference} too many" if difference > 0 else f"{-difference} too few"
+    shown = ", ".join(f"{read.server} {read.result}" for read in reads)
+    text = (
+        f"{first.server} shows {first.result} at {moment(first.end)}, but the sum of all additions is "
+        f"{expected}{because}: that is {kind} (last reads: {shown})"
+    )
+    return Judged(Verdict((Finding("wrong sum", text, first.end, (first,)),)), figures=figures)
+
+
+def _final_reads(history: Operations) -> list[Operation]:
+    return [read for read in answered(history, "read") if read.phase == "final"]
+
+
+def _unjudged(history: Operations) -> tuple[str, ...]:
+    if answered(history, "add") and not _final_reads(history):
+        return ('no "last read" has succeeded, so there is nothing to judge',)
+    return unjudged(history, "add")
+
+
+def _key(element: object) -> Key:
+    return element if type(element) is int else key_of(element)
+
+
+def element_keys(elements: list[Any]) -> list[Key]:
+    """Return the keys of a read. A long run reads millions of elements, and a right answer needs no copy."""
+    return elements if set(map(type, elements)) <= {int} else list(map(_key, elements))
+
+
+def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[Finding]:
+    """Find the first element that was never added, whose add was refused, or that a read returns twice."""
+    allowed = {key for key, one in adds.items() if one.outcome is not Outcome.FAILED}
+    for read in reads:
+        if len(allowed.intersection(seen[id(read)])) == len(read.result):
+            continue
+        once: set[Key] = set()
+        for element, key in zip(read.result, seen[id(read)], strict=True):
+            shows = f"{read.server} shows {short(element)} at {moment(read.end)}"
+            if key not in adds:
+                yield Finding("invented value", f"{shows}, but no client has ever sent it", read.end, (read,))
+                return
+            if adds[key].outcome is Outcome.FAILED:
+                reason = f"{shows}, but {adds[key].server} had refused it"
+                yield Finding("refused value", reason, read.end, (adds[key], read))
+                return
+            if key in once:
+                yield Finding("doubled value", f"{shows} twice in one answer", read.end, (read,))
+                return
+            once.add(key)
+
+
+def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Finding]:
+    """Find elements that were acknowledged or appear in some final read, but are missing on a node."""
+    expected = {key: one for key, one in adds.items() if one.outcome is Outcome.OK}
+    for read in last_reads:
+        expected |= {key: adds[key] for key in seen[id(read)] if key in adds}
+    missing = {read.server: expected.keys() - set(seen[id(read)]) for read in last_reads}
+    if not any(missing.values()):
+        return
+    end = last_reads[0].end
+    if everywhere := set.intersection(*missing.values()):
+        gone = sorted((expected[key] for key in everywhere), key=lambda one: one.end)
+        reason = (
+            f"{len(gone):,} accepted values are on no node any more: "
+            f"{_listed([one.argument for one in gone])}; {gone[0].server} had accepted "
+            f"{short(gone[0].argument)} at {moment(gone[0].end)}"
+        )
+        yield Finding("lost value", reason, end, tuple(gone[:1]))
+        return
+    node, lost = max(missing.items(), key=lambda item: len(item[1]))
+    gone = sorted((expected[key] for key in lost), key=lambda one: one.begin)
+    others = sum(bool(keys) for keys in missing.values()) - 1
+    reason = (
+        f"{node} has never got {len(gone):,} of {len(expected):,} values: "
+        f"{_listed([one.argument for one in gone])}; {gone[0].server} got {short(gone[0].argument)} "
+        f"from a client at {moment(gone[0].begin)}" + (f"; {others} more nodes lack values" if others else "")
+    )
+    yield Finding("missing value", reason, end, tuple(gone[:1]))
+
+
+def _listed(values: Sequence[object]) -> str:
+    """Format the first SHOWN_MAX values, followed by "and N more" if there are others."""
+    rest = len(values) - SHOWN_MAX
+    text = ", ".join(short(value) for value in values[:SHOWN_MAX])
+    return f"{text} and {rest} more" if rest > 0 else text

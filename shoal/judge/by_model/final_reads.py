@@ -1,0 +1,191 @@
+"""Judges a history together with its final reads, and counts the lost and the doubled writes.
+
+A write is lost only if every final read lacks it, and every running container got such a read. Whatever else
+keeps the final reads from showing all writes is undecided, unless replicas.py finds that it is no lag.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+
+from shoal.judge.by_model.missing import confirmed_writes, written
+from shoal.judge.by_model.replicas import Round, as_read, holes, other_orders, which_writes
+from shoal.judge.by_model.terms import Ending, Judge, Judged, Missing, Operations, Terms
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.linearizability import with_fixed_values
+from shoal.judge.values import counted
+from shoal.judge.verdict import Finding, Verdict
+
+LOSSES = ("lost write", "lost item")
+INVENTIONS = frozenset(
+    {
+        "value from nowhere",
+        "invented value",
+        "failed write that happened",
+        "doubled write",
+        "garbage-read",
+        "G1a",
+    }
+)
+"""The findings and anomalies of a read that has too much. No lag explains them."""
+BEST_FIRST = ("passed", "undecided", "failed")
+
+
+def with_final_reads(model: Judge, whole: Operations, terms: Terms, ending: Ending) -> Judged:
+    """Judge a workload's history. Markers and the reads after them count only for comparing replicas."""
+    history = [operation for operation in whole if operation.phase != "marker"]
+    final, confirmed = Round(model, history, "final"), confirmed_writes(history)
+    judged, names = _with_each_replica(model, history, terms, final)
+    reasons = [*_incomplete(final, ending)]
+    lost = None if reasons else final.missing_everywhere()
+    has_whole_replica = any(not missing.number for missing in final.missing.values())
+    if not (terms.may_differ and has_whole_replica):
+        reasons += _lagging(final, ending, len(confirmed), lost)
+    findings, losses = judged.verdict.findings, []
+    if lost is not None and lost.number:
+        findings = tuple(finding for finding in findings if finding.kind not in LOSSES)
+        if reason := _may_keep(confirmed, ending, lost):
+            lost, reasons = None, [reason]
+        else:
+            losses.append(_loss(final, len(confirmed), lost))
+    elif lost is not None and lost.doubt:
+        reasons.append(lost.doubt)
+        lost = None
+    differences: list[Finding] = []
+    if not terms.may_differ and not ending.unsettled:
+        orders = other_orders(final, names) if model.has_order else ()
+        differences += itertools.islice(
+            itertools.chain(orders, holes(model, whole, final, ending.settle_s)), 1
+        )
+    if differences:
+        reasons = [*_incomplete(final, ending)]
+    elif not reasons and not losses:
+        reasons = [*judged.verdict.undecided]
+    return judged._replace(
+        verdict=Verdict((*losses, *findings, *differences), tuple(reasons)),
+        headlines=(*losses, *headline(findings, judged.sentence), *differences),
+        lost=lost,
+    )
+
+
+def headline(findings: tuple[Finding, ...], sentence: str) -> tuple[Finding, ...]:
+    """Return the first of a model's findings, if any, with the model's sentence for all of them."""
+    return tuple(replace(finding, sentence=sentence or finding.sentence) for finding in findings[:1])
+
+
+def _with_each_replica(
+    model: Judge, history: Operations, terms: Terms, final: Round
+) -> tuple[Judged, list[str]]:
+    """Judge the history with each different final answer that has all writes.
+
+    Returns the best verdict, since the other replicas may lag, unless one has invented a value. Also returns
+    a container for each different answer, the most credible first.
+    """
+    names = [group[0] for group in final.groups()]
+    if "dequeue" in model.functions:  # it changes the queue, so all of them count
+        return model.of_history(history, terms), names
+    earlier = [operation for operation in history if operation.phase != "final"]
+    results = {
+        name: model.of_history([*earlier, *final.answers[name].values()], terms)
+        for name in names
+        if not final.missing[name].number
+    }
+    if not results:
+        return model.of_history(earlier, terms), names
+    ranked = sorted(results, key=lambda name: BEST_FIRST.index(results[name].verdict.word))
+    deciding = next((name for name in ranked if _has_invented(results[name])), ranked[0])
+    return results[deciding], [*ranked, *(name for name in names if name not in results)]
+
+
+def _has_invented(judged: Judged) -> bool:
+    kinds: set[str] = {finding.kind for finding in judged.verdict.findings}
+    if kinds and judged.isolation:
+        kinds.update(anomaly.name for anomaly in judged.isolation.anomalies)
+    return not kinds.isdisjoint(INVENTIONS)
+
+
+def _incomplete(final: Round, ending: Ending) -> Iterator[str]:
+    """Yield why the final reads cannot show that a write is lost."""
+    late = f"{ending.settle_s:g} s after the last fault"
+    if silent := [name for name in final.unanswered if name not in ending.down]:
+        said = ending.said.get(silent[0], "nothing")
+        yield f'the final read does not succeed in {", ".join(silent)} {late}; {silent[0]} says "{said}"'
+    elif not final.answers:
+        yield f"the final read never succeeded: {', '.join(ending.down) or 'clients'} did not run any more"
+    elif ending.unsettled:
+        yield f"{ending.unsettled} {late}: make settle longer"
+
+
+def _lagging(final: Round, ending: Ending, confirmed: int, lost: Missing | None) -> Iterator[str]:
+    """Yield how the final reads differ."""
+    groups = final.groups()
+    if lost is not None and len(groups) > 1 and not any(lacks.number for lacks in final.missing.values()):
+        yield (
+            f"the final reads in {groups[0][0]} and {groups[1][0]} still differ {ending.settle_s:g} s after "
+            "the last fault: make settle longer"
+        )
+    for name, lacks in final.missing.items():
+        if lacks.number > (lost.number if lost else 0):
+            but = ", but another has some of them: make settle longer" if lost is not None else ""
+            yield f"the final read in {name} lacks {lacks.number:,} of {confirmed:,} confirmed writes{but}"
+
+
+def _may_keep(confirmed: Operations, ending: Ending, lost: Missing) -> str:
+    """Return a reason for "undecided" if containers that are down have confirmed all the missing writes."""
+    theirs = [write for write in confirmed if _container_of(write) in ending.down]
+    if len(theirs) < lost.number or not {*lost.writes} <= {*theirs}:
+        return ""
+    names = sorted({_container_of(write) for write in lost.writes or theirs})
+    return (
+        f"{' and '.join(names)} {'are' if len(names) > 1 else 'is'} down, and may still have the "
+        f"{counted(lost.number, 'confirmed write')} that the others lack: let the run start it again"
+    )
+
+
+def _container_of(operation: Operation) -> str:
+    """Return the container of a workload's client, whose name is "db" or "db/2"."""
+    return operation.client.partition("/")[0]
+
+
+def _loss(final: Round, confirmed: int, lost: Missing) -> Finding:
+    least, are = "" if lost.writes else "at least ", "was" if lost.number == 1 else "were"
+    sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
+    at = max(read.end for reads in final.answers.values() for read in reads.values())
+    return Finding("lost write", sentence + which_writes(lost), at, lost.writes[:1])
+
+
+def doubles(history: Operations) -> tuple[int, Verdict]:
+    """Count the values that one read has more often than they were written, and judge the worst read."""
+    reads = [
+        as_read(operation)
+        for operation in history
+        if operation.outcome is Outcome.OK
+        and (operation.phase == "final" or (operation.phase, operation.function) == ("run", "read"))
+    ]
+    if not (suspects := [read for read in reads if repeats(read)]):
+        return 0, Verdict()
+    read = with_fixed_values(max(suspects, key=repeats))
+    writes = Counter(pair for operation in history for pair in written(with_fixed_values(operation)))
+    times = Counter(read.result)
+    doubled = [value for value, number in times.items() if number > 1 and writes[read.key, value] == 1]
+    if not doubled:
+        return 0, Verdict()
+    sentence = (
+        f"{len(doubled):,} of {counted(len(times), 'value')} came more than once in the read of "
+        f"{read.client} at {read.begin:.2f} s, though each was written once"
+    )
+    if len({*times.values()}) == 1:
+        why = "either each write is doubled, or the read prints each value twice: then correct its `values`"
+        return len(doubled), Verdict(undecided=(f"{sentence}; {why}",))
+    finding = Finding("doubled value", f"{sentence}: the first is {doubled[0]}", read.end, (read,))
+    return len(doubled), Verdict((finding,))
+
+
+def repeats(read: Operation) -> int:
+    """Count the values of a read that are equal to an earlier one."""
+    if not isinstance(read.result, tuple | list):
+        return 0
+    return len(read.result) - len(set(with_fixed_values(read).result))

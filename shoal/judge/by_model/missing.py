@@ -1,0 +1,84 @@
+"""Finds the confirmed writes that a final read lacks, and tells whether a read shows the markers.
+
+These functions know the operations of workloads: each write has a value of its own, or adds 1 to a counter.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable
+from typing import Any
+
+from shoal.judge.by_model.terms import Missing, Operations
+from shoal.judge.history import Operation, Outcome, answered
+from shoal.judge.jepsen import READS, TRANSACTION
+from shoal.judge.values import counted
+
+
+def written(operation: Operation) -> list[tuple[Hashable, Any]]:
+    """Return the keys and the values that an operation writes."""
+    if operation.function == TRANSACTION:
+        return [(key, value) for function, key, value in operation.argument if function != "r"]
+    if operation.function in (*READS, "contains", "remove"):
+        return []
+    return [(operation.key, operation.argument[1] if operation.function == "cas" else operation.argument)]
+
+
+def confirmed_writes(history: Operations) -> list[Operation]:
+    """Return the writes that have succeeded."""
+    return [operation for operation in history if operation.outcome is Outcome.OK and written(operation)]
+
+
+def missing_values(history: Operations, read: Operation) -> Missing:
+    """Return the writes whose values are not in a set or a list."""
+    seen = set(read.result)
+    writes = tuple(
+        write
+        for write in confirmed_writes(history)
+        if any(key == read.key and value not in seen for key, value in written(write))
+    )
+    return Missing(len(writes), writes)
+
+
+def missing_overwrites(history: Operations, read: Operation) -> Missing:
+    """Return the writes that began after the write of the value that was read had ended."""
+    ends = (write.end for write in history if (read.key, read.result) in written(write))
+    end = next(ends, -math.inf if read.result is None else math.inf)
+    writes = tuple(write for write in confirmed_writes(history) if write.begin > end)
+    return Missing(len(writes), writes)
+
+
+def missing_additions(history: Operations, read: Operation) -> Missing:
+    """Return by how much a counter is too low."""
+    confirmed = len(confirmed_writes(history))
+    return Missing(min(confirmed, max(0, confirmed - read.result)))
+
+
+def missing_items(history: Operations, _read: Operation) -> Missing:
+    """Return the items that nobody got. Each unanswered dequeue may have taken one."""
+    seen = {dequeue.result for dequeue in answered(history, "dequeue")}
+    writes = tuple(write for write in confirmed_writes(history) if write.argument not in seen)
+    dequeues = [operation for operation in history if operation.function == "dequeue"]
+    unanswered = sum(dequeue.outcome is Outcome.UNKNOWN for dequeue in dequeues)
+    if not writes or not unanswered:
+        return Missing(len(writes), writes)
+    doubt = (
+        f"nobody got {counted(len(writes), 'confirmed item')}, which unknown dequeues may have taken: "
+        "give dequeue a pattern in failed, or set reads to 0"
+    )
+    return Missing(max(0, len(writes) - unanswered), (), doubt)
+
+
+def shows_all(markers: Operations, _before: Operation, after: Operation) -> bool:
+    """Return whether a set or a list has all markers."""
+    return not missing_values(markers, after).number
+
+
+def shows_last(markers: Operations, _before: Operation, after: Operation) -> bool:
+    """Return whether a register has the last marker."""
+    return bool(after.result == markers[-1].argument)
+
+
+def shows_sum(markers: Operations, before: Operation, after: Operation) -> bool:
+    """Return whether a counter has risen by the number of markers."""
+    return bool(after.result - before.result == len(markers))

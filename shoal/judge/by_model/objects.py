@@ -1,0 +1,67 @@
+"""Judges the models that are one linearizable object for each key."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import Any
+
+from shoal.judge.by_model.eventual import judge_eventual_counter, judge_eventual_set
+from shoal.judge.by_model.terms import Judged, Operations, Terms
+from shoal.judge.history import Operation, answered
+from shoal.judge.linearizability import linearizable
+from shoal.judge.models import CasRegister, Counter, Lock, Model, Queue, Register, Set
+from shoal.judge.search import STEPS_MAX
+from shoal.judge.values import counted
+
+AGAIN = "again"
+"""The argument of an acquire that was granted to a client that may have held the lock."""
+
+
+class _Lock(Lock):
+    """A lock that can be re-entrant."""
+
+    def step(self, state: Any, operation: Operation) -> Hashable:
+        is_again = operation.argument == AGAIN and state == operation.client
+        return state if is_again else super().step(state, operation)
+
+
+def judge_register(history: Operations, terms: Terms) -> Judged:
+    """Judge writes and reads."""
+    return _linearizable(history, Register(terms.initial), terms)
+
+
+def judge_cas_register(history: Operations, terms: Terms) -> Judged:
+    """Judge writes, reads and compare-and-sets."""
+    return _linearizable(history, CasRegister(terms.initial), terms)
+
+
+def judge_counter(history: Operations, terms: Terms) -> Judged:
+    """Judge additions, and reads of their sum."""
+    if terms.is_eventual:
+        return judge_eventual_counter(history)
+    return _linearizable(history, Counter(), terms)
+
+
+def judge_set(history: Operations, terms: Terms) -> Judged:
+    """Judge the operations on a set."""
+    judged = judge_eventual_set(history) if terms.is_eventual else _linearizable(history, Set(), terms)
+    if judged.verdict and any(operation.phase == "final" for operation in history):
+        confirmed = counted(len(answered(history, "add")), "confirmed write")
+        return judged._replace(sentence=f"none of {confirmed} was lost")
+    return judged
+
+
+def judge_queue(history: Operations, terms: Terms) -> Judged:
+    """Judge a queue that delivers each item once, the oldest first."""
+    return _linearizable(history, Queue(), terms)
+
+
+def judge_lock(history: Operations, terms: Terms) -> Judged:
+    """Judge a lock that only its holder can release."""
+    return _linearizable(history, _Lock(), terms)
+
+
+def _linearizable(history: Operations, model: Model, terms: Terms) -> Judged:
+    steps_max = terms.steps_max or STEPS_MAX
+    # An unplanned fault excuses the findings after it, so the earliest one must be found.
+    return Judged(linearizable(history, model, steps_max=steps_max, must_read=True, every_key=True))

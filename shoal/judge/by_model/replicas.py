@@ -1,0 +1,155 @@
+"""Compares the final reads of replicas, and tells one that lags from one that has gone wrong.
+
+A replica that lacks writes may only be slow. So a workload then writes markers, and reads again for all of
+`settle`. A replica that shows the markers has got newer writes than those that it lacks.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import TypeAlias
+
+from shoal.judge.by_model.missing import confirmed_writes, written
+from shoal.judge.by_model.terms import Judge, Missing, Operations
+from shoal.judge.history import Operation, Outcome, Phase
+from shoal.judge.isolation.anomalies import steps_of
+from shoal.judge.jepsen import TRANSACTION
+from shoal.judge.values import counted
+from shoal.judge.verdict import Finding
+
+Reads: TypeAlias = Mapping[Hashable, Operation]
+"""The last read of each key in one container."""
+ALLOW = "if replicas may differ, write `may_differ: true`"
+
+
+class Round:
+    """The last reads of a phase, by container, and the writes of the history that they lack."""
+
+    def __init__(self, model: Judge, history: Operations, phase: Phase) -> None:
+        self._model = model
+        self._by_key: dict[Hashable, list[Operation]] = {}
+        last: dict[str, dict[Hashable, Operation]] = {}
+        for operation in history:
+            keys = {key for key, _ in written(operation)}
+            for key in keys or {operation.key}:
+                self._by_key.setdefault(key, []).append(operation)
+            if operation.phase == phase and not keys:
+                read = as_read(operation)
+                last.setdefault(read.client, {})[read.key] = read
+        self.answers: dict[str, Reads] = {
+            name: last[name]
+            for name in sorted(last)
+            if all(read.outcome is Outcome.OK for read in last[name].values())
+        }
+        self.unanswered = sorted(last.keys() - self.answers.keys())
+        self.missing = {name: self._lacking(reads) for name, reads in self.answers.items()}
+
+    def missing_in(self, read: Operation) -> Missing:
+        """Return the confirmed writes to its key that a read lacks."""
+        if self._model.missing is None:
+            raise ValueError("this model has no final reads")
+        return self._model.missing(self._by_key.get(read.key, ()), read)
+
+    def _lacking(self, reads: Reads) -> Missing:
+        parts = [self.missing_in(read) for read in reads.values()]
+        if len(parts) == 1:
+            return parts[0]
+        writes = tuple(dict.fromkeys(write for part in parts for write in part.writes))
+        return Missing(len(writes), writes)
+
+    def missing_everywhere(self) -> Missing:
+        """Return the writes that all answers lack. There must be an answer."""
+        first, *others = parts = [*self.missing.values()]
+        if not all(part.writes for part in parts):
+            return Missing(min(part.number for part in parts), (), first.doubt)
+        common = set(first.writes).intersection(*(part.writes for part in others))
+        return Missing(len(common), tuple(write for write in first.writes if write in common))
+
+    def groups(self) -> list[list[str]]:
+        """Return the containers that have equal answers, the largest group first."""
+        is_set = self._model.has_lists and not self._model.has_order
+        by_state: dict[Hashable, list[str]] = {}
+        for name, reads in self.answers.items():
+            state = ((key, frozenset(read.result) if is_set else read.result) for key, read in reads.items())
+            by_state.setdefault(frozenset(state), []).append(name)
+        return sorted(by_state.values(), key=len, reverse=True)
+
+
+def as_read(operation: Operation) -> Operation:
+    """Return a transaction of one read as that read, and any other read as it is."""
+    if operation.function != TRANSACTION:
+        return operation
+    ((_, key, values),) = operation.result or operation.argument
+    return replace(operation, function="read", key=key, argument=None, result=values or ())
+
+
+def other_orders(final: Round, names: Sequence[str]) -> Iterator[Finding]:
+    """Yield the reads that have two values in another order than a container earlier in ``names`` has.
+
+    No lag explains that, so it needs no marker.
+    """
+    for witness, name in itertools.combinations(names, 2):
+        for key, read in final.answers[name].items():
+            other = final.answers[witness].get(key, read)
+            common = set(read.result).intersection(other.result)
+            own_order = [value for value in dict.fromkeys(read.result) if value in common]
+            other_order = [value for value in dict.fromkeys(other.result) if value in common]
+            for early, late in zip(own_order, other_order, strict=True):
+                if early != late:
+                    where = "" if key == "" else f" in key {key}"
+                    sentence = (
+                        f"the replicas differ: the final read in {name} has {early} before {late}{where}, "
+                        f"and that in {witness} has {late} before {early}; {ALLOW}"
+                    )
+                    yield Finding("replicas differ", sentence, max(read.end, other.end), (other, read))
+
+
+def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> Iterator[Finding]:
+    """Yield the replicas that show the markers, but still lack earlier writes that another one has."""
+    markers = confirmed_writes([operation for operation in history if operation.phase == "marker"])
+    if not markers or model.shows_markers is None:
+        return
+    ((key, _),) = written(markers[0])
+    later = Round(model, history, "marker")
+    marked = [
+        name
+        for name, reads in later.answers.items()
+        if name in final.answers and model.shows_markers(markers, final.answers[name][key], reads[key])
+    ]
+    for name, witness in itertools.permutations(marked, 2):
+        hole = _beyond(later.missing[name], later.missing[witness])
+        if not hole.number or not final.missing[name].number:
+            continue
+        if not hole.writes and len(markers) <= hole.number:
+            continue  # the late additions alone can have raised a counter by so much
+        read = next(read for read in later.answers[name].values() if later.missing_in(read).number)
+        sentence = (
+            f"the replicas differ: {name} shows a marker that was written at {markers[-1].end:.2f} s, but "
+            f"after {settle_s:g} s still lacks {counted(hole.number, 'earlier confirmed write')} that "
+            f"{witness} has{which_writes(hole)}; {ALLOW}"
+        )
+        yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read))
+
+
+def _beyond(own: Missing, other: Missing) -> Missing:
+    """Return what one replica lacks, and the other has."""
+    if not own.writes:
+        return Missing(max(0, own.number - other.number))
+    shared = set(other.writes)
+    writes = tuple(write for write in own.writes if write not in shared)
+    return Missing(len(writes), writes)
+
+
+def which_writes(missing: Missing) -> str:
+    """Return the end of a message, which names the first and the last of the missing writes."""
+    if not missing.writes:
+        return ""
+    first = min(missing.writes, key=lambda write: write.end)
+    what = f"({'; '.join(steps_of(first))})" if first.function == TRANSACTION else written(first)[0][1]
+    which = f"{what}, confirmed to {first.client} at {first.end:.2f} s"
+    if missing.number == 1:
+        return f": {which}"
+    last_end = max(write.end for write in missing.writes)
+    return f": the first is {which}; the last was confirmed at {last_end:.2f} s"

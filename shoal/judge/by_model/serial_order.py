@@ -1,0 +1,105 @@
+"""Searches for one order of all transactions that respects real time, where their reads show none."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from shoal.judge.explanations import NAMED_MAX
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.linearizability import linearizable
+from shoal.judge.models import IMPOSSIBLE, Model
+from shoal.judge.verdict import Finding, Verdict
+
+STEPS_MAX = 300_000
+"""The step limit of the search for a serial order of all transactions."""
+
+
+def strictly_serial(history: Sequence[Operation], steps_max: int | None) -> Verdict:
+    """Return whether the transactions are strictly serializable."""
+    operations = [replace(transaction, key="") for transaction in history]  # their steps have the keys
+    verdict = linearizable(operations, Database(operations), steps_max=steps_max or STEPS_MAX)
+    if verdict.undecided:
+        reason = (
+            f"the search for one order of all {len(operations):,} transactions gave up: "
+            "lower the rate or the concurrency"
+        )
+        return Verdict(undecided=(reason,))
+    return Verdict(tuple(map(_explained, verdict.findings)))
+
+
+class Database(Model):
+    """A sequential model of the whole database, in which each transaction is one atomic step.
+
+    To stay small, the state omits keys that no later operation reads.
+    """
+
+    initial: Hashable = frozenset()
+    reads = frozenset()
+    knows_clients = False
+
+    def __init__(self, operations: Sequence[Operation]) -> None:
+        self._last_reads = {
+            key: one.end for one, key, _ in _reads(sorted(operations, key=lambda one: one.end))
+        }
+
+    def step(self, state: Any, operation: Operation) -> Hashable:
+        """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
+        is_answered = operation.outcome is Outcome.OK
+        pairs = dict(state)
+        for kind, key, value in operation.result if is_answered else operation.argument:
+            if kind == "w":
+                pairs[key] = value
+            elif kind == "append":
+                pairs[key] = (*pairs.get(key, ()), value)
+            elif is_answered and (None if value == () else value) != pairs.get(key):
+                return IMPOSSIBLE
+        last_reads = self._last_reads
+        return frozenset(
+            pair for pair in pairs.items() if last_reads.get(pair[0], -math.inf) >= operation.begin
+        )
+
+    def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
+        """Return the unanswered transactions with a write that was read. The others can be ignored."""
+        seen = {
+            (key, value)
+            for _, key, read in _reads(answered)
+            for value in (read if isinstance(read, tuple) else (read,))
+        }
+        return [
+            one
+            for one in unanswered
+            if any(kind != "r" and (key, value) in seen for kind, key, value in one.argument)
+        ]
+
+
+def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, Any]]:
+    """Yield (transaction, key, value) for each read in the successful transactions."""
+    for one in operations:
+        for kind, key, value in one.result if one.outcome is Outcome.OK else ():
+            if kind == "r":
+                yield one, key, value
+
+
+def _explained(found: Finding) -> Finding:
+    """Reword a linearizability finding in terms of the transactions that contradict each other."""
+    *others, last = found.operations
+    against = ", ".join(map(_describe, others[-NAMED_MAX:])) or "what was there before"
+    if len(others) > NAMED_MAX:
+        against += f" and {len(others) - NAMED_MAX:,} earlier ones"
+    text = f"no order of all transactions explains {_describe(last)}, together with {against}"
+    return Finding("not strict-serializable", text, found.at, found.operations)
+
+
+def _describe(operation: Operation) -> str:
+    """Describe a transaction: "read 3: nothing, write 3: 1 from n5 at 0.51 s"."""
+    words = {"r": "read", "w": "write"}
+    steps = operation.result if operation.outcome is Outcome.OK else operation.argument
+    texts = [
+        f"{words.get(kind, kind)} {key}: {'nothing' if value in (None, ()) else value}"
+        for kind, key, value in steps
+    ]
+    when = f"at {operation.end:.2f} s" if operation.outcome is Outcome.OK else "without an answer"
+    return f"({', '.join(texts)}) from {operation.server or operation.client} {when}"

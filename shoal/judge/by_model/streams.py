@@ -1,0 +1,167 @@
+"""Judges logs, and queues that deliver in any order. Their reads may lag behind the writes."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from dataclasses import replace
+
+from shoal.judge.by_model.terms import Judged, Operations, Terms
+from shoal.judge.history import Operation, Outcome, answered, unjudged
+from shoal.judge.linearizability import with_fixed_values
+from shoal.judge.logs import judge_logs
+from shoal.judge.values import counted, short
+from shoal.judge.verdict import Finding, Verdict
+
+
+def judge_log(history: Operations, _terms: Terms) -> Judged:
+    """Judge appends of distinct values, and reads that return them in their order, up to some place."""
+    verdict = _of_each_key(history, ("append", "read"), _of_log)
+    if not answered(history, "read"):
+        return Judged(Verdict(undecided=("no read has succeeded",)))
+    if not verdict:
+        return Judged(verdict)
+    if not (appends := answered(history, "append")):
+        return Judged(Verdict(undecided=("no append has succeeded",)))
+    confirmed = counted(len(appends), "confirmed write")
+    return Judged(verdict, f"the log has each of {confirmed} once, and in order")
+
+
+def judge_total_queue(history: Operations, _terms: Terms) -> Judged:
+    """Judge a queue that delivers each item at least once, in any order."""
+    verdict = _of_each_key(history, ("enqueue", "dequeue"), _of_queue)
+    dequeues = map(with_fixed_values, answered(history, "dequeue"))
+    items = [(dequeue.key, dequeue.result) for dequeue in dequeues if dequeue.result is not None]
+    if not items:
+        return Judged(Verdict(undecided=("no dequeue has returned an item",)))
+    if not verdict:
+        return Judged(verdict)
+    again = counted(len(items) - len(set(items)), "time")
+    confirmed = counted(len(answered(history, "enqueue")), "confirmed item")
+    return Judged(verdict, f"none of {confirmed} was lost; an item came again {again}")
+
+
+def judge_kafka(history: Operations, _terms: Terms) -> Judged:
+    """Judge sends and polls of logs with offsets."""
+    verdict, count = judge_logs(history)
+    if not verdict.findings:
+        verdict = Verdict(undecided=unjudged(history, "send", "poll") or verdict.undecided)
+    return Judged(verdict, figures={"messages in the logs": f"{count:,}"})
+
+
+def _of_each_key(
+    history: Operations, functions: tuple[str, str], check: Callable[[Operations], Verdict]
+) -> Verdict:
+    by_key: dict[Hashable, list[Operation]] = {}
+    for operation in history:
+        if operation.function not in functions:
+            raise ValueError(
+                f'this model does not know the function "{operation.function}" of {operation.client}: '
+                f"it has {' and '.join(functions)}"
+            )
+        by_key.setdefault(operation.key, []).append(with_fixed_values(operation))
+    return sum(map(check, by_key.values()), Verdict())
+
+
+def _writes_by_value(history: Operations, function: str) -> dict[Hashable, Operation]:
+    """Return for each value the first write that may have happened, or else one that has failed."""
+    writes = [operation for operation in history if operation.function == function]
+    writes.sort(key=lambda write: (write.outcome is Outcome.FAILED, write.begin), reverse=True)
+    return {write.argument: write for write in writes}
+
+
+def _never_read(writes: Operations, values: Counter[Hashable]) -> Verdict:
+    """Return "undecided" if confirmed values were not read. Only final reads can tell that they are lost."""
+    if unseen := (Counter(write.argument for write in writes) - values).total():
+        return Verdict(
+            undecided=(f"no read has {counted(unseen, 'confirmed value')}: they are late, or lost",)
+        )
+    return Verdict()
+
+
+def _of_queue(history: Operations) -> Verdict:
+    enqueues = _writes_by_value(history, "enqueue")
+    dequeues = [dequeue for dequeue in answered(history, "dequeue") if dequeue.result is not None]
+    for dequeue in dequeues:
+        sent = enqueues.get(dequeue.result)
+        got = f"{dequeue.client} dequeued {dequeue.result} at {dequeue.end:.2f} s"
+        if sent is None or sent.begin > dequeue.end:
+            sentence = f"{got}, but nobody had enqueued it"
+            return Verdict((Finding("value from nowhere", sentence, dequeue.end, (dequeue,)),))
+        if sent.outcome is Outcome.FAILED:
+            sentence = f"{got}, although its enqueue had failed"
+            return Verdict((Finding("failed write that happened", sentence, dequeue.end, (sent, dequeue)),))
+    return _never_read(answered(history, "enqueue"), Counter(dequeue.result for dequeue in dequeues))
+
+
+def _of_log(history: Operations) -> Verdict:
+    reads = [replace(read, result=()) if read.result is None else read for read in answered(history, "read")]
+    for read in reads:
+        if not isinstance(read.result, tuple):
+            sentence = f"{read.client} read {short(read.result)} at {read.end:.2f} s, which is no list"
+            return Verdict((Finding("impossible answer", sentence, read.end, (read,)),))
+    appends, confirmed = _writes_by_value(history, "append"), answered(history, "append")
+    for operation in history:
+        may_count = operation.function == "append" and operation.outcome is not Outcome.FAILED
+        if may_count and appends[operation.argument] is not operation:
+            reason = f"{short(operation.argument)} was appended twice: give each append a value of its own"
+            return Verdict(undecided=(reason,))
+    if not reads:
+        return _never_read(confirmed, Counter())
+    longest = max(reads, key=lambda read: len(read.result))
+    findings = [*_by_offsets(appends, reads, longest).findings]
+    begins = (appends[value].begin if value in appends else -math.inf for value in longest.result)
+    latest = [-math.inf, *itertools.accumulate(begins, max)]
+    early = next((read for read in reads if latest[len(read.result)] > read.end), longest)
+    findings += itertools.islice(_misplaced(appends, early), 1)
+    if not findings:
+        findings += itertools.islice(_skipped(confirmed, longest, latest[-1]), 1)
+    return Verdict(tuple(findings)) if findings else _never_read(confirmed, Counter(longest.result))
+
+
+def _by_offsets(appends: Mapping[Hashable, Operation], reads: Operations, longest: Operation) -> Verdict:
+    """Judge the longest read, and one that contradicts it. A value's place in a read is its offset."""
+    key = "log" if longest.key == "" else str(longest.key)
+    others = (read for read in reads if read.result != longest.result[: len(read.result)])
+    polls = (
+        replace(read, function="poll", argument={key: 0}, result={key: [*enumerate(read.result)]})
+        for read in (longest, *itertools.islice(others, 1))
+    )
+    sends = (replace(append, function="send", key=key, result=None) for append in appends.values())
+    verdict, _ = judge_logs([replace(operation, server=operation.client) for operation in (*sends, *polls)])
+    return verdict
+
+
+def _misplaced(appends: Mapping[Hashable, Operation], read: Operation) -> Iterator[Finding]:
+    """Yield the values of a read that had failed, or stand behind one sent after their answer."""
+    latest: Operation | None = None
+    for append in filter(None, map(appends.get, read.result)):
+        value = append.argument
+        if append.outcome is Outcome.FAILED or append.begin > read.end:
+            why = (
+                "its append had failed" if append.outcome is Outcome.FAILED else "it was appended only later"
+            )
+            sentence = f"{read.client} read {value} at {read.end:.2f} s, although {why}"
+            yield Finding("failed write that happened", sentence, read.end, (append, read))
+        elif latest is not None and append.end < latest.begin:
+            sentence = (
+                f"the log has {latest.argument} before {value}, although {value} was confirmed "
+                f"at {append.end:.3f} s, and {latest.argument} sent only at {latest.begin:.3f} s"
+            )
+            yield Finding("wrong order", sentence, read.end, (append, latest, read))
+        if latest is None or append.begin > latest.begin:
+            latest = append
+
+
+def _skipped(confirmed: Operations, read: Operation, last_sent: float) -> Iterator[Finding]:
+    """Yield the appends that a read lacks, although it has a later one. No lag explains that."""
+    values = set(read.result)
+    for append in confirmed:
+        if append.end < last_sent and append.argument not in values:
+            sentence = (
+                f"{read.client} read a log without {append.argument} at {read.end:.2f} s, although that was "
+                f"confirmed at {append.end:.3f} s, and the log has a value sent only at {last_sent:.3f} s"
+            )
+            yield Finding("lost write", sentence, read.end, (append, read))

@@ -1,0 +1,110 @@
+"""The table of models, and the one way from a history to its verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shoal.judge.by_model import databases, missing, objects, streams
+from shoal.judge.by_model.final_reads import doubles, headline, with_final_reads
+from shoal.judge.by_model.terms import Ending, Judge, Judged, Operations, Terms
+from shoal.judge.history import History, Operation, Outcome
+from shoal.judge.jepsen import TRANSACTION
+from shoal.judge.values import counted
+from shoal.judge.verdict import Verdict
+
+_LOCK = Judge(objects.judge_lock, {"acquire": "any", "release": "any"})
+JUDGES = {
+    "register": Judge(
+        objects.judge_register,
+        {"write": "any", "read": "any"},
+        missing.missing_overwrites,
+        missing.shows_last,
+        has_initial=True,
+    ),
+    "cas-register": Judge(
+        objects.judge_cas_register,
+        {"write": "any", "cas": "pair", "read": "any"},
+        missing.missing_overwrites,
+        missing.shows_last,
+        has_initial=True,
+    ),
+    "counter": Judge(
+        objects.judge_counter, {"add": "number", "read": "any"}, missing.missing_additions, missing.shows_sum
+    ),
+    "set": Judge(
+        objects.judge_set,
+        {"add": "any", "read": "list"},
+        missing.missing_values,
+        missing.shows_all,
+        has_lists=True,
+    ),
+    "queue": Judge(objects.judge_queue, {"enqueue": "any", "dequeue": "any"}, missing.missing_items),
+    "lock": _LOCK,
+    "total-queue": Judge(
+        streams.judge_total_queue,
+        {"enqueue": "any", "dequeue": "any", "drain": "list"},
+        missing.missing_items,
+    ),
+    "log": Judge(
+        streams.judge_log,
+        {"append": "any", "read": "list"},
+        missing.missing_values,
+        missing.shows_all,
+        has_lists=True,
+        has_order=True,
+    ),
+    "list-append": Judge(
+        databases.judge_list_append,
+        {TRANSACTION: "append"},
+        missing.missing_values,
+        missing.shows_all,
+        has_lists=True,
+        has_order=True,
+    ),
+    "rw-register": Judge(databases.judge_rw_register, {TRANSACTION: "w"}),
+    "mutex": _LOCK,
+    "kafka": Judge(streams.judge_kafka, {}),
+}
+
+
+def judge(
+    name: str, history: Iterable[Operation], terms: Terms | None = None, ending: Ending | None = None
+) -> Judged:
+    """Judge a history by a model of JUDGES. Raises ValueError if its operations do not fit the model.
+
+    With ``ending``, the operations of the phase "final" are a workload's final reads. Only they can show that
+    a write is lost in a model whose reads may lag.
+    """
+    operations = list(history)
+    try:
+        judged = _checked(JUDGES[name], operations, terms or Terms(), ending)
+    except (TypeError, LookupError) as error:
+        raise ValueError(f"an argument or a result has the wrong form for a {name}: {error}") from error
+    if isinstance(history, History):
+        judged = judged._replace(verdict=Verdict(undecided=tuple(history.gaps)) + judged.verdict)
+    return judged._replace(sentence=_sentence(name, operations, judged))
+
+
+def _checked(model: Judge, history: Operations, terms: Terms, ending: Ending | None) -> Judged:
+    if ending is None:
+        judged = model.of_history(history, terms)
+        judged = judged._replace(headlines=headline(judged.verdict.findings, judged.sentence))
+    else:
+        judged = with_final_reads(model, history, terms, ending)
+    if not model.has_lists or terms.is_eventual:  # eventual.py finds doubled values itself
+        return judged
+    doubled, verdict = doubles(history)
+    return judged._replace(
+        verdict=judged.verdict + verdict, doubled=doubled, headlines=(*judged.headlines, *verdict.findings)
+    )
+
+
+def _sentence(name: str, history: Operations, judged: Judged) -> str:
+    if judged.lost is not None and judged.lost.number:
+        return judged.headlines[0].sentence.partition(":")[0]  # the count, without the examples
+    if judged.headlines:
+        return judged.headlines[0].sentence
+    if judged.verdict.undecided:
+        return f"not decided: {judged.verdict.undecided[0]}"
+    confirmed = counted(sum(operation.outcome is Outcome.OK for operation in history), "confirmed operation")
+    return judged.sentence or f"all {confirmed} are linearizable as a {name}"

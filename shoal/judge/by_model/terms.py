@@ -1,0 +1,83 @@
+"""Defines what the judge of a model takes beside the history, and what it returns."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple, TypeAlias
+
+import msgspec
+
+from shoal.judge.history import Operation
+from shoal.judge.isolation.levels import Isolation
+from shoal.judge.verdict import Finding, Verdict
+
+Operations: TypeAlias = Sequence[Operation]
+
+
+class Terms(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """What a system claims, and how long the judge may search."""
+
+    isolation: tuple[str, ...] = ("serializable",)
+    """The levels of its transactions."""
+    initial: Any = None
+    """The value of a register before the first write."""
+    is_eventual: bool = False
+    """A set or counter may be stale until the final reads, and then no replica may be."""
+    may_differ: bool = False
+    """It is enough if the final read of one replica has all writes."""
+    steps_max: int | None = None
+    """The limit of a search for an order; None for the model's own."""
+
+
+class Ending(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The state of a system whose final reads were repeated until they gained nothing for ``settle_s``."""
+
+    settle_s: float
+    down: tuple[str, ...] = ()
+    """The containers that do not run any more."""
+    unsettled: str = ""
+    """Why the final reads may not show what the system keeps, such as two leaders."""
+    said: dict[str, str] = {}
+    """For each container, the output of its last final read that did not succeed."""
+
+
+class Missing(NamedTuple):
+    """The confirmed writes that a read lacks. ``writes`` is empty if only their number is known."""
+
+    number: int
+    writes: tuple[Operation, ...] = ()
+    doubt: str = ""
+    """Why writes may be lost even if ``number`` is 0."""
+
+
+class Judged(NamedTuple):
+    """The verdict on a history."""
+
+    verdict: Verdict
+    sentence: str = ""
+    """The verdict in one sentence. A model can leave it out where a finding or a reason says all."""
+    isolation: Isolation | None = None
+    lost: Missing | None = None
+    """None if no final reads tell."""
+    doubled: int = 0
+    """How many values one read has returned more than once."""
+    headlines: tuple[Finding, ...] = ()
+    """The first finding of each check, in one line."""
+    figures: Mapping[str, str] = {}
+
+
+class Judge(NamedTuple):
+    """One row of the table of models."""
+
+    of_history: Callable[[Operations, Terms], Judged]
+    functions: Mapping[str, str]
+    """The form of each function's value in a file, as jepsen.parse takes it; empty if it has no files."""
+    missing: Callable[[Operations, Operation], Missing] | None = None
+    """Takes the operations on one key, and its final read."""
+    shows_markers: Callable[[Operations, Operation, Operation], bool] | None = None
+    """Takes the markers, and a replica's reads of their key before and after them."""
+    has_lists: bool = False
+    """Whether a read returns all values that were written."""
+    has_order: bool = False
+    """Whether all replicas must have these values in the same order."""
+    has_initial: bool = False

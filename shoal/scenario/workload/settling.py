@@ -1,0 +1,167 @@
+"""Does the final reads of a workload, and writes markers if replicas still lack writes after them.
+
+    final reads, until they gain nothing for `settle` --> markers --> reads, until they gain nothing again
+
+Markers come last, so they change neither a run that passes nor the count of lost writes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from collections.abc import Awaitable, Callable, Hashable, Sequence
+from typing import TypeAlias
+
+from shoal.judge.by_model.replicas import Round
+from shoal.judge.by_model.table import JUDGES
+from shoal.judge.by_model.terms import Ending
+from shoal.judge.history import Phase
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.models.base import Request
+from shoal.scenario.workload.operations import Client, Operations
+from shoal.scenario.workload.recording import Recording
+from shoal.scenario.worlds.testbed import Testbed
+
+ROUND_S = 0.5
+"""The pause between two rounds of final reads."""
+
+Unsettled: TypeAlias = Callable[[], Awaitable[str]]
+"""Returns why the system is not in its final state yet, or ""."""
+
+
+class Settling:
+    """The end of one workload, after its clients have stopped. It has one client in each container."""
+
+    def __init__(
+        self,
+        recording: Recording,
+        operations: Operations,
+        clients: Sequence[Client],
+        testbed: Testbed,
+        docker: DockerClient,
+    ) -> None:
+        self._recording, self._operations, self._clients = recording, operations, clients
+        self._testbed, self._docker = testbed, docker
+        self._model, self._judge = recording.model, JUDGES[recording.spec.model]
+        self._settle_s = recording.spec.settle_s
+        self._keys = self._model.final_keys(recording.operations)
+        self._history = [operation.judged() for operation in recording.operations]
+
+    async def run(self, unsettled: Unsettled, say: Callable[[str], None]) -> Ending | None:
+        """Read, and return the state of the system. Return None if nothing can be judged."""
+        final, ending = await self._final_reads(unsettled, say)
+        if self._needs_markers(final, ending):
+            say(f"the replicas still differ: they have {self._settle_s:g} s to show a marker")
+            if await self._write_markers(final):
+                await self._read_markers(final)
+        return None if self._recording.has_leftovers else ending
+
+    async def _final_reads(self, unsettled: Unsettled, say: Callable[[str], None]) -> tuple[Round, Ending]:
+        """Read until all is there, or the reads have gained nothing for `settle`."""
+        deadline, fewest, has_said = self._testbed.now() + self._settle_s, math.inf, False
+        while True:
+            if len(self._keys) > 1:  # only the last round is judged, and each can have thousands of reads
+                del self._recording.operations[len(self._history) :]
+            began, reason = self._testbed.now(), await unsettled()
+            final = await self._round(self._clients, "final")
+            down = [name for name in final.unanswered if await self._is_down(name)]
+            ending = Ending(settle_s=self._settle_s, down=tuple(down), unsettled=reason or await unsettled())
+            is_whole = bool(final.answers) and down == final.unanswered and not ending.unsettled
+            now, lacking = self._testbed.now(), sum(missing.number for missing in final.missing.values())
+            if is_whole and lacking < fewest:
+                deadline, fewest = now + self._settle_s, lacking
+            is_settled = is_whole and not lacking and len(final.groups()) == 1
+            if is_settled or began >= deadline or self._recording.has_leftovers:
+                return final, ending
+            if is_whole and lacking and not has_said:
+                say(f"the final reads lack writes: they have {self._settle_s:g} s to catch up (`settle`)")
+                has_said = True
+            await self._testbed.sleep_until(now + ROUND_S)
+
+    def _needs_markers(self, final: Round, ending: Ending) -> bool:
+        """Return whether a replica lacks writes that another has, and markers can tell why."""
+        if self._recording.spec.may_differ or self._recording.has_leftovers or ending.unsettled:
+            return False
+        if self._judge.shows_markers is None or not final.answers:
+            return False
+        if self._model.write_replaces and len(self._keys) == 1:  # a marker would overwrite the difference
+            return False
+        everywhere = final.missing_everywhere().number
+        if everywhere and not final.unanswered:  # writes are lost, so the workload has failed already
+            return False
+        return any(missing.number > everywhere for missing in final.missing.values())
+
+    async def _write_markers(self, final: Round) -> bool:
+        """Write a marker through each container that takes one. Return False if too few were confirmed.
+
+        One would not do: a replica can show its own writes at once, and get those of the others late.
+        """
+        writers = [client for client in self._clients if client.name in final.answers]
+        # A register keeps only the last marker, which must come from the replica that is furthest ahead.
+        writers.sort(key=lambda client: (-final.missing[client.name].number, client.name))
+        # Additions to a counter are all alike. It has surely got a marker if it rises by more than it lacked.
+        left = 1 if self._model.has_own_values else final.missing[writers[0].name].number + 1
+        key, deadline = self._marker_key(final), self._testbed.now() + self._settle_s
+        while True:
+            confirming = []
+            for client in writers:
+                marker = await self._operations.do(client, self._model.write(key), "marker")
+                if marker.outcome == "ok":
+                    confirming.append(client)
+            left -= len(confirming)
+            if left <= 0 or self._testbed.now() >= deadline:
+                return left <= 0
+            if confirming:
+                writers = confirming
+            else:
+                await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
+
+    def _marker_key(self, final: Round) -> Hashable:
+        """Return the key in which the replicas lack the fewest writes."""
+        if len(self._keys) == 1:
+            return self._keys[0]
+        answers = final.answers.values()
+        return min(self._keys, key=lambda key: sum(final.missing_in(reads[key]).number for reads in answers))
+
+    async def _read_markers(self, final: Round) -> None:
+        """Read until all is there, or no replica has gained a marker or another write for `settle`."""
+        readers = [client for client in self._clients if client.name in final.answers]
+        earlier, deadline = len(self._recording.operations), self._testbed.now() + self._settle_s
+        fewest: dict[str, int] = {}
+        while not self._recording.has_leftovers:
+            del self._recording.operations[earlier:]
+            began = self._testbed.now()
+            later = await self._round(readers, "marker")
+            for name, missing in later.missing.items():
+                if missing.number < fewest.get(name, math.inf):
+                    deadline, fewest[name] = self._testbed.now() + self._settle_s, missing.number
+            lacking = sum(missing.number for missing in later.missing.values())
+            if began >= deadline or not (lacking or later.unanswered):
+                return
+            await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
+
+    async def _round(self, clients: Sequence[Client], phase: Phase) -> Round:
+        await asyncio.gather(*(self._read_all(client, phase) for client in clients))
+        newer = [operation.judged() for operation in self._recording.operations[len(self._history) :]]
+        return Round(self._judge, [*self._history, *newer], phase)
+
+    async def _read_all(self, client: Client, phase: Phase) -> None:
+        """Read each key until one fails. If reads take items, read until none is left, or too many came."""
+        for number, key in enumerate(self._keys):
+            request = Request(self._model.read, key=key)
+            for _ in range(len(self._recording.operations) if self._model.read_takes else 1):
+                read = await self._operations.do(client, request, phase)
+                if read.result is None:
+                    break
+            if read.outcome != "ok" and number > 0:  # one failure is not to spoil the reads of many keys
+                read = await self._operations.do(client, request, phase)
+            if read.outcome != "ok":
+                return
+
+    async def _is_down(self, name: str) -> bool:
+        """Return whether a container is known to be removed, to have exited, or to have lost its host."""
+        if name not in self._docker.containers or self._docker.has_lost_host(name):
+            return True
+        answer = await self._docker.ask(name, "GET", "/json")
+        return not json.loads(answer.text)["State"]["Running"] if ok(answer) else answer.code == 404
