@@ -55,7 +55,11 @@ def check_health(config: Mapping[str, Any]) -> None:
 
 def health_check(container: ContainerRecord) -> HealthCheck | None:
     """Return a container's health check with defaults filled in; None if it has none."""
-    config = container.spec.config
+    return health_check_in(container.spec.config)
+
+
+def health_check_in(config: Mapping[str, Any]) -> HealthCheck | None:
+    """Return the health check in the `Config` of `docker inspect`; None if it has none."""
     given = config.get("Healthcheck") or {}
     kind, *words = given.get("Test") or ["NONE"]
     if kind not in ("CMD", "CMD-SHELL") or not words:

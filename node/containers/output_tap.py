@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from signal import SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH
 
 from ..model.container import ContainerRecord
 from ..model.event import EngineEvent
-from ..model.output_events import Ended, Named, OutputEvent, Started, Wrote
+from ..model.output_events import Ended, Healthy, Named, OutputEvent, Started, Wrote
 from ..state.engine_events import Events
 from .container_records import ContainerRecords
 from .defaults import BUILD_LABEL
 from .instances import ContainerInstance, Instances
+
+HARMLESS_SIGNALS = (SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH)
+"""Servers take these as requests, such as to read their configuration again."""
 
 
 def tap_output(
@@ -21,6 +25,7 @@ def tap_output(
     report: Callable[[OutputEvent], None],
 ) -> None:
     """Call ``report`` for each OutputEvent, except from build containers. Call before the node starts."""
+    signalled: set[str] = set()
 
     def listen(container: ContainerRecord, instance: ContainerInstance) -> None:
         if BUILD_LABEL not in container.spec.labels:
@@ -32,9 +37,18 @@ def tap_output(
         if event.kind != "container" or BUILD_LABEL in event.attributes:
             return
         if event.action == "start":
+            signalled.discard(event.actor)
             report(Started(event.actor, now()))
+        elif event.action == "kill" and int(event.attributes["signal"]) not in HARMLESS_SIGNALS:
+            signalled.add(event.actor)
         elif event.action == "die":
-            report(Ended(event.actor, now(), int(event.attributes["exitCode"])))
+            code, ended = int(event.attributes["exitCode"]), records.get(event.actor)
+            is_out_of_memory = ended is not None and ended.state.out_of_memory
+            report(Ended(event.actor, now(), code, event.actor in signalled, is_out_of_memory))
+        elif event.action == "destroy":
+            signalled.discard(event.actor)
+        elif event.action == "health_status: healthy":
+            report(Healthy(event.actor))
         elif event.action == "rename" and (container := records.get(event.actor)) is not None:
             report(named(container))
 

@@ -47,6 +47,15 @@ class Ended(msgspec.Struct, frozen=True, tag=True, array_like=True):
     container: str
     at: float
     exit_code: int
+    is_stopped: bool = False
+    """The engine has sent it a signal to end it."""
+    is_out_of_memory: bool = False
 
 
-OutputEvent = Named | Started | Wrote | Ended
+class Healthy(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """Event: a container has become healthy."""
+
+    container: str
+
+
+OutputEvent = Named | Started | Wrote | Ended | Healthy

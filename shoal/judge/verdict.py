@@ -38,8 +38,8 @@ MaelstromKind = Literal[
     "broken rule",
 ]  # fmt: skip
 """Every kind of finding in a Maelstrom run."""
-ScenarioKind = Literal["replicas differ", "invariant", "step", "traffic", "recovery", "crash", "judge"]
-"""The parts of a scenario or script that can fail."""
+ScenarioKind = Literal["invariant", "step", "traffic", "recovery", "crash", "judge", "exit", "watch", "replicas differ"]
+"""The parts of a scenario or script that can fail. A "crash" is Shoal's, and an "exit" a program's."""
 Word = Literal["passed", "failed", "undecided"]
 EXIT_CODES: dict[Word, int] = {"passed": 0, "failed": 1, "undecided": 3}
 """Exit code 2 is reserved for invalid input."""

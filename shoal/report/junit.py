@@ -16,7 +16,12 @@ _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 """Characters that XML 1.0 does not allow, even escaped."""
 UNDECIDED = "the evidence is complete"
 """The name of the test case that carries the error of an undecided run."""
-PARTS = {"invariant": "invariants", "recovery": "recovery", "crash": "nothing crashes"}
+PARTS = {
+    "invariant": "invariants",
+    "recovery": "recovery",
+    "crash": "nothing crashes",
+    "exit": "nothing crashes",
+}
 """Kind of finding -> name of its test case. Every run has these cases."""
 
 

@@ -57,7 +57,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     for both in result.rivals[:OUTAGES_SHOWN]:
         during = f"from {both.began:.1f} to {both.ended:.1f} s"
         yield f"{' and '.join(both.containers)} both had {both.watch}={both.value} {during}"
-    yield from result.errors
+    yield from exit_lines(result)
     yield from fault_lines(result.faults, result.risks)
     yield from result.notes
     yield from _outputs(result)
@@ -70,6 +70,13 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     if result.guest is not None:
         yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
     yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
+
+
+def exit_lines(result: Result) -> list[str]:
+    """Return a line for each program that has exited with an error, unless a finding is about it."""
+    named = {finding.subject for finding in result.verdict.findings}
+    named.update(line.partition(" ")[0] for line in result.allowed)
+    return [*(line for line in result.errors if line.partition(" ")[0] not in named), *result.allowed]
 
 
 def verdict_lines(verdict: Verdict, title: str) -> Iterator[str]:

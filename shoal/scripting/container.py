@@ -46,9 +46,11 @@ class Container:
         its output is truncated: a simulation accepts 16 MiB at once.
         """
         session = self._session
-        session.run.tests_containers = True
+        session.run.script.looks_at_containers()
         session.note(f"docker exec {self.name} {' '.join(command)}")
+        began = session.testbed.now()
         outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
+        session.run.script.has_executed(self.name, command, began)
         if outcome.code != 0:
             session.note(f"it ended with code {outcome.code}: {last_line(outcome.text)}")
         return outcome
@@ -59,7 +61,7 @@ class Container:
         Right after a ``run``, this first waits briefly for the other hosts to learn of the new container.
         Returns False if this container is not running. Raises Refused if ping is missing or not permitted.
         """
-        self._session.run.tests_containers = True
+        self._session.run.script.looks_at_containers()
         if self._session.testbed.now() < self._session.known_at:
             self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
         outcome = self._session.wait_for(self._session.docker.ping(self.name, to, timeout_s))
@@ -99,11 +101,11 @@ class Container:
         return str(self._state()["Status"])
 
     def _state(self) -> dict[str, Any]:
-        self._session.run.tests_containers = True
+        self._session.run.script.looks_at_containers()
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
-        if state["Status"] != "running":
-            self._session.run.seen_exits.add(self.name)
+        if state["Status"] not in ("running", "paused"):
+            self._session.run.script.sees_exit(self.name)
         return state
 
     # -- its life ---------------------------------------------------------------------------------

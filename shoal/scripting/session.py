@@ -104,8 +104,8 @@ class Session:
             return value
         if self.run.crash is not None:
             raise self.run.crash
-        for number in filter(None, self.run.log.found):  # a kill or a pause could not be undone
-            raise self.blamed(Refused(self.run.log.found.pop(number).findings[0].sentence))
+        if problem := self.run.script.take_late_failure():
+            raise self.blamed(Refused(problem))
         return value
 
     def sleep(self, seconds: float) -> None:
@@ -127,7 +127,7 @@ class Session:
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
     def _output(self) -> Printed:
-        self.run.tests_containers = True
+        self.run.script.looks_at_containers()
         return self.wait_for(self.testbed.output(others=True))
 
     def journal(self) -> list[LogLine]:
@@ -168,7 +168,7 @@ class Session:
 
         async def attempt(number: int, step: AnyStep) -> StepResult:
             await run.do(number, step)
-            return self._taken(number)
+            return run.script.take_step(number)
 
         step = _aimed(self, step, next(self._calls)) if roles_of(step) else step
         try:
@@ -178,7 +178,8 @@ class Session:
                 return ""
             if name := _started_by(step):
                 self.logs.starts(name)
-                run.seen_exits -= {name} if isinstance(step, model.RunStep) else set()
+            if isinstance(step, model.RunStep):
+                run.script.replaces(step.name)
             done = self.wait_for(attempt(next(self._steps if is_listed else self._calls), step))
         except (Unsupported, NodeError) as error:
             raise Refused(str(error)) from None
@@ -197,7 +198,7 @@ class Session:
 
         async def attempt() -> list[StepResult]:
             done = await at_one_instant(self.run, {next(self._steps): step for step in checked})
-            return [self._taken(one.number) for one in done]
+            return [self.run.script.take_step(one.number) for one in done]
 
         for problem in filter(None, (one.problem for one in self.wait_for(attempt()))):
             raise self.blamed(Refused(problem))
@@ -212,13 +213,6 @@ class Session:
         kinds = (type(error),) if isinstance(error, Refused | TimeoutError | AssertionError) else ()
         both: type[Undecided] = type("Undecided", (Undecided, *kinds), {})
         return both(reasons[0])
-
-    def _taken(self, number: int) -> StepResult:
-        """Return the result of a step. If it has not passed, that is for the script to judge."""
-        log = self.run.log
-        if log.found.pop(number, None) is not None:
-            log.excused.add(number)
-        return log.steps[number][1]
 
     def _checked(self, step: AnyStep) -> AnyStep:
         """Validate a step against the current state, and return it with absolute folder paths."""
@@ -243,7 +237,8 @@ class Session:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
         if method.upper() not in ("GET", "HEAD"):
-            self.docker.knows_all &= bool(STORAGE.search(path))
+            if not STORAGE.search(path):
+                self.run.script.sends(f"{method.upper()} {path}")
             if MEMBERSHIP.search(f"{method.upper()} {path}"):
                 self.run.members_change()
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
@@ -263,7 +258,7 @@ class Session:
 def _aimed(session: Session, step: AnyStep, number: int) -> AnyStep:
     """Return a step with names for its roles. Raises Undecided."""
     if (aimed := session.wait_for(session.run.aim(number, step), ignores_crashes=True)) is None:
-        raise Undecided(f"{describe(step)} was {session._taken(number).said}")
+        raise Undecided(f"{describe(step)} was {session.run.script.take_step(number).said}")
     return aimed
 
 

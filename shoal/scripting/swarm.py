@@ -29,8 +29,7 @@ class Swarm(SystemCalls):
         super().__init__(session, seed)
         self.random = random.Random(f"{seed}/test")
         """An rng for your script. It depends only on the seed, so a run can be repeated."""
-        unused = self.random.getstate()
-        session.run.is_random = lambda: self.random.getstate() != unused
+        session.run.script.draws_from(self.random)
 
     def __repr__(self) -> str:
         return f"<Swarm of {len(self.hosts)} {self._session.testbed.world} hosts, seed {self.seed}>"

@@ -10,55 +10,20 @@ from typing import Any
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
-from shoal.scenario.checks.at_risk import with_risks
 from shoal.scenario.compose.project import Project
 from shoal.scenario.compose.replicas import replicas_of, spelled_out
 from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.results.workload_result import WorkloadResult
-from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.roles import NotAimed, wrong_role, wrong_watch
 from shoal.scenario.schema.rules import wrong_rule
-from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
-from shoal.scenario.workload.clients import Workload as Clients
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scripting.container import Container
 from shoal.scripting.session import PROPAGATION_S, Refused, Session, scenario_part
+from shoal.scripting.workload import Workload
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
-
-
-class Workload:
-    """The clients that ``Swarm.workload`` has started. They run while a call of the swarm waits."""
-
-    def __init__(self, session: Session, clients: Clients) -> None:
-        self._session, self._clients = session, clients
-        self._result: WorkloadResult | None = None
-
-    def __repr__(self) -> str:
-        return f"<Workload {self._clients.spec.name}>"
-
-    def finish(self) -> WorkloadResult:
-        """Heal all faults, stop the clients, do the final read, and judge the history.
-
-        The result has passed or failed: ``assert result.verdict``, or ``assert result.lost``. Raises
-        Undecided otherwise, so that no such assertion holds without evidence.
-        """
-        session, run = self._session, self._session.run
-        if self._result is None:
-            session.play(HealStep(at=Seconds()), is_listed=False)
-            session.wait_for(self._clients.finish(run.watches.unsettled, run.log.say))
-            result, faults = self._clients.result(), run.judged(session.wait_for(run.effects()))
-            faults = [one for one in faults if one.ended is None or one.ended > result.began]
-            self._result = run.parties.of_workload(with_risks(result, faults))
-            session.has_wrong_history |= bool(self._result.verdict.findings)
-            run.traffic.workloads.remove(self._clients)
-            session.note(f"{self._result.name}: {self._result.sentence}")
-        if not self._result.verdict.findings:
-            self._result.verdict.require()
-        return self._result
 
 
 class SystemCalls:
@@ -109,7 +74,7 @@ class SystemCalls:
         """Run a command repeatedly in some containers, as `watch` in a scenario does. Raises ValueError.
 
         Then ``find`` and the steps of ``do`` take roles such as "NAME=master". ``options``: pattern, every,
-        timeout.
+        timeout, same_at_end, never_falls.
         """
         session = self._session
         fields = {"containers": self._names(containers), "command": command, **options}
@@ -122,7 +87,7 @@ class SystemCalls:
     def traffic(self, container: str | Container, to: str, **options: Any) -> None:
         """Send requests from a container in the background, as `traffic` does. Raises ValueError.
 
-        ``options``: kind, every, timeout, and may_lose, which fails the swarm's verdict if more are lost.
+        ``options``: kind, every, timeout, may_lose, settle and may_stay_broken.
         """
         self._start("traffic", {**options, "from": self._names([container])[0], "to": to})
 
@@ -157,18 +122,16 @@ class SystemCalls:
         """
         session = self._session
         self._start("workload", {**options, "from": self._names(containers), "model": model})
-        clients = session.run.traffic.workloads[-1]
-        clients.is_scripted = True
-        return Workload(session, clients)
+        return Workload(session, session.run.traffic.workloads[-1])
 
     def _start(self, call: str, fields: dict[str, Any]) -> None:
         run, part = self._session.run, scenario_part(call, {"traffic": [fields]})
         (spec,) = part.traffic
         _check(call, (reason for _, reason in (*wrong_traffic(spec), *limits.problems(spec))))
-        if spec.client_count + sum(one.spec.client_count for one in run.traffic.workloads) > CLIENTS_MAX:
+        if spec.client_count + run.traffic.client_count() > CLIENTS_MAX:
             raise ValueError(f"all workloads together have at most {CLIENTS_MAX} clients")
         self._session.note(f"start the {call} {spec.name}")
-        self._session.wait_for(run.include(part))
+        self._session.wait_for(run.include(part, is_scripted=True))
 
     def _names(self, containers: Iterable[str | Container]) -> list[str]:
         """Return the names of containers. Raises ValueError if one is unknown."""

@@ -7,6 +7,7 @@ import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from pathlib import Path
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -21,7 +22,7 @@ from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.model import ALLOWANCES, Scenario
 from shoal.scripting.session import Session, check_no_loop, scenario_part
 from shoal.scripting.swarm import Swarm
 from shoal.simulator.loop import VirtualLoop
@@ -38,6 +39,7 @@ def simulated(
     *,
     formed: bool = True,
     recovery: float | None = None,
+    **checks: Any,
 ) -> Iterator[Swarm]:
     """A simulated swarm on virtual time. The same seed always gives the same run.
 
@@ -46,7 +48,7 @@ def simulated(
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
     `docker swarm init` and `join`. At the end of the block, raises AssertionError or Undecided unless
     ``Swarm.finish`` passes; a fault that touched nothing gives only a UserWarning. ``recovery`` is the key of
-    scenario files, in seconds.
+    scenario files, in seconds. ``checks`` are their keys settle, may_crash, may_exit and may_stay_down.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -64,7 +66,7 @@ def simulated(
     check_no_loop()
     if nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
-    scenario = _scenario(settings or {}, recovery)
+    scenario = _scenario(settings or {}, recovery, checks)
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         world, testbed = runner.run(open_world(seed, nodes, swarm=formed, settings=settings))
         try:
@@ -74,16 +76,18 @@ def simulated(
 
 
 @contextmanager
-def live(name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | None = None) -> Iterator[Swarm]:
+def live(
+    name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | None = None, **checks: Any
+) -> Iterator[Swarm]:
     """A live cluster: real processes, real etcd, real time. Raises ClusterError.
 
     With a ``name``, this is a cluster that is already up: at the end, everything that the script created is
     removed, and everything else stays. Without a name, a new cluster starts, and stops at the end.
     ``seed`` decides only the numbers of ``Swarm.random``. The end of the block raises as that of
-    ``simulated`` does.
+    ``simulated`` does, and ``checks`` are the same.
     """
     check_no_loop()
-    scenario, started = _scenario({}, recovery), name or temporary_name("script")
+    scenario, started = _scenario({}, recovery, checks), name or temporary_name("script")
     if not name:
         lifecycle.start(ClusterOptions(name=started, nodes=nodes, temporary=True, broker=""), lambda _: None)
 
@@ -102,9 +106,14 @@ def live(name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | Non
             lifecycle.stop(started)
 
 
-def _scenario(settings: Mapping[str, str], recovery: float | None) -> Scenario:
+def _scenario(settings: Mapping[str, str], recovery: float | None, checks: dict[str, Any]) -> Scenario:
     """Return the keys of a scenario that a script has from its start. Raises ValueError."""
-    scenario = scenario_part("recovery", {} if recovery is None else {"recovery": recovery})
+    known = ("settle", *ALLOWANCES)
+    for key in checks:
+        if key not in known:
+            raise TypeError(f'unexpected keyword argument "{key}": the checks have {", ".join(known)}')
+    fields = checks if recovery is None else {**checks, "recovery": recovery}
+    scenario = scenario_part(", ".join(fields), fields)
     return replace(scenario, settings={name: str(value) for name, value in settings.items()})
 
 

@@ -225,9 +225,9 @@ class SimulatedTestbed(WorldListener):
         """Return the lines that containers have printed so far, for reports."""
         return list(self._transcript.read(self._start, self._world.clock.now()).lines)
 
-    async def output(self, *, others: bool = False) -> Printed:
+    async def output(self, *, others: bool = False, with_lines: bool = True) -> Printed:
         """Return the containers' output. ``others`` has no effect: a simulated world has no other users."""
-        return self._transcript.read(self._start, self._world.clock.now())
+        return self._transcript.read(self._start, self._world.clock.now(), with_lines=with_lines)
 
     def _changed(self) -> None:
         """Schedule one snapshot for all changes in this iteration of the loop."""

@@ -163,7 +163,13 @@ class OutputFollower:
             journal.note(Closed(time.monotonic()))
 
     async def read(
-        self, start: float, is_own: Callable[[Named], bool], *, project: str, others: bool
+        self,
+        start: float,
+        is_own: Callable[[Named], bool],
+        *,
+        project: str,
+        others: bool,
+        with_lines: bool = True,
     ) -> Printed:
         """Return the output of own containers, plus new ones in ``project``; with ``others``, any new."""
         problems = await asyncio.gather(*map(self._sync, self._journals))
@@ -180,7 +186,7 @@ class OutputFollower:
             for node, problem in zip(self._journals, problems, strict=True)
             for gap in self._gaps(node, problem, counts)
         ]
-        printed = self._transcript.read(start, time.monotonic(), counts)
+        printed = self._transcript.read(start, time.monotonic(), counts, with_lines=with_lines)
         return replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
 
     def _gaps(self, node: str, problem: str, counts: Callable[[Named], bool]) -> Iterator[Gap]:

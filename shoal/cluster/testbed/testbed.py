@@ -306,7 +306,7 @@ class LiveTestbed:
         identity = exec_id(await self._send(node, *new_exec(container, command)))
         return await attached.attach(self.configs[node].socket_path, identity)
 
-    async def output(self, *, others: bool = False) -> Printed:
+    async def output(self, *, others: bool = False, with_lines: bool = True) -> Printed:
         if not self._follows:
             return Printed()
         made = self._changes.made()
@@ -314,7 +314,9 @@ class LiveTestbed:
         def is_own(container: Named) -> bool:
             return container.container in made or container.service_id in made
 
-        return await self._output.read(self._start, is_own, others=others, project=self.project)
+        return await self._output.read(
+            self._start, is_own, others=others, project=self.project, with_lines=with_lines
+        )
 
     async def _answer(self, node: str, ask: Callable[[], Outcome]) -> Outcome:
         """Run a blocking Engine API call in a thread. An EngineError becomes code -1 and its message."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from typing import NamedTuple
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import DockerClient
@@ -43,8 +44,17 @@ class Evidence:
     watches: WatchRecorder
     invariants: InvariantRunner
     expectations: Expectations
-    histories: list[WorkloadResult] = field(default_factory=list)
-    """A check that judges a history adds it here, for the report."""
+    automatic: Verdict
+    """What the automatic checks have found."""
+    unread: Sequence[WorkloadResult]
+    """The workloads that a script has finished, without looking at what they have found."""
 
 
-Check = Callable[[Evidence], Verdict]
+class Checked(NamedTuple):
+    """The result of a check that judges histories, which the report shows."""
+
+    verdict: Verdict
+    histories: Sequence[WorkloadResult] = ()
+
+
+Check = Callable[[Evidence], Verdict | Checked]

@@ -17,7 +17,7 @@ from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import Judged, Terms
 from shoal.judge.jepsen import TRANSACTION
 from shoal.scenario.checks.at_risk import with_risks
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import Checked, Evidence
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import (
@@ -42,18 +42,18 @@ LATE_S = 0.05
 """The minimum uncertainty of a line's timestamp on a live cluster. A busy node reports a larger one."""
 
 
-def rules(run: Evidence) -> Verdict:
+def rules(run: Evidence) -> Checked:
     """Return the first finding of each rule, or why it is undecided."""
-    whole = Verdict()
+    whole, histories = Verdict(), []
     for rule in run.scenario.judge:
         judged, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
         if history:
             model = MODELS[rule.model]
             ends = [one.end for one in history if one.outcome is Outcome.OK and not _reads(model, one)]
             shown = _shown(describe_rule(rule), model, history, judged)
-            run.histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
+            histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
         whole += shown.verdict if history else run.parties.attributed(judged.verdict)
-    return whole
+    return Checked(whole, histories)
 
 
 def judge_rule(

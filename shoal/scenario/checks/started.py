@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
+from shoal.node.runtime import catalogue
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import Program as Spec
@@ -27,6 +28,7 @@ def never_started(run: Evidence) -> Verdict:
     missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
     specs = dict(_specs(scenario))
     tested = _under_test(scenario, printed) - {*run.seen_exits}
+    tested -= {finding.subject for finding in run.automatic.findings}
     services = {program.service for program in printed.programs}
     missing += [
         f"no task of the service {name} ever ran"
@@ -61,7 +63,13 @@ def has_programs(scenario: model.Scenario) -> bool:
     is_judged = (
         scenario.compose or scenario.judge or scenario.watch or any(one.model for one in scenario.traffic)
     )
-    return bool(is_judged) or any(spec.files for _, spec in _specs(scenario))
+    return bool(is_judged) or any(spec.files or _is_own_image(spec.image) for _, spec in _specs(scenario))
+
+
+def _is_own_image(reference: str) -> bool:
+    """Return whether an image can only be there to run a program of the user."""
+    image = catalogue.find(reference)
+    return image is None or image.name in ("host", "python")
 
 
 def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:

@@ -7,11 +7,12 @@ of the traffic, an invariant, the recovery, or Shoal itself.
 from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
-from shoal.scenario.checks.evidence import Check
+from shoal.scenario.checks.evidence import Check, Checked, Evidence
 from shoal.scenario.checks.idle_faults import idle_faults, unreached_faults
 from shoal.scenario.checks.rules import rules
 from shoal.scenario.checks.started import never_started
 from shoal.scenario.checks.workloads import workloads
+from shoal.scenario.results.workload_result import WorkloadResult
 
 CHECKS: tuple[Check, ...] = (
     lambda run: run.expectations.verdict(),
@@ -23,4 +24,19 @@ CHECKS: tuple[Check, ...] = (
     lambda run: run.watches.verdict() if not run.is_cut else Verdict(),
     workloads,
     rules,
+    lambda run: run.automatic,
 )
+
+
+def run_checks(evidence: Evidence, leave_out: Check | None = None) -> Checked:
+    """Return the sum of all checks."""
+    verdict, histories = Verdict(), list[WorkloadResult]()
+    for check in CHECKS:
+        if check is leave_out:
+            continue
+        found = check(evidence)
+        if isinstance(found, Checked):
+            histories += found.histories
+            found = found.verdict
+        verdict += found
+    return Checked(verdict, histories)

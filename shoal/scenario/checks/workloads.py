@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.at_risk import with_risks
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import Checked, Evidence
 
 
-def workloads(run: Evidence) -> Verdict:
-    """Return the verdicts of the workloads. A script gets that of each of its own from ``finish``."""
-    results = [
-        run.parties.of_workload(with_risks(one.result(), run.faults))
-        for one in run.traffic.workloads
-        if not one.is_scripted
-    ]
-    run.histories.extend(results)
-    left = (one for one in run.traffic.workloads if one.is_scripted)
-    unfinished = tuple(f"the workload {one.spec.name} is not judged: call its finish()" for one in left)
-    return sum((one.verdict for one in results), Verdict(undecided=unfinished))
+def workloads(run: Evidence) -> Checked:
+    """Return the verdicts of the workloads, except those that a script has looked at and judges itself."""
+    results, unfinished = [*run.unread], []
+    for workload in run.traffic.workloads:
+        if not workload.is_scripted:
+            results.append(run.parties.of_workload(with_risks(workload.result(), run.faults)))
+        elif not workload.is_finished:
+            unfinished.append(f"the workload {workload.spec.name} is not judged: call its finish()")
+    return Checked(sum((result.verdict for result in results), Verdict(undecided=tuple(unfinished))), results)

@@ -45,14 +45,6 @@ def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
     return replace(service, state=state, outages=outages)
 
 
-def left_behind(service: ServiceResult, restart: str) -> str:
-    """Return a message if a service's host came back but it did not, having no restart policy; else ""."""
-    lost = any(outage.ended is None and outage.why == NO_HOST for outage in service.outages)
-    if lost and restart == "no" and service.state.startswith("exited"):
-        return f"{service.name} did not come back with {service.node}, because it has no `restart:` policy"
-    return ""
-
-
 class ProjectHistory:
     """Polls the state of a project's containers. ``say`` gets a line of text for each change."""
 
@@ -76,16 +68,11 @@ class ProjectHistory:
             await self._look(node)
             self._following[node] = tasks.start(self._follow(node), f"services on {node}")
 
-    async def end(self) -> dict[str, str]:
-        """Poll a last time. Return a message for each container that did not come back with its host."""
+    async def end(self) -> None:
+        """Poll a last time."""
         for node, task in self._following.items():
             task.cancel()
             await self._look(node)
-        return {
-            name: text
-            for name, placed in self._docker.containers.items()
-            if placed.service and (text := left_behind(self.services[name], placed.spec.restart))
-        }
 
     async def _follow(self, node: str) -> None:
         while True:

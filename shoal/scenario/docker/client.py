@@ -24,6 +24,8 @@ class DockerClient(Commands):
         super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
+        self.stopped: set[str] = set()
+        """The containers that it has stopped or killed, and not started again."""
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 
@@ -93,6 +95,7 @@ class DockerClient(Commands):
             outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
         if ok(outcome):
             self.containers[name] = PlacedContainer(spec.on, spec, list(spec.joins))
+            self.stopped.discard(name)
         return outcome
 
     async def change(self, name: str, verb: Verb) -> Outcome:
@@ -104,6 +107,10 @@ class DockerClient(Commands):
         outcome = await self.ask(name, "POST", f"/{PATHS.get(verb, verb)}")
         if not is_done(outcome) and verb not in ("stop", "unpause"):
             placed.expected = was_expected
+        if verb in ("kill", "stop") and is_done(outcome):
+            self.stopped.add(name)
+        elif verb in ("start", "restart", "crash"):
+            self.stopped.discard(name)
         return outcome
 
     async def recreate(self, name: str) -> Outcome:

@@ -38,6 +38,8 @@ class InvariantRunner:
         invariants: Sequence[Invariant],
         report: Callable[[Finding], None],
         now: Callable[[], float],
+        is_troubled: Callable[[float], bool] = lambda _since: False,
+        each_change: Callable[[], bool] = lambda: True,
     ) -> None:
         self.check(invariants)
         self.packets = PacketLog(now)
@@ -47,9 +49,9 @@ class InvariantRunner:
         """How many snapshots were checked."""
         self.has_events = True
         """Whether it gets hops and operations, and not only snapshots."""
-        self.is_troubled: Callable[[float], bool] = lambda _since: False
+        self._is_troubled = is_troubled
         """Whether the machine has kept the nodes from working. That starts the grace periods again."""
-        self.each_change: Callable[[], bool] = lambda: True
+        self.each_change = each_change
         self._seen_at, self._interval_s = 0.0, math.inf
         self._report = report
         self.readers: list[Callable[[SwarmSnapshot], None]] = []
@@ -75,7 +77,7 @@ class InvariantRunner:
         for read in self.readers:
             read(snapshot)
         before, self._seen_at = self._seen_at, snapshot.at
-        if snapshot.at - before > self._interval_s + UNSEEN_S or self.is_troubled(before):
+        if snapshot.at - before > self._interval_s + UNSEEN_S or self._is_troubled(before):
             for invariant in self.invariants:
                 invariant.start_anew()
         if not snapshot.is_consistent:

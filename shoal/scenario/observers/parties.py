@@ -7,6 +7,7 @@ reason why the run is undecided.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
@@ -22,6 +23,14 @@ TROUBLES_MAX = 1000
 """Beyond this number, the last trouble lasts until the end of each new one."""
 SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
+NOT_FROM_SLOWNESS = re.compile(
+    r"no such image|manifest (for \S+ )?(not found|unknown)|pull access denied|repository does not exist"
+    r"|invalid (\w+ ){0,2}(name|reference|mount|address|subnet|port|spec)|name must be|is not a valid"
+    r"|executable file \S* ?not found|exit code 12[67]\b|unable to find (user|group)|plugin \S+ not found"
+    r"|pool overlaps|source path does not exist|exit code 13[49]\b|does not come up: it has ended \d+ times",
+    re.IGNORECASE,
+)
+"""Matches the errors of a step that a faster machine would give, too."""
 
 
 @dataclass(slots=True)
@@ -68,6 +77,7 @@ class Parties:
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self._named = named_invariants
         self._first_bug = math.inf
+        self._has_not_recovered = False
 
     def add(self, trouble: Trouble) -> Trouble:
         """Keep a trouble. Return the one whose end to move while it goes on."""
@@ -82,14 +92,20 @@ class Parties:
         """Return whether there was trouble after this time."""
         return any(one.ended >= since for one in self.troubles)
 
-    def attributed(self, verdict: Verdict, *, is_history: bool = False) -> Verdict:
+    def attributed(self, verdict: Verdict, *, is_history: bool = False, is_certain: bool = False) -> Verdict:
         """Return a verdict in which findings that are not certainly the user's are undecided.
 
         ``is_history``: the findings hold however late anything was, as a lost write does.
+        ``is_certain``: not even a long stall can cause them, as with a repeated identical crash.
         """
         bugs = (one.at for one in verdict.findings if self._is_shoals(one) and one.kind != "recovery")
+        self._has_not_recovered |= any(
+            finding.subject == SWARM and self._is_shoals(finding) for finding in verdict.findings
+        )
         self._first_bug = min((self._first_bug, *bugs))
-        excuses = [(one, self._excuse(one, is_history=is_history)) for one in verdict.findings]
+        excuses = [
+            (one, self._excuse(one, is_history=is_history, is_certain=is_certain)) for one in verdict.findings
+        ]
         kept = Verdict(tuple(one for one, excuse in excuses if not excuse))
         return kept + Verdict(undecided=(*(excuse for _, excuse in excuses if excuse), *verdict.undecided))
 
@@ -108,18 +124,23 @@ class Parties:
             finding.kind == "crash" or (finding.kind, finding.subject) == ("recovery", SWARM)
         )
 
-    def _excuse(self, finding: Finding, *, is_history: bool) -> str:
+    def _excuse(self, finding: Finding, *, is_history: bool, is_certain: bool) -> str:
         if NO_RESULT in finding.sentence:
             return finding.sentence
         seen = f"this does not count: {finding.sentence}"
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
-        for one in self.troubles if finding.kind not in ("crash", "invariant") else ():
-            if one.explains(finding.at, is_history=is_history and finding.kind != "recovery"):
-                return f"{one}: {one.remedy}. So {seen}"
-        for reason in self._of_testbed() if finding.kind != "crash" else ():
-            return f"{reason}. So {seen}"
+        is_certain |= finding.kind in ("crash", "invariant")
+        is_certain |= finding.kind == "step" and bool(NOT_FROM_SLOWNESS.search(finding.sentence))
+        is_timeless = is_history and finding.kind != "recovery"
+        for trouble in self.troubles:
+            if not is_certain and trouble.explains(finding.at, is_history=is_timeless):
+                return f"{trouble}: {trouble.remedy}. So {seen}"
+        if finding.kind != "crash" and (reasons := self._of_testbed()):
+            return f"{next(iter(reasons))}. So {seen}"
         if self._is_shoals(finding):
             return f"the trouble is Shoal's, not your system's; please report it: {finding.sentence}"
+        if self._has_not_recovered and finding.kind == "recovery":
+            return f"Shoal's swarm has not recovered, so {seen}"
         if self._first_bug <= finding.at and finding.subject not in self._named:
             return f"Shoal itself went wrong at {self._first_bug:z.1f} s, so {seen}"
         return ""

@@ -79,7 +79,10 @@ class RecoveryTimes:
 class Recovery:
     """Waits until a swarm has recovered."""
 
-    def __init__(self, testbed: Testbed, user: DockerClient) -> None:
+    def __init__(
+        self, testbed: Testbed, user: DockerClient, tests_programs: Callable[[], bool] = lambda: False
+    ) -> None:
+        self._tests_programs = tests_programs
         self._testbed = testbed
         self._user = user
         self._convergence = Convergence()
@@ -117,6 +120,8 @@ class Recovery:
             await self._testbed.sleep_until(self._testbed.now() + PAUSE_S)
 
     def _not_running(self, snapshot: SwarmSnapshot) -> str:
+        if self._tests_programs():  # a program may fail by itself: automatic/comeback.py judges that
+            return ""
         for name, placed in self._user.containers.items():
             node = snapshot.nodes.get(placed.node)
             if self._user.knows_all and placed.expected and not placed.spec.command and node is not None:

@@ -35,7 +35,13 @@ RETRY_S = 0.25
 class WatchRecorder:
     """Runs the watched commands and records their results. ``say`` gets a line of text for each change."""
 
-    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        testbed: Testbed,
+        docker: DockerClient,
+        say: Callable[[str], None],
+        is_away: Callable[[str], bool],
+    ) -> None:
         self.answers: list[Answer] = []
         """An answer is recorded when it differs from the one before it in this container."""
         self.specs: dict[str, ScenarioWatch] = {}
@@ -43,7 +49,7 @@ class WatchRecorder:
         """The roles that the user's steps expect of only one container."""
         self._late: set[str] = set()
         """The keys of watches and containers whose last command has timed out."""
-        self.is_away: Callable[[str], bool] = lambda _node: False
+        self._is_away = is_away
         """Whether a fault keeps a node from answering."""
         self._testbed = testbed
         self._docker = docker
@@ -72,7 +78,7 @@ class WatchRecorder:
     async def unsettled(self) -> str:
         """Return a message while several containers say that they lead; else "". It asks them now."""
         names = dict.fromkeys(role.partition("=")[0] for role in leading(self.answers, self.sole_roles))
-        asked = (self._ask(name, one) for name in names for one in self.specs[name].containers)
+        asked = (self.ask(name, one) for name in names for one in self.specs[name].containers)
         return two_leaders(self.answers, self.sole_roles) or two_leaders(
             [*self.answers, *await asyncio.gather(*asked)], self.sole_roles
         )
@@ -81,7 +87,7 @@ class WatchRecorder:
         place, key = None, _never(name, container)
         self._unanswered[key] = "the run ended first"
         while self._changes[name] < ANSWERS_MAX:
-            answer = await self._ask(name, container)
+            answer = await self.ask(name, container)
             before = None if place is None else self.answers[place]
             if place is not None and before and (before.said, before.ok) == (answer.said, answer.ok):
                 self.answers[place] = replace(before, until=answer.at)
@@ -93,11 +99,12 @@ class WatchRecorder:
             await self._testbed.sleep_until(answer.at + self.specs[name].every)
         self._stopped.setdefault(name, self._testbed.now())
 
-    async def _ask(self, name: str, container: str) -> Answer:
+    async def ask(self, name: str, container: str, *, whole: bool = False) -> Answer:
+        """Run a watched command now. A long answer is cut, unless ``whole`` is set."""
         spec, at, key = self.specs[name], self._testbed.now(), _never(name, container)
         outcome = await self._docker.execute(container, spec.command, spec.timeout)
         placed = self._docker.containers.get(container)
-        is_slow = outcome.is_late and not (placed and self.is_away(placed.node))
+        is_slow = outcome.is_late and not (placed and self._is_away(placed.node))
         (self._late.add if is_slow else self._late.discard)(key)
         is_ok = outcome.code == 0
         streams = [one for one in outcome.streams if one.strip() and is_ok] or [outcome.text]
@@ -117,7 +124,7 @@ class WatchRecorder:
             container=container,
             at=at,
             until=at,
-            said=said[:ANSWER_LENGTH_MAX],
+            said=said if whole else said[:ANSWER_LENGTH_MAX],
             ok=is_ok,
             is_slow=is_slow,
         )
@@ -128,7 +135,7 @@ class WatchRecorder:
         """Run a watch now. Return the containers that have the role, and all answers as text."""
         name, _, value = role.partition("=")
         asked = dict.fromkeys(containers or self.specs[name].containers)
-        answers = await asyncio.gather(*(self._ask(name, container) for container in asked))
+        answers = await asyncio.gather(*(self.ask(name, container) for container in asked))
         holders = [one.container for one in answers if one.ok and one.said == value]
         return holders, ", ".join(
             f'{one.container} says "{one.said}"' if one.ok else f"{one.container}: {one.said}"

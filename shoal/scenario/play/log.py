@@ -32,9 +32,9 @@ class RunLog:
         self.steps: dict[int, tuple[AnyStep, StepResult]] = {}
         self.outputs: deque[Line] = deque(maxlen=KEPT_MAX)
         """What failed commands printed."""
-        self.found: dict[int | None, Verdict] = {}
+        self._found: dict[int | None, Verdict] = {}
         """What has failed, or could not be decided, by the number of its step; under None all else."""
-        self.excused: set[int] = set()
+        self._excused: set[int] = set()
         """The steps whose refusal a script has got as an exception. It judges them itself."""
         self._checked = Verdict()
 
@@ -46,10 +46,10 @@ class RunLog:
     def step(self, step: AnyStep, done: StepResult) -> None:
         """Log the result of a step."""
         if len(self.steps) >= KEPT_MAX:
-            self.excused.discard(oldest := next(iter(self.steps)))
+            self._excused.discard(oldest := next(iter(self.steps)))
             del self.steps[oldest]
             reason = f"a run keeps only its last {KEPT_MAX:,} steps: split it into shorter runs"
-            self.found[None] = self.found.get(None, Verdict()) + Verdict(undecided=(reason,))
+            self._found[None] = self._found.get(None, Verdict()) + Verdict(undecided=(reason,))
         self.steps[done.number] = step, done
         who, lines = getattr(step, "container", ""), done.said.splitlines() if done.problem else ()
         self.outputs.extend(Line(at=done.ended, who=who, what=line) for line in lines)
@@ -57,7 +57,7 @@ class RunLog:
     def add(self, verdict: Verdict, step: int | None = None) -> None:
         """Make something that has just happened part of the run's verdict."""
         self._announce(self._parties.attributed(verdict))
-        self.found[step] = self.found.get(step, Verdict()) + verdict
+        self._found[step] = self._found.get(step, Verdict()) + verdict
 
     def fail(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
         """Fail the run now."""
@@ -65,12 +65,37 @@ class RunLog:
         finding = Finding(kind, text, self._now(), subject=subject, packets=packets, exchanges=exchanges)
         self.add(Verdict((finding,)), step)
 
+    def excuse(self, number: int) -> Verdict:
+        """Take what a step has found out of the verdict, and return it."""
+        if number in self._found:
+            self._excused.add(number)
+        return self._found.pop(number, Verdict())
+
+    def is_excused(self, number: int) -> bool:
+        """Return whether a script judges the failure of a step itself."""
+        return number in self._excused
+
+    def counted_steps(self) -> list[tuple[AnyStep, StepResult]]:
+        """Return the steps that are not excused, in the order of their numbers."""
+        return [pair for number, pair in sorted(self.steps.items()) if number not in self._excused]
+
+    def take_late_failure(self) -> str:
+        """Take the failure of a step that is over, such as a kill that could not be undone; or return ""."""
+        for number, found in self._found.items():
+            if number and found.findings:
+                return self._found.pop(number).findings[0].sentence
+        return ""
+
+    def first_failure(self) -> str:
+        """Return the first finding so far, whoever is to blame; or ""."""
+        return next((finding.sentence for found in self._found.values() for finding in found.findings), "")
+
     def verdict(self, checked: Verdict) -> Verdict:
         """Return all that was found so far, with the present verdict of the checks."""
         if checked != self._checked:
             self._announce(checked)
         self._checked = checked
-        return self._parties.attributed(sum(self.found.values(), Verdict())) + checked
+        return self._parties.attributed(sum(self._found.values(), Verdict())) + checked
 
     def _announce(self, verdict: Verdict) -> None:
         for finding in verdict.findings:

@@ -10,20 +10,21 @@ A front end calls ``begin``, then ``do`` for each step that it chooses, then ``f
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
+from shoal.scenario.automatic.checks import AutomaticChecks
 from shoal.scenario.checks.evidence import Check, Evidence
 from shoal.scenario.checks.started import ended_with_errors, has_programs
-from shoal.scenario.checks.table import CHECKS
+from shoal.scenario.checks.table import run_checks
 from shoal.scenario.compose.outages import ProjectHistory
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import Subject
-from shoal.scenario.faults.record import Fault
+from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import dropped
 from shoal.scenario.observers.invariant_runner import InvariantRunner
@@ -35,6 +36,7 @@ from shoal.scenario.observers.stalls import StallWatch
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
 from shoal.scenario.play.background import BackgroundSteps
 from shoal.scenario.play.log import Emit, RunLog, ignore
+from shoal.scenario.play.script_hooks import ScriptHooks
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.output_excerpt import with_printed
@@ -60,31 +62,49 @@ class Run:
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self.parties = Parties(scenario.invariants, testbed.troubles, tests_programs=has_programs(scenario))
-        self.invariants = InvariantRunner((), self._broke, testbed.now)
-        self.invariants.is_troubled = self.parties.is_troubled
+        self.invariants = InvariantRunner(
+            (),
+            self._broke,
+            testbed.now,
+            self.parties.is_troubled,
+            # While users' programs are under test, the swarm itself is only checked regularly.
+            each_change=lambda: not self.parties.tests_programs,
+        )
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker, self._services = DockerClient(testbed), ServiceHistory(self.log.say)
         self.tasks = TaskScope(self._crashed)
         self.background = BackgroundSteps(self.tasks, self.do)
-        self.watches = WatchRecorder(testbed, self.docker, self.log.say)
-        self._executor = StepExecutor(testbed, self.docker, self.watches, self.tasks, self._not_returned)
-        self.faults, self.lifecycle = self._executor.record, self._executor.lifecycle
-        self.watches.is_away = self.faults.is_away
+        self.faults = FaultRecord(testbed.now, self.docker.containers)
+        self.watches = WatchRecorder(testbed, self.docker, self.log.say, self.faults.is_away)
+        self._executor = StepExecutor(
+            testbed, self.docker, self.watches, self.faults, self.tasks, self._not_returned
+        )
+        self.lifecycle = self._executor.lifecycle
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
-        self.recovery = Recovery(testbed, self.docker)
+        self.recovery = Recovery(testbed, self.docker, lambda: self.parties.tests_programs)
         self._project = ProjectHistory(testbed, self.docker, self.log.say, self.faults.is_away)
         self.stalls = StallWatch(testbed, self.docker, self.faults, self.parties, self.log.say)
         self.invariants.readers += self._services.look, self.stalls.look
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, or a task of the run has crashed."""
         self.crash: BaseException | None = None
-        self.tests_containers = False
+        self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self.is_random: Callable[[], bool] = lambda: False
-        """Whether a script draws its steps. Then one fault that acts is enough, as with `chaos`."""
-        self.seen_exits: set[str] = set()
+        self._automatic = AutomaticChecks(
+            testbed=testbed,
+            docker=self.docker,
+            faults=self.faults,
+            traffic=self.traffic,
+            watches=self.watches,
+            parties=self.parties,
+            say=self.log.say,
+            scenario=lambda: self.scenario,
+            steps=self.log.counted_steps,
+        )
+        self.script = ScriptHooks(self.log, self._automatic, self._judged_effects)
+        self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
         self._lease_s: float | None = None
@@ -108,8 +128,6 @@ class Run:
             self.invariants.has_events = testbed.world == "simulated" and not is_guest
             if not is_guest:
                 self._lease_s = first.lease_s
-                # While users' programs are under test, the swarm itself is only checked regularly.
-                self.invariants.each_change = lambda: not self.parties.tests_programs
                 testbed.watch(self.invariants, closely=True)
             self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
         if testbed.can_stall and not is_guest:  # others may pause the hosts of a guest
@@ -117,9 +135,9 @@ class Run:
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.include(scenario)
 
-    async def include(self, part: model.Scenario) -> None:
+    async def include(self, part: model.Scenario, *, is_scripted: bool = False) -> None:
         """Start the traffic and the watches of a scenario, take its rules, and follow its Compose project."""
-        old = self.scenario
+        old, self._is_finished = self.scenario, False
         self.scenario = replace(
             old,
             compose=old.compose or part.compose,
@@ -127,12 +145,13 @@ class Run:
             watch=old.watch | part.watch,
             judge=old.judge + part.judge,
         )
-        self.tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
+        self._tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
         self.parties.tests_programs |= has_programs(part)
         if part.compose:
             await self._project.begin(self.tasks)
         for number, spec in enumerate(part.traffic, len(old.traffic)):
-            self.traffic.start(number, spec, self.seed)
+            settle = old.settle if spec.settle is None else spec.settle
+            self.traffic.start(number, replace(spec, settle=settle), self.seed, is_scripted=is_scripted)
         for name, watch in part.watch.items():
             self.watches.start(name, watch, self.tasks)
 
@@ -159,12 +178,15 @@ class Run:
             return None
         return aimed
 
-    async def do(self, number: int, step: model.AnyStep) -> StepResult:
-        """Execute a step that has no roles left, and record its result. Raises Unsupported."""
+    async def do(self, number: int, step: model.AnyStep, *, names_step: bool = True) -> StepResult:
+        """Execute a step that has no roles left, and record its result. Raises Unsupported.
+
+        ``names_step``: the sentence of a failure begins with the description of the step.
+        """
         step, began = with_id(step, number), self.testbed.now()
         problem = said = skipped = ""
-        self._has_recovered = False
-        self.tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
+        self._has_recovered = self._is_finished = False
+        self._tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
         self.parties.tests_programs |= has_programs(model.Scenario(title="", timeline=(step,)))
         if not isinstance(step, model.ExpectStep):
             self.log.say(describe(step))
@@ -187,7 +209,7 @@ class Run:
         ):
             self.members_change()
         if problem:
-            self.log.fail("step", done.what, f"{done.what}: {problem}", number)
+            self.log.fail("step", done.what, f"{done.what}: {problem}" if names_step else problem, number)
         elif isinstance(step, model.ExpectStep | model.WaitStep):
             self.log.say(f"{done.what}: ok")
         elif done.said and not isinstance(step, model.ExecStep):
@@ -214,30 +236,38 @@ class Run:
         return times.everything is not None
 
     async def finish(self) -> None:
-        """End all faults, wait for the swarm to recover, stop the traffic, and do the final reads."""
+        """End all faults, wait for the swarm to recover, stop the traffic, and check the user's system."""
         await self.background.wait()
+        if self._is_finished:
+            return
+        self._is_finished = True
         try:
             await self._executor.heal(model.HealStep(at=Seconds()))
         except StepFailed as error:
             self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
         has_recovered = await self.recover()
-        self.log.add(await self.traffic.finish(self.watches.unsettled, self.log.say))
-        for name, text in (missing := await self._project.end()).items():
-            self.log.fail("recovery", name, text)
-        if has_recovered and not missing:
+        self.log.add(await self._automatic.finish())
+        await self._project.end()
+        if has_recovered:
             self.log.say("Shoal's swarm has recovered")
 
     async def effects(self) -> tuple[FaultEffect, ...]:
         """Return when each fault began and ended, and what it has affected so far."""
-        subject = Subject(containers=self.tests_containers, services=bool(self._services.answers))
+        subject = Subject(
+            containers=self._tests_containers or self.script.tests_containers,
+            services=bool(self._services.answers),
+        )
         effects = await self._executor.counter.effects(subject)
         drawn = self.scenario.drawn or () if isinstance(self.scenario, Variant) else ()
         return tuple(replace(one, is_drawn=one.id in drawn) for one in effects)
 
-    def judged(self, effects: Iterable[FaultEffect]) -> list[FaultEffect]:
+    async def _judged_effects(self) -> list[FaultEffect]:
+        return self._judged(await self.effects())
+
+    def _judged(self, effects: Iterable[FaultEffect]) -> list[FaultEffect]:
         """Return the faults that count for the verdict. All of a script with random steps count as drawn."""
-        faults = [one for one in effects if one.step not in self.log.excused]
-        is_drawn = self.is_random() and any(one.matched for one in faults)
+        faults = [one for one in effects if not self.log.is_excused(one.step)]
+        is_drawn = self.script.is_random() and any(one.matched for one in faults)
         return [replace(one, is_drawn=True) for one in faults] if is_drawn else faults
 
     async def result(self, *, is_cut: bool = False, leave_out: Check | None = None) -> Result:
@@ -246,16 +276,20 @@ class Run:
         if not is_cut:
             self.invariants.snapshot(await testbed.snapshot())
         now, effects = testbed.now(), await self.effects()
-        done = [pair for number, pair in sorted(log.steps.items()) if number not in log.excused]
+        done, output = log.counted_steps(), await testbed.output()
+        log.add(testbed.take_crashes())
+        automatic, allowed = self._automatic.found(output)
         evidence = Evidence(
             scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
             is_simulated=testbed.world == "simulated",
             now=now,
             is_cut=is_cut,
             steps=tuple(result for _, result in done),
-            faults=self.judged(effects),
-            output=await testbed.output(),
-            seen_exits=self.seen_exits,
+            faults=self._judged(effects),
+            output=output,
+            seen_exits=self._automatic.seen_exits,
+            automatic=automatic,
+            unread=self.script.unread,
             parties=self.parties,
             docker=self.docker,
             traffic=self.traffic,
@@ -263,12 +297,14 @@ class Run:
             invariants=self.invariants,
             expectations=self._executor.expectations,
         )
-        log.add(testbed.take_crashes())
-        checked = sum((check(evidence) for check in CHECKS if check is not leave_out), Verdict())
-        verdict = log.verdict(checked + self.background.unfinished())
+        checked = run_checks(evidence, leave_out)
+        verdict = log.verdict(checked.verdict + self.background.unfinished())
         printed = [*evidence.output.lines, *log.outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
-        findings = (with_printed(one, printed) for one in sorted(verdict.findings, key=lambda one: one.at))
+        findings = (
+            with_printed(self._automatic.with_context(finding, output), printed)
+            for finding in sorted(verdict.findings, key=lambda finding: finding.at)
+        )
         return Result(
             title=self.scenario.title,
             world=testbed.world,
@@ -276,12 +312,13 @@ class Run:
             lasted_s=now,
             steps=tuple(evidence.steps),
             samples=tuple(self.traffic.samples),
-            workloads=tuple(evidence.histories),
+            workloads=tuple(checked.histories),
             rivals=rivals(self.watches.answers, self.watches.sole_roles),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
             errors=ended_with_errors(evidence.scenario, evidence.output),
+            allowed=allowed,
             broken=tuple(self.invariants.broken),
             verdict=Verdict(tuple(findings), verdict.undecided),
             troubles=tuple(map(str, self.parties.troubles)),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import COMMAND_S
@@ -25,7 +25,7 @@ async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
     if problem := await set_up(scenario, testbed, docker) or await run_setup(scenario, docker):
         return problem
     await _play(run := Run(model.Scenario(title="", timeline=scenario.timeline), testbed))
-    return next((one.sentence for found in run.log.found.values() for one in found.findings), "")
+    return run.log.first_failure()
 
 
 async def do_steps(scenario: model.Scenario, testbed: Testbed) -> Verdict:
@@ -71,9 +71,8 @@ async def _steps(run: Run, scenario: model.Scenario) -> bool:
             return False
         if is_background(step):
             await run.background.start(number, step)
-        elif (done := await run.do(number, step)).problem:
-            if isinstance(step, model.ExpectStep):  # a lab says in its own words what it expects
-                run.log.found[number] = Verdict((Finding("step", done.problem, done.ended),))
+        # A lab says in its own words what it expects.
+        elif (await run.do(number, step, names_step=not isinstance(step, model.ExpectStep))).problem:
             return False
     await run.background.wait()
     if scenario.lasts:

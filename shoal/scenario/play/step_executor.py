@@ -49,12 +49,13 @@ class StepExecutor:
         testbed: Testbed,
         docker: DockerClient,
         watches: WatchRecorder,
+        record: FaultRecord,
         tasks: TaskScope,
         not_returned: Callable[[Fault, str], None],
     ) -> None:
         self._testbed, self._docker, self._watches = testbed, docker, watches
         self._swarm = SwarmClient(testbed, docker.living)
-        self.record = FaultRecord(testbed.now, docker.containers)
+        self.record = record
         self.counter = FaultCounter(testbed, docker, self.record)
         self.expectations = Expectations(testbed, docker)
         self.lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)

@@ -165,6 +165,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The images that the simulator has replaced by its own programs."""
     errors: tuple[str, ...] = ()
     """Messages about the first programs under test that exited with an error, and have not run since."""
+    allowed: tuple[str, ...] = ()
+    """Messages about the first exits and outages of programs that did not fail the run."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""

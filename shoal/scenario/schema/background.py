@@ -15,6 +15,7 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 CLIENTS_MAX = 48
 """For all workloads of a run together."""
+SETTLE_S = 30.0
 
 
 class ScenarioCommand(Struct, frozen=True, kw_only=True):
@@ -112,7 +113,10 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The share of reads among the operations; by default 0.5, for a log 0.05, and for a set only the final
     read."""
     settle: Seconds | None = None
-    """Writes are lost once the final reads have gained none of them for this long; by default 30s."""
+    """How long it may take to work again after the timeline. Writes are lost once the final reads have gained
+    none of them for this long. By default the scenario's `settle`, or 30s."""
+    may_stay_broken: bool = False
+    """It need not work again after the faults."""
     may_differ: bool | None = None
     """With true, the replicas behind the containers of a workload need not agree at the end. It is enough if
     one final read has all writes."""
@@ -142,7 +146,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     @property
     def settle_s(self) -> float:
         """`settle`, or its default."""
-        return 30.0 if self.settle is None else self.settle
+        return SETTLE_S if self.settle is None else self.settle
 
     @property
     def clients_each(self) -> int:
@@ -197,3 +201,7 @@ class ScenarioWatch(Struct, frozen=True, kw_only=True):
     """The time from one run of the command to the next."""
     timeout: Seconds = seconds(5.0)
     """After this time, the container counts as having given no answer."""
+    same_at_end: bool = False
+    """The run fails unless all its running containers give one answer at the end, within `settle`."""
+    never_falls: bool = False
+    """The answer is a number, and the run fails if it ever falls in a container."""

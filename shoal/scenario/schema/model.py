@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Literal, TypeAlias, Union
 
 import msgspec
 
-from shoal.scenario.schema.background import ScenarioSetup, ScenarioTraffic, ScenarioWatch
+from shoal.scenario.schema.background import SETTLE_S, ScenarioSetup, ScenarioTraffic, ScenarioWatch
 from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
@@ -30,6 +30,9 @@ from shoal.scenario.schema.values import Seconds, seconds
 NODES_MAX = 1000
 STEPS_MAX = 10_000
 DURATION_S_MAX = 86_400.0
+Allowance: TypeAlias = bool | tuple[str, ...]
+"""True for all containers, false for none, or the names of containers and services."""
+ALLOWANCES = ("may_crash", "may_exit", "may_stay_down")
 
 
 # -- the timeline ---------------------------------------------------------------------------------
@@ -360,5 +363,22 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     recovery: Seconds = seconds(15.0)
     """The swarm must recover within this time after the last fault: all nodes agree with the store, and
     containers in the same overlay network reach each other. If a host stays dead, its lease is added."""
+    settle: Seconds | None = None
+    """How long your system gets to recover after the timeline: by default 30s, or the longest `settle` of its
+    traffic if that is longer."""
+    may_crash: Allowance = False
+    """The containers or services that may die of a signal, or exit with an error that no fault explains; true
+    for all."""
+    may_exit: Allowance = True
+    """Those that may exit with an error because of a fault, if they come back; false for none."""
+    may_stay_down: Allowance = False
+    """Those that need not be up and healthy after the faults; true for all."""
     settings: dict[str, str] = {}
     """Settings for every node, such as `lease_s`, as text. `python -m shoal.node --help` lists them."""
+
+    @property
+    def settle_s(self) -> float:
+        """`settle`, or its default."""
+        if self.settle is not None:
+            return self.settle
+        return max([SETTLE_S, *(traffic.settle_s for traffic in self.traffic)])

@@ -99,6 +99,8 @@ def wrong_watch(watch: ScenarioWatch) -> Iterator[tuple[str, str]]:
         yield "every", "a watched command runs every 100ms to 1h"
     if not 0.1 <= watch.timeout <= 3600:
         yield "timeout", "the timeout of a watched command is 100ms to 1h"
+    if watch.same_at_end and len(set(watch.containers)) < 2:
+        yield "same_at_end", "it compares containers: give the watch at least two"
     try:
         compiled(watch.pattern, by_line=True)
     except ValueError as error:

@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
-from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.model import ALLOWANCES, Scenario
 from shoal.scenario.schema.roles import is_role, wrong_aims, wrong_role, wrong_watch
 from shoal.scenario.validation.limits import Problem
 from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
+
+
+def wrong_allowances(scenario: Scenario, names: Collection[str]) -> Iterator[Problem]:
+    """Yield (path, message) for each name in a key such as `may_crash` that is not among ``names``."""
+    for key in ALLOWANCES:
+        allowance = getattr(scenario, key)
+        if isinstance(allowance, bool):
+            continue
+        for name in allowance:
+            if name not in names and f"{name}-1" not in names:  # a Compose service with replicas
+                yield (
+                    (key,),
+                    f'there is no container or service "{name}": write one of {", ".join(sorted(names))}',
+                )
 
 
 def background_problems(scenario: Scenario) -> Iterator[Problem]:

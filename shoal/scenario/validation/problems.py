@@ -22,7 +22,7 @@ from shoal.scenario.schema.step import FaultStep, with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.scenario.schema.targets import has_several
 from shoal.scenario.validation import limits
-from shoal.scenario.validation.background import background_problems
+from shoal.scenario.validation.background import background_problems, wrong_allowances
 from shoal.scenario.validation.data_folders import disk_faults, without_data, wrong_data
 from shoal.scenario.validation.faults import wrong_chaos, wrong_step
 from shoal.suggestions import suggested
@@ -98,6 +98,7 @@ class _Names:
             )
             if reason := wrong_rule(rule):
                 yield ("judge", number), reason
+        yield from wrong_allowances(scenario, self._containers | self._services)
         for number, chaos in enumerate(scenario.chaos):
             yield from self._chaos(("chaos", number), chaos)
         for number, step in enumerate(scenario.timeline):

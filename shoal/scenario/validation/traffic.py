@@ -25,17 +25,7 @@ def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]
     if spec.model:
         yield from _wrong_workload(spec)
         return
-    for key in (
-        *FUNCTIONS,
-        "clients",
-        "reads",
-        "settle",
-        "may_differ",
-        "client",
-        "keys",
-        "isolation",
-        "recovery",
-    ):
+    for key in (*FUNCTIONS, "clients", "reads", "may_differ", "client", "keys", "isolation", "recovery"):
         if getattr(spec, key) is not None:
             yield (key,), f'"{key}" belongs to a workload: add model, such as "model: set"'
     if not spec.to:

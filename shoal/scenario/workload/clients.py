@@ -63,6 +63,16 @@ class Workload:
             asyncio.Event(),
         )
 
+    @property
+    def recording(self) -> Recording:
+        """All that it has seen so far."""
+        return self._recording
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether its final reads are over."""
+        return self._is_over.is_set()
+
     def tell_apart(self, others: Collection[Workload]) -> None:
         """Add a number to the name if other workloads have the same model and containers."""
         if twins := sum(one.spec.name == self.spec.name for one in others):
@@ -104,17 +114,29 @@ class Workload:
         failures = [bool(one.losses) for one in faults if one.losses is not None]
         return judge_workload(replace(self._recording, power_failures=failures))
 
+    async def try_write(self, container: str) -> OperationResult:
+        """After the final reads, do a write that is no part of the history."""
+        keys = self._model.final_keys(self._recording.operations)
+        request = self._model.write(keys[0]) if self._model.read else self._model.next(container)
+        client = Client(container, container, self._program(container))
+        try:
+            return await Operations(replace(self._recording, operations=[]), self._testbed.now).do(
+                client, request
+            )
+        finally:
+            client.program.close()
+
     # -- the clients ------------------------------------------------------------------------------
 
     def _client(self, name: str, container: str) -> Client:
         if name not in self._clients:
-            program = (
-                Commands(container, self._docker, self._tasks)
-                if (alive := self.spec.client_spec) is None
-                else Session(container, alive, self._docker, self._testbed)
-            )
-            self._clients[name] = Client(name, container, program)
+            self._clients[name] = Client(name, container, self._program(container))
         return self._clients[name]
+
+    def _program(self, container: str) -> Commands | Session:
+        if self.spec.client_spec is None:
+            return Commands(container, self._docker, self._tasks)
+        return Session(container, self.spec.client_spec, self._docker, self._testbed)
 
     async def _work(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
         spec = self.spec

@@ -58,23 +58,34 @@ class Traffic:
         self._limited: dict[int, ScenarioTraffic] = {}
         """The traffic with `may_lose`."""
         self._left_out: dict[int, int] = {}
-        self._sending: set[int] = set()
+        self._sending: dict[int, ScenarioTraffic] = {}
 
-    def start(self, number: int, spec: ScenarioTraffic, seed: int = 0) -> None:
-        """Send requests, or run the clients of a workload, until ``finish``."""
+    def start(self, number: int, spec: ScenarioTraffic, seed: int = 0, *, is_scripted: bool = False) -> None:
+        """Send requests, or run a workload, until ``finish``. A script finishes its workloads itself."""
         if not spec.model:
-            self._sending.add(number)
+            self._sending[number] = spec
             self._tasks.start(self._run(number, spec), f"traffic {number}")
             return
         workload = Workload(
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
         )
-        workload.tell_apart(self.workloads)
+        workload.is_scripted = is_scripted
+        workload.tell_apart([other for other in self.workloads if not other.is_finished])
         self.workloads.append(workload)
-        self._tasks.start(workload.run(self._clients), f"traffic {number}")
+        self._tasks.start(workload.run(self.client_count), f"traffic {number}")
 
-    def _clients(self) -> int:
-        return sum(one.spec.client_count for one in self.workloads)
+    def client_count(self) -> int:
+        """Count the clients of all workloads that still run."""
+        return sum(workload.spec.client_count for workload in self.workloads if not workload.is_finished)
+
+    def unfinished(self) -> list[Workload]:
+        """Return the workloads that ``finish`` will finish."""
+        return [workload for workload in self.workloads if not (workload.is_finished or workload.is_scripted)]
+
+    def stop_requests(self) -> dict[int, ScenarioTraffic]:
+        """Send no more pings, queries and HTTP requests. Return the entries that sent them, by number."""
+        stopped, self._sending = self._sending, {}
+        return stopped
 
     async def _run(self, number: int, spec: ScenarioTraffic) -> None:
         begun, count = self._testbed.now(), 0
@@ -96,8 +107,8 @@ class Traffic:
 
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
-        self._sending.clear()
-        await asyncio.gather(*(one.finish(unsettled, say) for one in self.workloads if not one.is_scripted))
+        self.stop_requests()
+        await asyncio.gather(*(workload.finish(unsettled, say) for workload in self.unfinished()))
         undecided = []
         for number, spec in self._limited.items():
             while self._open[number]:
@@ -110,24 +121,27 @@ class Traffic:
                 )
         return Verdict(undecided=tuple(undecided))
 
-    async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
+    async def send(self, number: int, spec: ScenarioTraffic) -> Sample:
+        """Send one request, without recording or counting it."""
         at = self._testbed.now()
         outcome = await self._outcome(spec)
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
         took_s, status = round(self._testbed.now() - at, 9), http_status(said)
+        return Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
+
+    async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
+        sample = await self.send(number, spec)
         if len(self.samples) < SAMPLES_MAX:
-            self.samples.append(
-                Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
-            )
-        if status:
+            self.samples.append(sample)
+        if sample.status:
             self._with_status.add(number)
-        if not good:
+        if not sample.ok:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if spec.may_lose is not None and lost == spec.may_lose + 1:
                 how = "failed" if number in self._with_status else "got no answer"
                 what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
-                self._report(spec.name, f"{spec.name}: {what}: {said}")
+                self._report(spec.name, f"{spec.name}: {what}: {sample.said}")
 
     async def _outcome(self, spec: ScenarioTraffic) -> Outcome:
         match spec.kind:

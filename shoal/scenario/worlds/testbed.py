@@ -180,10 +180,11 @@ class Testbed(Hosts, Protocol):
     async def attach(self, node: str, container: str, command: tuple[str, ...]) -> Channel:
         """Start a command as `docker exec -i` does. Raises EngineError."""
 
-    async def output(self, *, others: bool = False) -> Printed:
+    async def output(self, *, others: bool = False, with_lines: bool = True) -> Printed:
         """Return all that the containers and tasks of this run have printed so far, and what is missing.
 
         ``others``: also containers that somebody else has created on a shared cluster meanwhile.
+        Without ``with_lines``, only the programs and the gaps are complete, which takes less time.
         """
 
     # -- what observers see -----------------------------------------------------------------------

@@ -3,22 +3,32 @@
 from __future__ import annotations
 
 import signal
+from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from shoal.node.model.output import STDOUT
-from shoal.node.model.output_events import CONTAINER_BYTES_MAX, Ended, Named, OutputEvent, Started, Wrote
+from shoal.node.model.output_events import (
+    CONTAINER_BYTES_MAX,
+    Ended,
+    Healthy,
+    Named,
+    OutputEvent,
+    Started,
+    Wrote,
+)
 from shoal.scenario.results.result import Line
+from shoal.scenario.worlds import last_error
+from shoal.scenario.worlds.exits import STOPPED, Exit
 
 CONTAINER_LINES_MAX = 1_000_000
 LINES_MAX = 2 * CONTAINER_LINES_MAX
 BYTES_MAX = 2 * CONTAINER_BYTES_MAX
 """For all containers together. When a limit is reached, the first lines are kept, and the log has a gap."""
 CONTAINERS_MAX = 100_000
-STOPPED = (0, 128 + signal.SIGKILL, 128 + signal.SIGTERM)
-"""The exit codes that are not errors: success, SIGKILL and SIGTERM."""
-ERROR_LENGTH_MAX = 200
+EXITS_MAX = 10_000
+"""For one container."""
 
 
 class Gap(NamedTuple):
@@ -44,6 +54,11 @@ class Program(NamedTuple):
     is_running: bool = False
     error: str = ""
     """How it exited, if that was with an error and it has not run since."""
+    exits: tuple[Exit, ...] = ()
+    running_since: float | None = None
+    was_healthy: bool = False
+    last_lines: tuple[str, ...] = ()
+    """Those of its present run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +112,10 @@ class _Log:
     aborted: str = ""
     longest_s: float = 0.0
     """The duration of its longest run that exited with an error."""
-    last_line: str = ""
+    was_healthy: bool = False
+    exits: list[Exit] = field(default_factory=list)
+    last_lines: deque[tuple[float, str]] = field(default_factory=lambda: deque(maxlen=last_error.LINES_MAX))
+    """Those of its present run, with their times."""
 
 
 class Transcript:
@@ -131,7 +149,9 @@ class Transcript:
             case Started():
                 log.has_run, log.running_since = True, event.at
             case Ended():
-                self._end(log, event.at, event.exit_code)
+                self._end(log, event)
+            case Healthy():
+                log.was_healthy = True
 
     def running(self, node: str) -> list[str]:
         """Return the ids of the containers that run on a node."""
@@ -152,13 +172,20 @@ class Transcript:
     def node_ended(self, node: str, at: float) -> None:
         """Record all running programs of a node as killed, because the node went down."""
         for identity in self.running(node):
-            self._end(self._logs[identity], at, 128 + signal.SIGKILL)
+            self._end(self._logs[identity], Ended(identity, at, 128 + signal.SIGKILL, is_stopped=True))
 
     def name_of(self, container: str) -> Named:
         """Return the name and service of the container with this id."""
         return self._logs[container].named
 
-    def read(self, start: float, now: float, counts: Callable[[Named], bool] = lambda _: True) -> Printed:
+    def read(
+        self,
+        start: float,
+        now: float,
+        counts: Callable[[Named], bool] = lambda _: True,
+        *,
+        with_lines: bool = True,
+    ) -> Printed:
         """Return the output of the containers that ``counts`` selects, with times relative to ``start``."""
         logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
         parts = [
@@ -166,7 +193,8 @@ class Transcript:
             for log in logs
             for part in log.parts.values()
         ]
-        rows = sorted([*(row for row in self._lines if row[2] in logs), *parts], key=lambda row: row[0])
+        kept = self._lines if with_lines else []
+        rows = sorted([*(row for row in kept if row[2] in logs), *parts], key=lambda row: row[0])
         gaps = [Gap(log.named.name, log.gap) for log in logs if log.gap]
         if self._has_too_many:
             gaps.append(Gap("", f"only {CONTAINERS_MAX:,} containers are followed"))
@@ -179,13 +207,23 @@ class Transcript:
             late_s=tuple(row[1] for row in rows),
             unfinished=lines(parts),
             gaps=tuple(gaps),
-            programs=tuple(self._program(log, now) for log in logs if log.has_run),
+            programs=tuple(self._program(log, start, now) for log in logs if log.has_run),
         )
 
-    def _program(self, log: _Log, now: float) -> Program:
+    def _program(self, log: _Log, start: float, now: float) -> Program:
         is_running = log.running_since is not None
-        failed_start, error = self._failed_start(log, now), "" if is_running else log.error
-        return Program(log.named.name, log.named.service, failed_start, log.aborted, is_running, error)
+        return Program(
+            container=log.named.name,
+            service=log.named.service,
+            failed_start=self._failed_start(log, now),
+            aborted=log.aborted,
+            is_running=is_running,
+            error="" if is_running else log.error,
+            exits=tuple(end._replace(started=end.started - start, at=end.at - start) for end in log.exits),
+            running_since=None if log.running_since is None else log.running_since - start,
+            was_healthy=log.was_healthy,
+            last_lines=tuple(line for _, line in log.last_lines),
+        )
 
     def _failed_start(self, log: _Log, now: float) -> str:
         # A restart policy starts it again and again, so it can be running at any moment.
@@ -224,21 +262,30 @@ class Transcript:
         else:
             text = _text(line)
             log.lines += 1
-            log.last_line = text or log.last_line
+            if text:
+                log.last_lines.append((at, text))
             self._lines.append((at, late_s, log, text))
 
     def _cut(self, log: _Log, reason: str) -> None:
         log.gap, log.is_full = log.gap or reason, True
+        log.last_lines.clear()  # they are not the last any more
 
-    def _end(self, log: _Log, at: float, exit_code: int) -> None:
+    def _end(self, log: _Log, event: Ended) -> None:
+        at, exit_code = event.at, event.exit_code
         for stream in list(log.parts):
             part = log.parts.pop(stream)
             self._keep(log, part.at, part.at - part.since, part.data)
         ran_s = 0.0 if log.running_since is None else at - log.running_since
         log.running_since, log.error = None, ""
+        message = last_error.exit_message(log.last_lines)
+        log.last_lines.clear()
+        if len(log.exits) < EXITS_MAX:
+            log.exits.append(
+                Exit(at - ran_s, at, exit_code, message, event.is_stopped, event.is_out_of_memory)
+            )
         log.has_worked |= log.wrote_stdout_last and exit_code not in STOPPED[1:]
         if exit_code not in STOPPED:
-            last = f": {log.last_line[:ERROR_LENGTH_MAX]}" if log.last_line else ""
+            last = f": {message}" if message else ""
             log.failure = f"it ended at once with exit code {exit_code}{last}"
             log.error = f"exit code {exit_code}{last}"
             log.longest_s = max(log.longest_s, ran_s)

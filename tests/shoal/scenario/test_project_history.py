@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.report.summary import service_text, traffic_text
-from shoal.scenario.compose.outages import DONE, NO_HOST, changed, left_behind, state_of
+from shoal.scenario.compose.outages import DONE, NO_HOST, changed, state_of
 from shoal.scenario.results.result import Sample, ServiceResult
 from shoal.scenario.workload.traffic import http_status
 
@@ -27,11 +27,7 @@ def test_an_outage_has_the_states_after_the_return_of_the_host() -> None:
     assert (outage.why, outage.later) == (NO_HOST, ((2, "starting"), (3, "unhealthy")))
 
 
-def test_only_what_went_down_with_its_host_is_left_behind() -> None:
-    assert "did not come back" in left_behind(after("running", NO_HOST, "exited (255)"), "no")
-    assert not left_behind(after("running", NO_HOST), "no")
-    assert not left_behind(after(DONE, NO_HOST, DONE), "no")
-    assert not left_behind(after("running", "exited (137)", NO_HOST, "exited (137)"), "no")
+
 
 
 def test_an_http_error_is_an_answer() -> None:

@@ -1,0 +1,1 @@
+"""The checks that apply to every program of a user, without being asked for."""

@@ -1,0 +1,165 @@
+"""Checks that everything comes back: waits until the containers are up and healthy after the faults."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from shoal import timeouts
+from shoal.judge.verdict import Finding, Verdict
+from shoal.node.containers.health import health_check_in
+from shoal.node.containers.restart_policy import BACKOFF_MAX_S
+from shoal.scenario.automatic.crashes import error_exits
+from shoal.scenario.automatic.disturbances import fault_before
+from shoal.scenario.automatic.facts import Facts
+from shoal.scenario.automatic.standing import STEADY_S_MAX, Standing, standing_of
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.observers.parties import Parties
+from shoal.scenario.worlds.last_error import LENGTH_MAX, last_error
+from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.transcript import Program
+
+POLL_S = 0.5
+QUIET_S = 6.0
+"""A longer wait is announced."""
+
+
+@dataclass(slots=True)
+class Comeback:
+    """One wait for the containers of a run. It begins when it is created, and gives them ``settle_s``."""
+
+    testbed: Testbed
+    docker: DockerClient
+    read_facts: Callable[[], Awaitable[Facts]]
+    say: Callable[[str], None]
+    settle_s: float
+    _began: float = field(default_factory=timeouts.now)
+    """On the clock of Shoal's timeouts, which goes slower on a busy machine."""
+    _overdue_at: float = math.inf
+    _standings: dict[str, Standing] = field(default_factory=dict)
+    _announced: set[str] = field(default_factory=set)
+
+    async def wait(self, *, only_restarts: bool = False) -> None:
+        """Poll until each container is up or down; with ``only_restarts``, until none waits for its start."""
+        while True:
+            waited_s = timeouts.now() - self._began
+            if waited_s >= self.settle_s:
+                self._overdue_at = min(self._overdue_at, self.testbed.now())
+            facts = await self.read_facts()
+            programs = self._expected(facts)
+            if only_restarts:
+                programs = {name: program for name, program in programs.items() if not program.is_running}
+            standings = await asyncio.gather(*(self._look(facts, program) for program in programs.values()))
+            self._standings = dict(zip(programs, standings, strict=True))
+            pending = [name for name, standing in self._standings.items() if standing.word == "pending"]
+            if not pending or self.testbed.now() >= self._overdue_at + BACKOFF_MAX_S + 2 * STEADY_S_MAX:
+                return
+            for name in pending:
+                if waited_s >= QUIET_S and name not in self._announced:
+                    self._announced.add(name)
+                    self.say(f"waiting for {name} to come back (`settle`): {self._standings[name].text}")
+            await self.testbed.sleep_until(self.testbed.now() + POLL_S)
+
+    async def verdict(self, parties: Parties) -> tuple[Verdict, list[str]]:
+        """Return the verdict of the last wait, and a note on each container that is down with an excuse."""
+        verdict, notes, facts = Verdict(), [], await self.read_facts()
+        for name, (word, text, since, is_certain) in self._standings.items():
+            if word == "excused" and text:
+                notes.append(f"{name} is down: {text}")
+            elif word == "pending":
+                verdict += Verdict(undecided=(f"{name} has not come back yet: {text}. Make `settle` longer",))
+            elif word == "down":
+                sentence = (
+                    f"{name} did not come back: {text}. {fault_before(facts.disturbances, since)}. "
+                    f"`may_stay_down: [{name}]` allows this"
+                )
+                finding = Finding("recovery", sentence, since, subject=name)
+                verdict += parties.attributed(Verdict((finding,)), is_certain=is_certain)
+        return verdict, notes
+
+    def _expected(self, facts: Facts) -> dict[str, Program]:
+        """Return the programs that may have to come back. A slot of a swarm service counts as one program."""
+        docker, programs = self.docker, dict[str, Program]()
+        for program in facts.programs:
+            name = program.container
+            if program.aborted or facts.allows(facts.scenario.may_stay_down, program):
+                continue
+            if program.service:
+                slot = name.rpartition(".")[0]
+                programs[slot] = _joined(programs[slot], program) if slot in programs else program
+            elif name in docker.containers and not (docker.has_lost_host(name) or name in docker.stopped):
+                is_replaced = name in programs
+                programs[name] = _joined(programs[name], program) if is_replaced else program
+        return {name: program for name, program in programs.items() if program.exits or program.was_healthy}
+
+    async def _look(self, facts: Facts, program: Program) -> Standing:
+        now = self.testbed.now()
+        if program.service:
+            is_replaced = program.is_running or not program.exits[-1].is_stopped
+            is_abandoned = not program.is_running and now >= max(
+                self._overdue_at, program.exits[-1].at + self.settle_s
+            )
+            status = "restarting" if is_replaced and not is_abandoned else "exited"
+            return standing_of(facts, program, status, now, self._overdue_at)
+        answer = await self.docker.ask(program.container, "GET", "/json")
+        if answer.code == 404:  # a script has removed it with a request of its own
+            return Standing("excused")
+        if not ok(answer):
+            return Standing("pending", f"its host does not answer: {error_message(answer)}")
+        shown = json.loads(answer.text)
+        state = shown["State"]
+        if state["Running"] and not state["Restarting"]:
+            is_consistent = program.is_running
+        else:
+            is_consistent = not program.is_running
+        if not is_consistent:  # it has started or ended since the facts were read
+            return Standing("pending", f"it is {state['Status']}")
+        if state["Status"] == "exited" and (standing := self._of_exited(facts, program, state)):
+            return standing
+        standing = standing_of(facts, program, state["Status"], now, self._overdue_at)
+        if standing.word == "up" and program.was_healthy and state["Status"] == "running":
+            return await self._health(facts, program, shown)
+        return standing
+
+    def _of_exited(self, facts: Facts, program: Program, state: Mapping[str, Any]) -> Standing | None:
+        """Judge a container that its host has not started again, or that has simply crashed."""
+        last, placed = program.exits[-1], self.docker.containers[program.container]
+        if (last, "") in error_exits(facts, program) and not facts.disturbances:
+            return Standing("excused")  # the crash is the finding
+        if not last.is_stopped or facts.names_of(program) & facts.expected_down:
+            return None
+        if state["Error"]:
+            return Standing("down", f"it cannot be started: {state['Error']}", last.at)
+        if placed.node in self.docker.ended_nodes and placed.spec.restart == "no" and self.docker.knows_all:
+            text = f"it went down with {placed.node}, and has no `restart:` policy"
+            return Standing("down", text, last.at, is_certain=True)
+        return None
+
+    async def _health(self, facts: Facts, program: Program, shown: Mapping[str, Any]) -> Standing:
+        """Run a container's health check now. Its status in Docker can be minutes behind."""
+        check, began = health_check_in(shown["Config"]), self.testbed.now()
+        if check is None:
+            return Standing("up")
+        outcome = await self.docker.execute(program.container, check.command, check.timeout_s, is_own=True)
+        if outcome.code == 0:
+            return Standing("up")
+        text = f"it was healthy, but its health check now fails ({last_line(outcome.text)[:LENGTH_MAX]})"
+        if facts.lasting:
+            return Standing("excused", f"{text}; the scenario has not undone {facts.lasting[-1]}")
+        if began < self._overdue_at or shown["State"].get("Health", {}).get("Status") == "starting":
+            return Standing("pending", text, began)
+        if error := last_error(program.last_lines):
+            text += f', and its last error is "{error}"'
+        return Standing("down", text, self.testbed.now())
+
+
+def _joined(earlier: Program, later: Program) -> Program:
+    """Return one program with the exits of a container and of its replacement."""
+    latest = earlier if earlier.is_running and not later.is_running else later
+    exits = tuple(sorted((*earlier.exits, *later.exits), key=lambda end: end.at))
+    return latest._replace(exits=exits, was_healthy=earlier.was_healthy or later.was_healthy)

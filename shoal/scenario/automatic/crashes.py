@@ -1,0 +1,172 @@
+"""Checks that no program crashes: tells a crash from an exit by design.
+
+Many servers exit while a dependency is away, and leave it to their restart policy to try again. Such an exit
+has a cause. An exit with an error and without a cause is a crash, and so is each death by a fatal signal.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.automatic.disturbances import fault_before
+from shoal.scenario.automatic.facts import Facts
+from shoal.scenario.observers.parties import Parties
+from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.worlds.exits import FATAL_SIGNALS, Exit
+from shoal.scenario.worlds.transcript import Program
+
+NOTICE_S = 10.0
+"""How long after the end of a fault a program may exit because of it, without saying so."""
+AT_ONCE_S, AT_ONCE_LIVE_S = 1.0, 2.0
+"""A program that exits within this time has not come up."""
+STARTING_S = 30.0
+"""For so long after its first start, a program may find that its dependencies are not ready."""
+AT_START = "while the system was starting"
+DEPENDENCY_ERROR = re.compile(
+    r"connect|refused|reset|broken ?pipe|unreachable|\breach|no route|timed? ?out|deadline|resolv|bad address"
+    r"|not known|no such host|host not found|ENOTFOUND|EAI_AGAIN|unavailable|not ready|starting up|\bEOF"
+    r"|\b(away|gone|lease|quorum|heartbeat|leadership|no leader|no answer|giving up|session expired)\b",
+    re.IGNORECASE,
+)
+
+
+class ErrorExit(NamedTuple):
+    """An exit with an error that the scenario has neither ordered nor expected."""
+
+    end: Exit
+    cause: str
+    """What explains it; "" for a crash."""
+
+
+def error_exits(facts: Facts, program: Program) -> list[ErrorExit]:
+    """Return the exits with an error that are the program's own doing, with their causes."""
+    found: list[ErrorExit] = []
+    if program.aborted:  # by a limit of the simulation, which leaves the run undecided
+        return found
+    earlier_cause = AT_START
+    for end in program.exits:
+        cause = ""
+        if end.is_error and not is_ordered(facts, program, end) and not facts.expects(program, end):
+            cause = _cause(facts, program, end, earlier_cause)
+            found.append(ErrorExit(end, cause))
+        earlier_cause = cause
+    return found
+
+
+def is_ordered(facts: Facts, program: Program, end: Exit) -> bool:
+    """Return whether a command of the scenario has ended this run of a program."""
+    names = facts.names_of(program)
+    return any(
+        end.started <= command.began <= end.at <= command.ended + NOTICE_S
+        for command in facts.disturbances
+        if names.intersection(command.stops)
+    )
+
+
+def blames_dependency(facts: Facts, program: Program, end: Exit) -> bool:
+    """Return whether the message of an exit is about a connection, or about another container."""
+    others = facts.names - facts.names_of(program)
+    return bool(
+        DEPENDENCY_ERROR.search(end.message) or others.intersection(re.findall(r"[\w-]+", end.message))
+    )
+
+
+def _cause(facts: Facts, program: Program, end: Exit, earlier_cause: str) -> str:
+    """Return what explains an exit, or "". ``earlier_cause`` is that of the exit before it."""
+    if end.code in FATAL_SIGNALS:
+        return ""
+    has_lost_dependency = blames_dependency(facts, program, end)
+    if earlier_cause == AT_START and _is_starting(facts, program, end, has_lost_dependency):
+        return AT_START
+    for disturbance in reversed(facts.disturbances):
+        is_recent = end.at <= disturbance.ended + NOTICE_S
+        if disturbance.began <= end.at and (is_recent or has_lost_dependency):
+            return f"after {disturbance}"
+    if earlier_cause not in ("", AT_START) and end.ran_s < NOTICE_S:
+        return earlier_cause
+    if has_lost_dependency:
+        for other in facts.programs:
+            if other is not program and other.exits and 0 <= other.exits[0].at < end.at:
+                return f"after {other.container} had ended"
+    return ""
+
+
+def _is_starting(facts: Facts, program: Program, end: Exit, has_lost_dependency: bool) -> bool:
+    """Return whether a program that has not come up before has failed to come up again."""
+    if end.at < 0:
+        return True
+    if any(facts.first_served.get(name, end.at) < end.at for name in facts.names_of(program)):
+        return False
+    if has_lost_dependency and end.at - program.exits[0].started < STARTING_S:
+        return True
+    return end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
+
+
+def is_repeated(facts: Facts, exits: Sequence[Exit]) -> bool:
+    """Return whether a program has crashed twice in the same way, while no host was stalling."""
+    stalls = [trouble for trouble in facts.troubles if not trouble.is_load]
+    signatures = []
+    for end in exits:
+        # A stall takes a dependency away, as a fault does.
+        may_follow_stall = not end.message or DEPENDENCY_ERROR.search(end.message)
+        after_s = NOTICE_S if may_follow_stall else AT_ONCE_S
+        if not any(stall.began <= end.at <= stall.ended + after_s for stall in stalls):
+            signatures.append(end.signature)
+    return len(set(signatures)) < len(signatures)
+
+
+def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[str]]:
+    """Return a finding for each container or service that has crashed, and a note on each allowed exit."""
+    verdict, notes = Verdict(), []
+    for name, program, exits in _by_name(facts):
+        crashed = [end for end, cause in exits if not cause]
+        explained = [error for error in exits if error.cause and error.end.at >= 0]
+        if crashed:
+            sentence = f"{name} has crashed{_times(len(crashed))}: it {crashed[0]}"
+            is_signal = any(end.code in FATAL_SIGNALS for end in crashed)
+            if facts.allows(facts.scenario.may_crash, program) or (
+                _is_retried_job(program) and not is_signal
+            ):
+                notes.append(sentence)
+            else:
+                before = fault_before(facts.disturbances, crashed[0].at)
+                failed = _failure(
+                    name, f"{sentence}. {before}. `may_crash: [{name}]` allows this", crashed[0]
+                )
+                verdict += parties.attributed(failed, is_certain=is_signal or is_repeated(facts, crashed))
+        if explained:
+            end, cause = explained[0]
+            sentence = f"{name} has ended{_times(len(explained))} {cause}: it {end}"
+            if facts.allows(facts.scenario.may_exit, program):
+                notes.append(sentence)
+            else:
+                verdict += parties.attributed(
+                    _failure(name, f"{sentence}. `may_exit: [{name}]` allows this", end)
+                )
+    return verdict, notes
+
+
+def _by_name(facts: Facts) -> Iterator[tuple[str, Program, list[ErrorExit]]]:
+    """Yield each container or swarm service with its latest program, and all its exits with an error."""
+    groups: dict[str, list[Program]] = {}
+    for program in facts.programs:
+        groups.setdefault(program.service or program.container, []).append(program)
+    for name, programs in groups.items():
+        exits = [error for program in programs for error in error_exits(facts, program)]
+        yield name, programs[-1], sorted(exits, key=lambda error: error.end.at)
+
+
+def _is_retried_job(program: Program) -> bool:
+    """Return whether a program has succeeded in the end, as a job with `restart: on-failure` does."""
+    return not program.is_running and program.exits[-1].code == 0 and not program.exits[-1].is_stopped
+
+
+def _failure(name: str, sentence: str, end: Exit) -> Verdict:
+    return Verdict((Finding("exit", sentence, end.at, subject=name),))
+
+
+def _times(count: int) -> str:
+    return f" {counted(count, 'time')}" if count > 1 else ""

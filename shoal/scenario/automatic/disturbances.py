@@ -1,0 +1,107 @@
+"""Lists all that a run has done to the user's system: its faults, and steps such as `stop` and `disconnect`.
+
+The system is expected to recover from a disturbance that ends, but not from a change that stays.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from shoal.scenario.faults.record import Fault
+from shoal.scenario.results.result import StepResult
+from shoal.scenario.schema import model
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.swarm_steps import CreateServiceStep, SwarmStep
+from shoal.scenario.worlds.transcript import Program
+
+STOPS_PROGRAM = re.compile(
+    r"(?<![\w.-])(p?kill|killall|shutdown|stop|quit|halt|segfault|crash)(?![\w.-])", re.IGNORECASE
+)
+"""Matches a command that ends a server on purpose, such as `kill 1` or `redis-cli shutdown`."""
+
+
+@dataclass(slots=True)
+class Disturbance:
+    """One fault or change. Times are seconds since the start."""
+
+    what: str
+    began: float
+    ended: float
+    """Infinite while something is away."""
+    is_lasting: bool = False
+    """The run has not undone it."""
+    stops: tuple[str, ...] = ()
+    """For a command that can end programs: its container, and the names among its arguments."""
+
+    def __str__(self) -> str:
+        return f'"{self.what}" at {self.began:z.1f} s'
+
+
+def of_faults(faults: Iterable[Fault]) -> Iterator[Disturbance]:
+    """Yield a disturbance for each fault that was not refused."""
+    for fault in faults:
+        if fault.why == "refusal":
+            continue
+        step, ended = fault.step, math.inf if fault.ended is None else fault.ended
+        disturbance = Disturbance(describe(step), fault.began, ended, is_lasting=fault.ended is None)
+        if isinstance(step, model.CommandStep):
+            disturbance.is_lasting, disturbance.stops = not step.undo, _named(step)
+        yield disturbance
+
+
+def of_command(step: model.ExecStep, began: float, ended: float) -> Disturbance | None:
+    """Return a disturbance if the command of a step is meant to end a program."""
+    if not STOPS_PROGRAM.search(" ".join(step.command)):
+        return None
+    return Disturbance(describe(step), began, ended, is_lasting=True, stops=_named(step))
+
+
+def of_steps(
+    steps: Iterable[tuple[model.AnyStep, StepResult]], programs: Sequence[Program]
+) -> list[Disturbance]:
+    """Return the disturbances by steps that are no faults. ``steps`` are in the order of time."""
+    disturbances: list[Disturbance] = []
+    away: dict[tuple[str, str], Disturbance] = {}
+    finished_jobs = {program.container for program in programs if _is_finished_job(program)}
+    for step, done in steps:
+        expected_error = getattr(step, "fails", "")
+        if done.is_skipped or expected_error:
+            continue
+        returned = None
+        match step:
+            case model.ExecStep():
+                if command := of_command(step, done.began, done.ended):
+                    disturbances.append(command)
+            case model.StopStep() | model.RemoveStep() | model.DisconnectStep():
+                key = step.container, getattr(step, "network", "")
+                if key not in away and step.container not in finished_jobs and not done.problem:
+                    away[key] = Disturbance(done.what, done.began, math.inf, is_lasting=True)
+                    disturbances.append(away[key])
+            case model.StartStep() | model.RestartStep() | model.ConnectStep():
+                returned = away.pop((step.container, getattr(step, "network", "")), None)
+            case model.RunStep():
+                returned = away.pop((step.name, ""), None)
+            case SwarmStep() if not isinstance(step, CreateServiceStep):
+                disturbances.append(Disturbance(done.what, done.began, done.ended, is_lasting=True))
+        if returned is not None:
+            returned.ended, returned.is_lasting = done.ended, False
+    return disturbances
+
+
+def fault_before(disturbances: Sequence[Disturbance], at: float) -> str:
+    """Return a sentence that names the last disturbance before a time. They are in the order of time."""
+    for disturbance in reversed(disturbances):
+        if disturbance.began <= at:
+            return f"The fault before it: {disturbance}"
+    return "No fault came before it"
+
+
+def _named(step: model.ExecStep | model.CommandStep) -> tuple[str, ...]:
+    return step.container, *re.findall(r"[\w.-]+", " ".join(step.command))
+
+
+def _is_finished_job(program: Program) -> bool:
+    return not program.is_running and all(end.code == 0 and not end.is_stopped for end in program.exits)

@@ -1,0 +1,99 @@
+"""Defines Facts: what the automatic checks know about a run, and what its scenario allows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from shoal.judge.printed import compiled
+from shoal.scenario.automatic.disturbances import Disturbance
+from shoal.scenario.docker.commands import PlacedContainer
+from shoal.scenario.observers.parties import Trouble
+from shoal.scenario.schema import model
+from shoal.scenario.worlds.exits import Exit
+from shoal.scenario.worlds.last_error import last_error
+from shoal.scenario.worlds.transcript import Program
+
+
+@dataclass(frozen=True, kw_only=True)
+class Facts:
+    """The state of a run at one moment. Times are seconds since the start."""
+
+    scenario: model.Scenario
+    """Its timeline has the steps that were done, each at the time when it began."""
+    is_simulated: bool
+    programs: Sequence[Program]
+    containers: Mapping[str, PlacedContainer]
+    disturbances: Sequence[Disturbance]
+    """In the order of their beginnings."""
+    troubles: Sequence[Trouble]
+    first_served: Mapping[str, float]
+    """When a request to each name, or an operation in each container, has first succeeded."""
+    seen_exits: Collection[str]
+    """The containers whose exit a script has seen, and judges itself."""
+
+    @cached_property
+    def lasting(self) -> list[Disturbance]:
+        """The changes that the run has not undone."""
+        return [disturbance for disturbance in self.disturbances if disturbance.is_lasting]
+
+    @cached_property
+    def passing(self) -> list[Disturbance]:
+        """The disturbances that have ended."""
+        return [disturbance for disturbance in self.disturbances if not disturbance.is_lasting]
+
+    @cached_property
+    def calm_since(self) -> float:
+        """When the last of them ended."""
+        return max((disturbance.ended for disturbance in self.passing), default=0.0)
+
+    @cached_property
+    def names(self) -> set[str]:
+        """All names of the run's programs."""
+        return {name for program in self.programs for name in self.names_of(program)}
+
+    @cached_property
+    def expected_down(self) -> set[str]:
+        """The containers and services that a step expects to fail, or to be gone after the faults."""
+        names = set(self.seen_exits)
+        for step in self.scenario.timeline:
+            is_late = step.at >= self.calm_since
+            if isinstance(step, model.ExecStep) and step.code < 0 and is_late:
+                names.add(step.container)
+            if not isinstance(step, model.ExpectStep):
+                continue
+            if step.task_error or step.running == 0 or step.update not in (None, "updating", "completed"):
+                names.add(step.service)
+            if is_late and (step.reachable is False or step.addresses == ()):
+                names.add(step.to or step.resolves)
+        return names
+
+    def names_of(self, program: Program) -> set[str]:
+        """Return the name of a program's container, that of its service, and its aliases."""
+        names = {program.container, program.service}
+        if placed := self.containers.get(program.container):
+            names.update((placed.service, *placed.spec.aliases))
+        return names - {""}
+
+    def allows(self, allowance: model.Allowance, program: Program) -> bool:
+        """Return whether the value of a key such as `may_crash` covers a program."""
+        if isinstance(allowance, bool):
+            return allowance
+        return not self.names_of(program).isdisjoint(allowance)
+
+    def expects(self, program: Program, end: Exit) -> bool:
+        """Return whether a step expects a program to fail, or a rule demands the error of its exit."""
+        if self.names_of(program) & self.expected_down:
+            return True
+        return last_error([end.message]) != "" and any(
+            compiled(rule.printed).search(end.message)
+            for rule in self.scenario.judge
+            if rule.at_least and (not rule.containers or program.container in rule.containers)
+        )
+
+
+def host_of(target: str) -> str:
+    """Return the name in the `to` of traffic, which can have a port or be a URL."""
+    return re.split(r"[:/]", target.split("://", 1)[-1], maxsplit=1)[0]

@@ -1,0 +1,52 @@
+"""Defines Exit: how one run of a container's main program has ended."""
+
+from __future__ import annotations
+
+import re
+from signal import Signals
+from typing import NamedTuple
+
+STOPPED = (0, 128 + Signals.SIGKILL, 128 + Signals.SIGTERM)
+"""The exit codes that are not errors: success, SIGKILL and SIGTERM."""
+FATAL_SIGNALS = {128 + Signals[name]: name for name in ("SIGSEGV", "SIGABRT", "SIGBUS", "SIGILL", "SIGFPE")}
+"""By exit code."""
+_NUMBER = re.compile(r"\w*\d\w*")
+
+
+class Exit(NamedTuple):
+    """The end of one run of a program. Times are seconds."""
+
+    started: float
+    at: float
+    code: int
+    message: str = ""
+    """Its last error, or else its last line."""
+    is_stopped: bool = False
+    """The engine was told to stop or kill it, or its host went down."""
+    is_out_of_memory: bool = False
+
+    @property
+    def ran_s(self) -> float:
+        """How long it ran."""
+        return self.at - self.started
+
+    @property
+    def is_error(self) -> bool:
+        """Whether the program has failed by itself."""
+        is_killed_for_memory = self.is_out_of_memory and self.code != 0
+        return not self.is_stopped and (self.code not in STOPPED or is_killed_for_memory)
+
+    @property
+    def signature(self) -> tuple[int, str]:
+        """What identical crashes share: the exit code, and the message without its times and addresses."""
+        return self.code, _NUMBER.sub("0", self.message)
+
+    def __str__(self) -> str:
+        if self.code in FATAL_SIGNALS:
+            how = f"died of {FATAL_SIGNALS[self.code]}"
+        elif self.is_out_of_memory:
+            how = "ran out of memory"
+        else:
+            how = f"exited with code {self.code}"
+        said = f'saying "{self.message}"' if self.message else "without a message"
+        return f"{how} at {self.at:z.1f} s, {said}"

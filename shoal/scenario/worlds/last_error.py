@@ -1,0 +1,40 @@
+"""Finds the line of a program's output that says best what went wrong."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+LINES_MAX = 400
+"""How many of a program's last lines are searched. Go and Java print long stack traces after the error."""
+LENGTH_MAX = 200
+BURST_S = 2.0
+"""A program explains its exit within this time before its last line."""
+_STACK_FRAME = re.compile(r'\s+(at |File "|raise |\.\.\. \d+ more)|\t|[\w./*()]+\(.*\)$')
+_ERRORS = (
+    re.compile(r"\w(Error|Exception): |^panic: |^fatal error: |panicked at|Assertion .* failed"),
+    re.compile(r"\b(fatal|panic|emerg|crit(ical)?)\b", re.IGNORECASE),
+    re.compile(
+        r"\b(error|failed|cannot|can't|unable|refused|corrupt\w*)\b|\w(Error|Exception)\b", re.IGNORECASE
+    ),
+)
+"""The most telling form comes first: after an exception, a server often logs only that it exits."""
+
+
+def last_error(lines: Sequence[str]) -> str:
+    """Return the last of the most telling error lines; "" if no line looks like an error."""
+    beginnings = (line[: 2 * LENGTH_MAX] for line in reversed(lines[-LINES_MAX:]))
+    messages = [line for line in beginnings if not _STACK_FRAME.match(line)]
+    for pattern in _ERRORS:
+        for line in messages:
+            if pattern.search(line):
+                return line.strip()[:LENGTH_MAX]
+    return ""
+
+
+def exit_message(lines: Sequence[tuple[float, str]]) -> str:
+    """Return the error with which a program has exited, or else its last line. Each line has its time."""
+    if not lines:
+        return ""
+    last_at, last_line = lines[-1]
+    return last_error([line for at, line in lines if at >= last_at - BURST_S]) or last_line[:LENGTH_MAX]

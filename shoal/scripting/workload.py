@@ -1,0 +1,72 @@
+"""The Workload class for scripts and tests."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+from msgspec import structs
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.schema.model import HealStep
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.workload.clients import Workload as Clients
+from shoal.scripting.session import Session
+
+__tracebackhide__ = True
+"""pytest shows the line of the test that failed, not the lines of this module."""
+EVIDENCE = ("lost", "doubled", "anomalies")
+"""The fields that show a failure unless they are empty. `assert not result.lost` misses a stale read."""
+
+
+class _FailedResult(WorkloadResult, frozen=True, dict=True):
+    """A result that calls ``on_read`` in its dictionary when the script looks at the failure."""
+
+    def __getattribute__(self, name: str) -> Any:
+        value = super().__getattribute__(name)
+        shows_failure = name == "verdict" or (name in EVIDENCE and value)
+        if shows_failure and (on_read := vars(self).get("on_read")):
+            on_read()
+        return value
+
+    def __repr__(self) -> str:
+        return f"<{self.name}, failed: {self.sentence}>"
+
+
+class Workload:
+    """The clients that ``Swarm.workload`` has started. They run while a call of the swarm waits."""
+
+    def __init__(self, session: Session, clients: Clients) -> None:
+        self._session, self._clients = session, clients
+        self._result: WorkloadResult | None = None
+        self._to_raise = Verdict()
+
+    def __repr__(self) -> str:
+        return f"<Workload {self._clients.spec.name}>"
+
+    def finish(self) -> WorkloadResult:
+        """Heal all faults, stop the clients, do the final read, and judge the history.
+
+        The result has passed or failed: ``assert result.verdict``, or ``assert result.lost``. A failure that
+        the script does not look at in such a way fails the swarm's verdict. Without enough evidence, this
+        raises Undecided; or AssertionError, if the reason is that the system has stayed broken.
+        """
+        if self._result is None:
+            self._result = self._judge()
+        self._to_raise.require()
+        return self._result
+
+    def _judge(self) -> WorkloadResult:
+        session, script = self._session, self._session.run.script
+        session.play(HealStep(at=Seconds()), is_listed=False)
+        result, works_again = session.wait_for(script.finish_workload(self._clients))
+        session.note(f"{result.name}: {result.sentence}")
+        if not result.verdict.findings:
+            if result.verdict.undecided:
+                self._to_raise = works_again + result.verdict
+            return result
+        session.has_wrong_history = True
+        failed = _FailedResult(**structs.asdict(result))
+        vars(failed)["on_read"] = partial(script.reads_findings, self._clients)
+        return failed
