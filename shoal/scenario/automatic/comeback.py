@@ -137,7 +137,9 @@ class Comeback:
             return Standing("down", f"it cannot be started: {state['Error']}", last.at)
         if placed.node in self.docker.ended_nodes and placed.spec.restart == "no" and self.docker.knows_all:
             text = f"it went down with {placed.node}, and has no `restart:` policy"
-            return Standing("down", text, last.at, is_certain=True)
+            # A scenario's plain `alpine` is only a place from which to send requests.
+            is_under_test = placed.service or placed.spec.is_own
+            return Standing("down" if is_under_test else "excused", text, last.at, is_certain=True)
         return None
 
     async def _health(self, facts: Facts, program: Program, shown: Mapping[str, Any]) -> Standing:

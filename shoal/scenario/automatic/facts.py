@@ -12,7 +12,7 @@ from shoal.scenario.automatic.disturbances import Disturbance
 from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.observers.parties import Trouble
 from shoal.scenario.schema import model
-from shoal.scenario.worlds.exits import Exit
+from shoal.scenario.worlds.exits import FATAL_SIGNALS, Exit
 from shoal.scenario.worlds.last_error import last_error
 from shoal.scenario.worlds.transcript import Program
 
@@ -77,6 +77,33 @@ class Facts:
             names.update((placed.service, *placed.spec.aliases))
         return names - {""}
 
+    @cached_property
+    def used(self) -> set[str]:
+        """The names that traffic, watches and commands rely on."""
+        scenario = self.scenario
+        names = {name for traffic in scenario.traffic for name in (*traffic.sources, host_of(traffic.to))}
+        names.update(name for watch in scenario.watch.values() for name in watch.containers)
+        names.update(name for setup in scenario.setup for name in setup.containers)
+        names.update(step.container for step in scenario.timeline if isinstance(step, model.ExecStep))
+        return names
+
+    def is_server(self, program: Program) -> bool:
+        """Return whether anything shows that a program is meant to keep running."""
+        placed = self.containers.get(program.container)
+        if placed is not None and (
+            placed.spec.publish or placed.spec.restart in ("always", "unless-stopped")
+        ):
+            return True
+        return program.was_healthy or bool(self.used & self.names_of(program))
+
+    def is_end_of_job(self, program: Program, end: Exit) -> bool:
+        """Return whether an exit code is only the result of a container that runs once, and serves nobody."""
+        placed = self.containers.get(program.container)
+        if program.service or (placed is not None and (placed.service or placed.spec.restart != "no")):
+            return False
+        has_crashed = end.code in FATAL_SIGNALS or end.is_out_of_memory or last_error([end.message])
+        return end is program.exits[0] and not has_crashed and not self.is_server(program)
+
     def allows(self, allowance: model.Allowance, program: Program) -> bool:
         """Return whether the value of a key such as `may_crash` covers a program."""
         if isinstance(allowance, bool):
@@ -84,8 +111,8 @@ class Facts:
         return not self.names_of(program).isdisjoint(allowance)
 
     def expects(self, program: Program, end: Exit) -> bool:
-        """Return whether a step expects a program to fail, or a rule demands the error of its exit."""
-        if self.names_of(program) & self.expected_down:
+        """Return whether an exit ends a job, a step expects it, or a rule demands its error."""
+        if self.names_of(program) & self.expected_down or self.is_end_of_job(program, end):
             return True
         return last_error([end.message]) != "" and any(
             compiled(rule.printed).search(end.message)

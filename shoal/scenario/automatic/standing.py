@@ -6,7 +6,7 @@ import itertools
 from typing import Literal, NamedTuple
 
 from shoal.scenario.automatic.crashes import AT_START, blames_dependency, error_exits, is_ordered, is_repeated
-from shoal.scenario.automatic.facts import Facts, host_of
+from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.worlds.exits import Exit
 from shoal.scenario.worlds.transcript import Program
 
@@ -70,15 +70,7 @@ def _is_job(facts: Facts, program: Program) -> bool:
         return False
     first = program.exits[0]
     was_cut_short = first.is_stopped and last.ran_s < first.ran_s / 2
-    return not (was_cut_short and _is_server(facts, program))
-
-
-def _is_server(facts: Facts, program: Program) -> bool:
-    scenario, placed = facts.scenario, facts.containers.get(program.container)
-    used = {name for traffic in scenario.traffic for name in (*traffic.sources, host_of(traffic.to))}
-    used.update(name for watch in scenario.watch.values() for name in watch.containers)
-    always_runs = placed is not None and placed.spec.restart in ("always", "unless-stopped")
-    return always_runs or program.was_healthy or bool(used & facts.names_of(program))
+    return not (was_cut_short and facts.is_server(program))
 
 
 def _has_never_been_up(facts: Facts, program: Program) -> bool:

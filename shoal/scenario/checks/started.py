@@ -6,7 +6,6 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
-from shoal.node.runtime import catalogue
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import Program as Spec
@@ -63,13 +62,7 @@ def has_programs(scenario: model.Scenario) -> bool:
     is_judged = (
         scenario.compose or scenario.judge or scenario.watch or any(one.model for one in scenario.traffic)
     )
-    return bool(is_judged) or any(spec.files or _is_own_image(spec.image) for _, spec in _specs(scenario))
-
-
-def _is_own_image(reference: str) -> bool:
-    """Return whether an image can only be there to run a program of the user."""
-    image = catalogue.find(reference)
-    return image is None or image.name in ("host", "python")
+    return bool(is_judged) or any(spec.is_own for _, spec in _specs(scenario))
 
 
 def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:

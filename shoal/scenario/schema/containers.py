@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from typing import TypeAlias
 
+from shoal.node.runtime import catalogue
 from shoal.scenario.schema.values import Struct
 
 Folders: TypeAlias = str | tuple[str, ...]
@@ -69,6 +70,12 @@ class Program(Struct, frozen=True, kw_only=True):
     """Added capabilities, such as NET_ADMIN, which lets a container configure its own network."""
     publish: tuple[str, ...] = ()
     """Ports as for `-p`: "8080:80", "53:53/udp"."""
+
+    @property
+    def is_own(self) -> bool:
+        """Whether it runs a program of the user, and not only the tools of a built-in image."""
+        image = catalogue.find(self.image)
+        return bool(self.files) or image is None or image.name in ("host", "python")
 
 
 class ScenarioContainer(Program, frozen=True, kw_only=True):

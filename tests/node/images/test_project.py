@@ -167,7 +167,7 @@ def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Pa
     """
     more = "place: {db: node-2, web: node-2}\ntimeline: [{at: 0s, do: kill, node: node-2, for: 1s}]"
     said = played(sh, tmp_path, services, more)
-    assert "db did not come back with node-2, because it has no `restart:` policy" in said
+    assert "db did not come back: it went down with node-2, and has no `restart:` policy" in said
     assert "web on node-2: running" in said
     assert "the timeline is over" in said
     assert "has recovered" not in said

@@ -282,7 +282,7 @@ def python(source):
     [
         ("import nothing_here", "undecided", "never started"),
         ("time.sleep(2); import subprocess; subprocess.run(['true'])", "undecided", "cannot start other"),
-        ("time.sleep(2); raise KeyError('late')", "passed", "app ended with exit code 1: KeyError: 'late'"),
+        ("time.sleep(2); raise KeyError('late')", "failed", "KeyError: 'late'"),
         ("import ctypes; ctypes.CDLL(None).write(2, b'PANIC\\n', 6); time.sleep(9)", "failed", "PANIC"),
     ],
     ids=["dies at its start", "refused", "dies later", "prints in C"],

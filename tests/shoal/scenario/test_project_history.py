@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.report.summary import service_text, traffic_text
-from shoal.scenario.compose.outages import DONE, NO_HOST, changed, state_of
+from shoal.scenario.compose.outages import NO_HOST, changed, state_of
 from shoal.scenario.results.result import Sample, ServiceResult
 from shoal.scenario.workload.traffic import http_status
 
@@ -25,9 +25,6 @@ def test_a_service_is_down_until_it_is_healthy() -> None:
 def test_an_outage_has_the_states_after_the_return_of_the_host() -> None:
     (outage,) = after("healthy", NO_HOST, "starting", "unhealthy", "healthy").outages
     assert (outage.why, outage.later) == (NO_HOST, ((2, "starting"), (3, "unhealthy")))
-
-
-
 
 
 def test_an_http_error_is_an_answer() -> None:
