@@ -44,10 +44,10 @@ class ErrorExit(NamedTuple):
 def error_exits(facts: Facts, program: Program) -> list[ErrorExit]:
     """Return the exits with an error that are the program's own doing, with their causes."""
     found: list[ErrorExit] = []
-    if program.aborted:  # by a limit of the simulation, which leaves the run undecided
-        return found
     earlier_cause = AT_START
     for end in program.exits:
+        if program.aborted and end.code not in FATAL_SIGNALS:
+            continue  # a limit of the simulation leaves the run undecided
         cause = ""
         if end.is_error and not is_ordered(facts, program, end) and not facts.expects(program, end):
             cause = _cause(facts, program, end, earlier_cause)

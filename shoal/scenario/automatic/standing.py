@@ -74,9 +74,15 @@ def _is_job(facts: Facts, program: Program) -> bool:
 
 
 def _has_never_been_up(facts: Facts, program: Program) -> bool:
-    """Return whether a program has only failed to start. Compose's services were seen to run."""
+    """Return whether a program has only failed to start, and is no server or leaves the run undecided."""
     placed = facts.containers.get(program.container)
-    if placed is not None and placed.service:
+    if placed is not None and placed.service:  # Compose has seen it run
+        return False
+    has_rule = any(
+        not rule.containers or program.container in rule.containers for rule in facts.scenario.judge
+    )
+    is_undecided = program.failed_start and (has_rule or placed is None or placed.spec.files)
+    if facts.is_server(program) and not is_undecided:
         return False
     at_start = [error for error in error_exits(facts, program) if error.cause == AT_START]
     return len(at_start) == len(program.exits)

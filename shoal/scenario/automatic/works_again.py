@@ -190,6 +190,10 @@ class WorksAgain:
         return False
 
     def _failure(self, name: str, text: str, suspects: Sequence[str], attempts: Sequence[Attempt]) -> Verdict:
+        if any(program.aborted for program in self.facts.programs):
+            return Verdict(
+                undecided=(f"{name} does not work again, but the simulation has aborted a program",)
+            )
         worked_at = max(attempt.began for attempt in attempts if attempt.ok)
         broke_at = min(
             (attempt.began for attempt in attempts if attempt.began > worked_at), default=worked_at

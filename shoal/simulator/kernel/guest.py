@@ -31,6 +31,7 @@ from shoal.simulator.kernel.inodes import Inodes
 from shoal.simulator.kernel.sleeper import Sleeper
 from shoal.simulator.kernel.socket_calls import CallHandler, SocketCalls
 
+SEGFAULT_CODE = 139
 BUSY_MESSAGES_MAX = 100_000
 """A program that sends more messages than this without virtual time advancing is killed as livelocked."""
 BUSY_OUTPUT_BYTES_MAX = 64 << 20
@@ -113,7 +114,7 @@ class Guest:
             if not size:
                 self._streams.recover_unsent()
                 self.aborted = "its process has died, from a crash in C code or at its memory limit"
-                return KILLED_CODE
+                return SEGFAULT_CODE if self._streams.has_segfaulted else KILLED_CODE
             try:
                 message = calls.decode(view[:size])
             except msgspec.DecodeError as error:

@@ -13,6 +13,8 @@ from shoal.simulator.kernel.fork_server import ProgramProcess
 REFUSAL = re.compile(rb"[\w.]+: (?:\[Errno \d+\] )?shoal: (.*)")
 """Matches the last line of the traceback for a call that the shim does not support."""
 LINE_BYTES_MAX = 1000
+SEGFAULT = "Fatal Python error: Segmentation fault"
+"""What faulthandler writes before the process dies."""
 
 
 class GuestOutput:
@@ -22,6 +24,7 @@ class GuestOutput:
         self._process = process
         self._running = running
         self._last_errors = b""
+        self.has_segfaulted = False
 
     def write(self, call: calls.Output) -> None:
         """Forward output that Python code has written."""
@@ -32,6 +35,7 @@ class GuestOutput:
     def forward_c_output(self) -> None:
         """Forward what C code has written to file descriptors 1 and 2. They share a pipe, so it is stderr."""
         if written := self._running.errors():
+            self.has_segfaulted |= SEGFAULT in written
             self._process.stderr.write(written)
 
     def recover_unsent(self) -> None:

@@ -254,7 +254,7 @@ def test_the_output_of_a_command_is_whole_or_has_no_exit_code(monkeypatch):
             "import socket\nwhile True: socket.socket().close()",
             "the program makes calls in a loop without waiting",
         ),
-        ("import ctypes; ctypes.string_at(0)", "its process has died"),
+        ("import ctypes; ctypes.CDLL(None)._exit(1)", "its process has died"),
     ],
     ids=["limit", "crash in C"],
 )
