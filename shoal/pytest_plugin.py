@@ -238,6 +238,8 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
+    if (verdicts := sys.modules.get("shoal.judge.verdict")) is not None:
+        verdicts.forget_tested_verdicts()
     try:
         yield
     except AssertionError as error:

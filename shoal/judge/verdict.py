@@ -64,8 +64,13 @@ class Undecided(Exception):
     """The evidence is too incomplete to pass or fail the program. The message gives the reason."""
 
 
-_TESTED: deque[tuple[CodeType, int]] = deque(maxlen=1)
-"""The line that has last found an undecided verdict false."""
+_TESTED: deque[tuple[CodeType, int]] = deque(maxlen=100)
+"""The lines at which the last false verdict was an undecided one."""
+
+
+def forget_tested_verdicts() -> None:
+    """Keep the verdicts of earlier tests from explaining a failed ``assert`` of the next."""
+    _TESTED.clear()
 
 
 def is_undecided(error: BaseException | None) -> bool:
@@ -162,9 +167,13 @@ class Verdict:
         )
 
     def __bool__(self) -> bool:
+        caller = sys._getframe(1)
+        line = caller.f_code, caller.f_lineno
+        # A passed verdict clears nothing: pytest tests it again to explain `assert passed and undecided`.
+        if self.decision is not Decision.RIGHT and line in _TESTED:
+            _TESTED.remove(line)
         if self.decision is Decision.UNDECIDED:
-            caller = sys._getframe(1)
-            _TESTED.append((caller.f_code, caller.f_lineno))
+            _TESTED.append(line)
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:

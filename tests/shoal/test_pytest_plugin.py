@@ -249,3 +249,24 @@ def test_a_parameter_or_a_fixture_named_swarm_seed_is_the_users(pytester):
         """,
     )
     pytester.runpytest("--seeds", "0-3").assert_outcomes(passed=3)
+
+
+@pytest.mark.parametrize("then", ["Verdict((Finding('stale value', 'old', 0),))", "False"])
+def test_an_undecided_verdict_hides_no_later_failure_of_its_assert(pytester, then):
+    pytester.makepyfile(f"""
+        import contextlib, pytest
+        from shoal.judge import Finding, Verdict
+
+        def check(verdict):
+            assert verdict
+
+        def test_again_in_one_test():
+            with contextlib.suppress(AssertionError):
+                check(Verdict(undecided=("unknown",)))
+            check(Verdict((Finding("stale value", "old", 0),)))
+
+        @pytest.mark.parametrize("verdict", [Verdict(undecided=("unknown",)), {then}])
+        def test_in_two_tests(verdict):
+            check(verdict)
+    """)
+    pytester.runpytest_subprocess().assert_outcomes(failed=2, errors=1)
