@@ -58,7 +58,7 @@ class EngineClients:
 
         async def talk() -> None:
             request = Request.of(
-                "POST", f"/exec/{identity}/start", {"content-type": "application/json"}, b"{}"
+                "POST", f"/exec/{identity}/start?systemerr=1", {"content-type": "application/json"}, b"{}"
             )
             if isinstance(answer := await agent.app.handle(request), Hijack):
                 with closing(answer), suppress(NodeError):  # the program has closed its stdin

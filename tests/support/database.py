@@ -36,6 +36,8 @@ class Database:
             function, key, value = (*line.decode().split(), "", "")[:3]
             count, reply = count + 1, "OK"
             process.stdout.write("reconnecting\n" * (quirk == "stray" and count == 9))
+            if quirk == "redirects" and count % 3 == 0:
+                process.stdout.write("-> Redirected to slot [449] located at 10.0.0.2:7001\n" * 2)
             await process.clock.sleep(3 if quirk == "late" and count == 5 else 0.002)
             if quirk == "recovers" and 3 < self.starts < 48 and function == "append":
                 process.stdout.write("ERROR: still loading\n")

@@ -9,7 +9,7 @@ from ...errors import NodeError
 from ...model.container import ExecRecord
 from ...model.output import STDERR, STDOUT, Output
 from ..backend import Backend
-from ..frames import framed
+from ..frames import framed, system_error
 from ..http import Answer, Connection, Hijack, Request, Response, json_response
 from ..log_options import stream_type
 from ..parse_container import console_size, exec_spec
@@ -94,10 +94,17 @@ def _inspected(record: ExecRecord) -> dict[str, Any]:
 
 
 def _error_as_output(error: NodeError, request: Request, *, tty: bool) -> Hijack:
-    """Send an error as output, as the engine does, because the client reads only the stream."""
-    text = f"{error}\r\n".encode()
+    """Send an error as output, as the engine does, because the client reads only the stream.
+
+    The query `systemerr=1` is Shoal's own. It keeps the error out of stdout, where it looks like a reply.
+    """
+    text = f"{error}\r\n"
+    if request.flag("systemerr"):
+        data = system_error(text, tty=tty)
+    else:
+        data = text.encode() if tty else framed(Output(STDOUT, text.encode()))
 
     async def talk(connection: Connection) -> None:
-        await connection.write(text if tty else framed(Output(STDOUT, text)))
+        await connection.write(data)
 
     return Hijack(stream_type(request, tty=tty), talk, lambda: None, upgrades=request.upgrades)

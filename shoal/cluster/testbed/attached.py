@@ -10,7 +10,7 @@ from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.engine_api import NotStarted
 
 START = (
-    "POST /exec/{}/start HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
+    "POST /exec/{}/start?systemerr=1 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
     "Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{{}}"
 )
 

@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
+
+_NOTICE = re.compile(r"^-> Redirected to slot \[\d+\] located at \S+\r?\n", re.MULTILINE)
+
+
+def without_notices(output: str) -> str:
+    """Drop the lines that `redis-cli -c` prints before a reply. It may run behind a script of any name."""
+    return _NOTICE.sub("", output)
 
 
 class KnownClient(NamedTuple):

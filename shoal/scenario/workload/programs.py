@@ -13,6 +13,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import COMMAND_S, NO_ANSWER, STARTING_S
 from shoal.scenario.schema.background import ScenarioClient
+from shoal.scenario.schema.known_clients import without_notices
 from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.engine_api import EngineError
 from shoal.scenario.worlds.testbed import Outcome, Testbed
@@ -131,9 +132,12 @@ class Session:
         return f"{text}{self._echo.replace('{mark}', mark)}\n" if mark else text
 
     async def _reply(self, channel: Channel, timeout_s: float) -> str | None:
-        if (reply := await channel.until(end := self._ends.popleft(), timeout_s)) is None:
-            return None
-        return (reply.removesuffix(end) if self._echo else reply).decode(errors="replace")
+        end, deadline = self._ends.popleft(), self._testbed.now() + timeout_s
+        while (output := await channel.until(end, timeout_s)) is not None:
+            if reply := without_notices(output.decode(errors="replace")):
+                return reply.removesuffix(end.decode()) if self._echo else reply
+            timeout_s = deadline - self._testbed.now()
+        return None
 
     async def _start(self) -> str:
         """Start a program, and drop what it prints before it takes statements. Return an error, or ""."""

@@ -14,6 +14,7 @@ from shoal.judge import Outcome
 from shoal.judge.printed import compiled
 from shoal.scenario.models.base import Shape
 from shoal.scenario.schema.background import ScenarioCommand
+from shoal.scenario.schema.known_clients import without_notices
 
 INTERRUPTED = 124
 """Exit codes from here up: `timeout` ended the command, it could not start, or a signal killed it."""
@@ -91,6 +92,7 @@ def reply_of(shape: Shape, command: ScenarioCommand, code: int, stdout: str, std
     """
     if not 0 <= code < INTERRUPTED:
         return Reply(Outcome.UNKNOWN)
+    stdout = without_notices(stdout)
     text, aside = (stdout, stderr) if stdout.strip() else (stderr or stdout, "")
     is_ok = bool(command.ok and _matches(command.ok, stdout, stderr))
     if command.failed and _matches(command.failed, stdout, stderr):

@@ -8,6 +8,7 @@ from urllib.parse import quote, urlencode
 
 from shoal.node.api.frames import SYSTEM_ERROR, text_of
 from shoal.node.model.output import STDERR, STDOUT
+from shoal.node.runtime.runtime import NOT_EXECUTABLE_CODE, NOT_FOUND_CODE
 from shoal.scenario.worlds.testbed import Outcome
 
 Send = Callable[[str, str, object], Awaitable[tuple[int, bytes]]]
@@ -45,10 +46,12 @@ async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome
     except EngineError as error:
         raise NotStarted(str(error), error.status) from None
     identity = json.loads(created)["Id"]
-    output = body_of(*await send("POST", f"/exec/{identity}/start", {}))
+    output = body_of(*await send("POST", f"/exec/{identity}/start?systemerr=1", {}))
     status, ended = await send("GET", f"/exec/{identity}/json", None)
     code = json.loads(ended)["ExitCode"] if status == 200 else None  # its container can be gone by now
-    apart = text_of(output, [STDOUT]), text_of(output, [STDERR, SYSTEM_ERROR])
+    if text_of(output, [SYSTEM_ERROR]):  # the engine's own error is no answer of the command
+        return Outcome(code if code in (NOT_EXECUTABLE_CODE, NOT_FOUND_CODE) else -1, text_of(output))
+    apart = text_of(output, [STDOUT]), text_of(output, [STDERR])
     return Outcome(-1 if code is None else code, text_of(output), apart=apart)
 
 

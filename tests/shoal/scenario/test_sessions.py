@@ -1,11 +1,14 @@
 """Clients that stay alive, their transactions, and the histories that they leave."""
 
+import itertools
 import json
 
 import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.judge import command as judge
+from shoal.node.containers.execs import Execs
+from shoal.node.errors import Conflict
 from shoal.report.folder import keep
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError
@@ -77,6 +80,27 @@ def test_a_stray_line_of_a_slow_client_fails_nobody():
         "undecided",
         True,
     )
+
+
+def test_a_redirection_of_redis_cluster_is_no_reply():
+    result = Database().played("serial, redirects", f"{SET}, reads: 0.5")
+    assert result.verdict
+    assert {operation.outcome for operation in result.workloads[0].operations} == {"ok"}
+
+
+def test_an_error_of_the_engine_is_no_reply(monkeypatch):
+    start, numbers = Execs.start, itertools.count()
+
+    async def start_after_a_kill(*given, **named):
+        if next(numbers) in (1, 2):
+            raise Conflict("container 0123 is not running")
+        return await start(*given, **named)
+
+    monkeypatch.setattr(Execs, "start", start_after_a_kill)
+    result = Database().played("serial", SET)
+    assert result.verdict
+    said = {operation.said for operation in result.workloads[0].operations}
+    assert "the client has ended: container 0123 is not running" in said
 
 
 def test_leftovers_under_any_of_the_first_keys_fail_nobody():
