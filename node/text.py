@@ -53,6 +53,16 @@ def check_source(content: bytes) -> None:
         raise NotText(f"it is saved as {encoding}, which its interpreter cannot read: save it as UTF-8")
 
 
+def check_utf8(content: bytes, *, allows_bom: bool) -> None:
+    """Raise NotText for a program that a compiler cannot read, because it is not in UTF-8."""
+    encoding = _declared_encoding(content)
+    if encoding == "UTF-8" and not allows_bom:
+        raise NotText("it begins with a BOM, which its compiler cannot read: save it as UTF-8 without a BOM")
+    if encoding not in ("", "UTF-8"):
+        raise NotText(f"it is saved as {encoding}, which its compiler cannot read: save it as UTF-8")
+    _decoded(content, "UTF-8")
+
+
 def _declared_encoding(content: bytes) -> str:
     """Return the encoding that a BOM, or the zero bytes of ASCII in UTF-16, show; else ""."""
     for bom, encoding in _BOMS:

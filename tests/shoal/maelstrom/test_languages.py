@@ -16,7 +16,7 @@ import pytest
 from shoal.course.submissions import STARTERS
 from shoal.maelstrom.play import _place, play
 from shoal.maelstrom.programs.choose import Choice, choose
-from shoal.maelstrom.programs.launcher import Start
+from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.result import REAL, VIRTUAL
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
@@ -222,3 +222,23 @@ def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Pa
         (finding,) = run("echo", str(tmp_path / "Main.java"), nodes=1).mistakes
     assert "NumberFormatException" in finding.sentence
     assert finding.sentence.endswith("at Main.main(Main.java:11)")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("program", "source", "encoding"),
+    [
+        ("Main.java", "Main.java", "utf-8-sig"),
+        ("Main.java", "Main.java", "cp1252"),
+        ("Main.java", "Node.java", "utf-16"),
+        ("main.rs", "main.rs", "utf-16"),
+    ],
+)
+def test_a_source_in_another_encoding_is_named(
+    tmp_path: Path, program: str, source: str, encoding: str
+) -> None:
+    (starter,) = STARTERS.glob(f"*/{program}")
+    folder = shutil.copytree(starter.parent, tmp_path / "app")
+    (folder / source).write_text("// By Jürgen\n" + (folder / source).read_text("utf-8"), encoding)
+    with compiler_for(program), pytest.raises(NoStart, match=f"{source}: .*save it as UTF-8"):
+        choose(str(folder / program), [], trusts=False)
