@@ -7,18 +7,20 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import click
+import msgspec
 
 from shoal.cli.output import print_error, print_json
 from shoal.cli.terminal import live_line
 from shoal.maelstrom.diagram import Diagram
 from shoal.maelstrom.messages import Message, written
-from shoal.maelstrom.play import play, play_many, replayed
+from shoal.maelstrom.play import is_real_time, play, play_many, replayed
 from shoal.maelstrom.programs.choose import Choice
-from shoal.maelstrom.result import IN_CONTAINERS, REAL, Result, text_of
-from shoal.maelstrom.run import QUIET, Watch
+from shoal.maelstrom.result import Result, text_of
+from shoal.maelstrom.run import Watch
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.shrink import shrink
 from shoal.maelstrom.transcript import Played
@@ -27,6 +29,7 @@ from shoal.suggestions import program
 
 OWN = ("--seed", "--seeds", "--test-count", "--report", "--keep")
 """Options that are removed, with their values, from the printed command for reproducing one run."""
+LOG_OPTIONS = ("logs", "log_stderr", "log_net_send", "log_net_recv")
 LOG_BYTES_MAX = 64 << 20
 """The size limit of each node's log file. Later output is discarded."""
 SHRINKING_SEEDS = 3
@@ -42,11 +45,13 @@ class Test:
     options: Mapping[str, Any]
     words: Sequence[str]
     as_json: bool
+    unused: Sequence[str] = ()
+    """A sentence for each given option that cannot act."""
 
     def run(self, seeds: Sequence[int]) -> int:
         """Play, print and write; return the exit code. Raises NoStart, Failed, ClusterError."""
-        played = self._played(seeds[0], self._watch()) if len(seeds) == 1 else self._worst(seeds)
-        result = replayed(self.settings, self.choice, played.result)
+        played = self._logged(seeds[0]) if len(seeds) == 1 else self._worst(seeds)
+        result = self._with_unused(replayed(self.settings, self.choice, played.result))
         settings, played = self.settings, replace(played, result=result)
         again, notes = self._again(result.seed, {}), []
         fields = {**result.as_json(), "again": again}
@@ -58,6 +63,8 @@ class Test:
                 notes.append(f"The whole run: {again}")
                 again = self._again(played.result.seed, shrunk.changed)
                 fields["shrunk"] = {**played.result.as_json(), "again": again}
+                if self.options["logs"] is not None:
+                    self._play(settings, played.result.seed, self._watch(prints=False))
             click.echo("\n".join([*notes, ""]), err=self.as_json)
         is_written = self.options["report"] or self.options["keep"]
         diagram = Diagram(settings, played) if is_written or result.mistakes else None
@@ -75,34 +82,51 @@ class Test:
         return result.verdict.exit_code
 
     def _play(self, settings: Settings, seed: int, watch: Watch) -> Result:
-        return play(settings, self.choice, seed, watch)
+        return self._with_unused(play(settings, self.choice, seed, watch))
 
-    def _played(self, seed: int, watch: Watch = QUIET) -> Played:
-        return Played.by(partial(self._play, self.settings, seed), watch)
+    def _with_unused(self, result: Result) -> Result:
+        if not self.unused:
+            return result
+        return msgspec.structs.replace(result, figures={**result.figures, "ignored": "; ".join(self.unused)})
+
+    def _logged(self, seed: int) -> Played:
+        """Play a seed, record it, and log it as the --log options request."""
+        return Played.by(partial(self._play, self.settings, seed), self._watch())
 
     def _worst(self, seeds: Sequence[int]) -> Played:
-        """Play seeds until one fails. Real time does not repeat, so there each run is recorded."""
-        kept = self._played(seeds[0])
-        runs = Seeds([kept.result])
-        if kept.result.clock in (REAL, IN_CONTAINERS):
-            for seed in seeds[1:]:
-                if kept.result.mistakes:
-                    break
-                played = self._played(seed)
-                runs.add(played.result)
-                kept = played if runs.worst is played.result else kept
-        elif not kept.result.mistakes:
+        """Play seeds until one fails. Play the worst again if its messages or logs are needed."""
+        if is_real_time(self.settings, self.choice):
+            return self._worst_in_real_time(seeds)
+        first = Played.by(partial(self._play, self.settings, seeds[0]))
+        runs = Seeds([first.result])
+        if not first.result.mistakes:
             for result in play_many(self.settings, self.choice, seeds[1:]):
                 runs.add(result)
         click.echo(f"{runs}.\n", err=True)
-        worst = runs.worst
-        if worst is kept.result:
-            return kept
-        if worst.mistakes or self.options["report"] or self.options["keep"]:
-            if (played := self._played(worst.seed)).result.verdict == worst.verdict:
+        worst, is_logged = runs.worst, any(self.options[name] for name in LOG_OPTIONS)
+        if worst is first.result and not is_logged:
+            return first
+        if worst.mistakes or is_logged or self.options["report"] or self.options["keep"]:
+            if (played := self._logged(worst.seed)).result.verdict == worst.verdict:
                 return played
             click.echo("The seed has ended differently when it was recorded, so nothing is drawn.", err=True)
         return Played(worst)
+
+    def _worst_in_real_time(self, seeds: Sequence[int]) -> Played:
+        """Record and log each run, because none repeats."""
+        worst = last = self._logged(seeds[0])
+        runs = Seeds([last.result])
+        for seed in seeds[1:]:
+            if last.result.mistakes:
+                break
+            last = self._logged(seed)
+            runs.add(last.result)
+            if runs.worst is last.result:
+                worst = last
+        click.echo(f"{runs}.\n", err=True)
+        if self.options["logs"] is not None and worst is not last:
+            click.echo(f"The logs in {self.options['logs']} are those of seed {last.result.seed}.", err=True)
+        return worst
 
     def _write(
         self,
@@ -126,19 +150,20 @@ class Test:
             file.write_text(page, "utf-8")
             click.echo(f"The report is in {file}.", err=True)
 
-    def _watch(self) -> Watch:
+    def _watch(self, *, prints: bool = True) -> Watch:
         """Return the callbacks that log stderr and network messages, as the --log options request."""
         options = self.options
-        shown = {kind for kind in ("send", "recv") if options[f"log_net_{kind}"]}
+        shown = {kind for kind in ("send", "recv") if prints and options[f"log_net_{kind}"]}
         sizes: Counter[str] = Counter()
+        if options["logs"] is not None:
+            self._empty_logs(options["logs"])
 
         def errors(name: str, text: bytes) -> None:
-            if options["log_stderr"]:
+            if prints and options["log_stderr"]:
                 for line in text.decode(errors="backslashreplace").splitlines():
                     click.echo(f"{name}: {line}", err=True)
             if options["logs"] is not None and sizes[name] < LOG_BYTES_MAX:
-                options["logs"].mkdir(parents=True, exist_ok=True)
-                with (options["logs"] / f"{name}.log").open("ab" if sizes[name] else "wb") as file:
+                with (options["logs"] / f"{name}.log").open("ab") as file:
                     file.write(text)
                 sizes[name] += len(text)
 
@@ -147,6 +172,15 @@ class Test:
                 click.echo(f"{event} {written(message).decode().rstrip()}", err=True)
 
         return Watch(errors, messages if shown else None)
+
+    def _empty_logs(self, folder: Path) -> None:
+        """Give each node an empty file, so that none keeps the log of another run."""
+        try:
+            folder.mkdir(parents=True, exist_ok=True)
+            for name in self.settings.options.nodes:
+                (folder / f"{name}.log").write_bytes(b"")
+        except OSError as error:
+            raise click.UsageError(f"--logs: {error.filename} cannot be written: {error.strerror}") from None
 
     def _again(self, seed: int, changed: Mapping[str, str]) -> str:
         """Return the command line that plays one run, with these options in place of the given ones."""

@@ -87,6 +87,7 @@ def settings_of(run: Run, jail: Limits | None, cluster: str = "") -> Settings:
         cluster=cluster,
         requests=requests_of(run),
         rule=rule_of(run),
+        must_be_touched=False,  # a student chooses neither the faults nor the seed
     )
 
 

@@ -63,6 +63,8 @@ class Adversary:
         """The nodes that a fault has killed or paused."""
         self.dead: set[str] = set()
         """Those that were killed at a point. Clients avoid them: requests would only wait there."""
+        self.disturbs: Callable[[str], None] = lambda kind: None
+        """Called with the kind of fault for each message that it delays, loses or copies."""
         self._retrying: set[str] = set()
         self._rngs = {kind: self._rng(kind) for kind in self._kinds}
         self._slow_part, self._late_part = (
@@ -96,15 +98,18 @@ class Adversary:
         if is_client(source) or is_client(message.dest):
             if (rng := self._rngs.get("retry")) and self._retrying & {source, message.dest}:
                 if rng.random() < CLIENT_LOSS:
+                    self.disturbs("retry")
                     return ()
                 copies = CLIENT_COPIES
         else:
             if slow := self._rngs.get("latency"):
+                self.disturbs("latency")
                 most_s = DELAY_S_MAX * slow.random() if slow.random() < self._slow_part else 3 * delay_s
                 delay_s += slow.uniform(0, min(most_s, DELAY_S_MAX, left_s))
             if is_between_nodes:
                 copies, rng = self._late_part, self._rngs.get("late-copy")
         if rng and rng.random() < copies:
+            self.disturbs("late-copy" if is_between_nodes else "retry")
             return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
         return (delay_s,)
 

@@ -21,6 +21,7 @@ from shoal.maelstrom.workloads.workload import Request, Workload
 from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
+SMALLER = "lower --rate or --time-limit"
 LAST_TRIES = 3
 """How many attempts a client makes at its final reads."""
 LAST_REQUESTS_MAX = 1_000
@@ -92,6 +93,7 @@ class Clients:
         return sorted(node for node, is_answered in zip(first, answered, strict=True) if not is_answered)
 
     async def _finish(self, workload: Workload, seat: Seat) -> bool:
+        full_tries = 0
         for _ in range(LAST_TRIES):
             for _ in range(LAST_REQUESTS_MAX):
                 request = workload.last_request(seat.client.name)
@@ -99,7 +101,15 @@ class Clients:
                     return True
                 if not await self._request(workload, seat, request):
                     break
-        return False
+            else:
+                full_tries += 1
+        if full_tries < LAST_TRIES:
+            return False
+        limit = LAST_TRIES * LAST_REQUESTS_MAX
+        self._history.gaps.append(
+            f"the final reads of {seat.node} have reached their limit of {limit:,} requests: {SMALLER}"
+        )
+        return True
 
     async def _perform(self, workload: Workload, seat: Seat) -> None:
         try:

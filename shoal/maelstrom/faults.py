@@ -13,6 +13,8 @@ from typing import Literal, get_args
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, Strike
 from shoal.maelstrom.network import Link
+from shoal.node.chaos.faults import cut_from
+from shoal.scenario.schema.partition_shapes import ring
 from shoal.scenario.schema.values import Seconds
 
 Kind = Literal[
@@ -24,6 +26,8 @@ KINDS: tuple[str, ...] = get_args(Kind)
 TIMED_KINDS = frozenset(KINDS).difference(POINT_KINDS, LASTING_KINDS)
 BRIEF_S = 0.02
 """The shortest fault that begins at a point: messages in flight outlive it."""
+LATE = 0.8
+"""A wait beyond this fraction of the remaining time leaves too little for what follows it."""
 RATE = 0.2
 """The fraction of the messages that "loss" drops, and that "duplicate" delivers twice."""
 
@@ -38,6 +42,8 @@ class RandomFaults:
     _interval_s: float
     _until_s: float
     _adversary: Adversary
+    _fits_first: bool = False
+    """Whether the first fault of each kind must begin, and its node restart, well before the end."""
 
     def __post_init__(self) -> None:
         self._down = self._adversary.down
@@ -46,26 +52,33 @@ class RandomFaults:
         """Yield the steps for one kind of fault. They depend on the clock: apply each before the next."""
         if kind in LASTING_KINDS:
             yield steps.Note(text=LASTING_KINDS[kind])
+        must_fit = self._fits_first
         while kind in TIMED_KINDS and self._now() < self._until_s:
-            yield self._wait()
+            yield self._wait(must_fit=must_fit)
             if self._now() < self._until_s:
-                for step in self._fault_and_repair(kind):
+                for step in self._fault_and_repair(kind, must_restart=must_fit and kind == "crash"):
                     yield step
+            must_fit = False
         while kind in POINT_KINDS and self._now() < self._until_s:
-            if (strike := await self._adversary.strike(kind, self._wait().lasts)) is None:
+            if (strike := await self._adversary.strike(kind, self._wait(must_fit=must_fit).lasts)) is None:
                 return
-            for step in self._at_point(kind, strike):
+            for step in self._at_point(kind, strike, must_restart=must_fit and kind == "crash-point"):
                 yield step
+            must_fit = False
             yield steps.Wait(lasts=Seconds(self._wait().lasts / 2))
 
-    def _at_point(self, kind: str, strike: Strike) -> Iterator[steps.DrawnStep]:
+    def _at_point(self, kind: str, strike: Strike, *, must_restart: bool) -> Iterator[steps.DrawnStep]:
         """Yield the steps of a fault that hits the node at its point, and at times others with it."""
         others = [name for name in self._nodes if name != strike.node and name not in self._down]
         count = self._rng.choice(
             (0, 0, 0, self._rng.randint(0, len(others)), len(others) * (kind == "crash-point"))
         )
         victims = (strike.node, *sorted(self._rng.sample(others, count)))
-        wait = self._wait() if self._rng.random() < 0.6 else steps.Wait(lasts=Seconds(BRIEF_S))
+        wait = (
+            self._wait(must_fit=must_restart)
+            if self._rng.random() < 0.6
+            else steps.Wait(lasts=Seconds(BRIEF_S))
+        )
         yield steps.Note(text=f"{strike.node} {strike.what}, and at that instant:")
         if kind == "partition-point":
             apart = {(one, other) for one in victims for other in self._nodes if other not in victims}
@@ -83,11 +96,14 @@ class RandomFaults:
             self._down.remove(victim)
             self._adversary.dead.discard(victim)
 
-    def _wait(self) -> steps.Wait:
+    def _wait(self, *, must_fit: bool = False) -> steps.Wait:
         drawn = self._rng.uniform(0.0, 2 * self._interval_s)
-        return steps.Wait(lasts=Seconds(max(0.0, min(drawn, self._until_s - self._now()))))
+        left_s = max(0.0, self._until_s - self._now())
+        if must_fit and drawn > LATE * left_s > 0:
+            drawn %= left_s / 2
+        return steps.Wait(lasts=Seconds(min(drawn, left_s)))
 
-    def _fault_and_repair(self, kind: str) -> Iterator[steps.DrawnStep]:
+    def _fault_and_repair(self, kind: str, *, must_restart: bool) -> Iterator[steps.DrawnStep]:
         up = [name for name in self._nodes if name not in self._down]
         if kind in ("partition", "one-way") and (cut := self._cut(kind)):
             yield cut
@@ -107,7 +123,7 @@ class RandomFaults:
             victim = self._rng.choice(up)
             self._down.add(victim)
             yield (steps.Kill if kind == "crash" else steps.Pause)(nodes=(victim,))
-            yield self._wait()
+            yield self._wait(must_fit=must_restart)
             yield (steps.Start if kind == "crash" else steps.Resume)(nodes=(victim,))
             self._down.remove(victim)
         else:
@@ -124,20 +140,13 @@ class RandomFaults:
         """Choose a symmetric partition. Return the links to cut, and a description."""
         shape = self._rng.choice(("one", "halves", "ring"))
         if shape == "ring" and len(names) >= 5:
-            # Every node still reaches a majority, but each a different one.
-            reach = len(names) // 2 // 2 or 1
-            cut = {
-                (one, other)
-                for at, one in enumerate(names)
-                for apart, other in enumerate(names[at + 1 :], 1)
-                if min(apart, len(names) - apart) > reach
-            }
+            unreached = ring(names)
             text = "each node reaches a different majority"
         else:
             size = 1 if shape == "one" else len(names) // 2
-            cut = {(one, other) for one in names[:size] for other in names[size:]}
+            unreached = {name: cut_from(name, (tuple(names[:size]), tuple(names[size:]))) for name in names}
             text = f"{', '.join(sorted(names[:size]))} and {', '.join(sorted(names[size:]))} are apart"
-        return cut | {(other, one) for one, other in cut}, text
+        return {(name, other) for name in names for other in unreached[name]}, text
 
     def _one_way(self, first: str, *others: str) -> tuple[set[Link], str]:
         """Return the links to cut so that ``first`` cannot send, or cannot receive, and a description."""

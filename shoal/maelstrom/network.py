@@ -10,7 +10,7 @@ import random
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import Literal, Protocol
+from typing import Literal, Protocol, get_args
 
 from shoal.maelstrom.messages import Message, is_client
 from shoal.node.interfaces import Clock
@@ -27,6 +27,8 @@ REPEATED_MESSAGES_MAX = 1_000
 """How many recent messages between nodes are kept for ``Network.repeat``."""
 
 Distribution = Literal["constant", "uniform", "exponential"]
+Fate = Literal["loss", "duplicate", "due"]
+"""A message is lost by chance, is doubled, or is due at its destination, where a cut may still drop it."""
 Link = tuple[str, str]
 """A directed link: (source, destination)."""
 
@@ -100,6 +102,10 @@ class Network:
         """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = lambda event, message: None
         """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
+        self.meets: Callable[[Fate, Link], None] = lambda fate, link: None
+        """Called wherever a fault can touch a message."""
+        self.gives_up: Callable[[str], None] = lambda reason: None
+        """Called at MESSAGES_MAX, which is Shoal's limit and no mistake of the program."""
         self.arrivals: Callable[[Message, str, float, bool], Sequence[float]] = lambda *given: (given[2],)
         """Changes the delay of a message, as ``Adversary.arrivals`` does."""
 
@@ -151,17 +157,30 @@ class Network:
         if reason := self._flood(source):
             self._is_flooded = True
             return self._flooded(reason)
+        if self.sent_between_nodes > MESSAGES_MAX:
+            self._is_flooded = True
+            return self.gives_up(f"the nodes have sent {MESSAGES_MAX:,} messages")
         copies = 1
         if source in self.nodes and destination in self.nodes:
             self._kept.append((message, source))
-            if not self.carries_nodes:
-                return None
-            if self.loss and self._rng.random() < self.loss:
-                return None
-            copies += bool(self.duplicates and self._rng.random() < self.duplicates)
+            copies = self._copies((source, destination))
         for _ in range(copies):
             self._deliver_in(max(SHORTEST_S, self._latency.draw(self._rng)), message, source)
         return None
+
+    def _copies(self, link: Link) -> int:
+        """Draw how often a message between nodes is delivered."""
+        if not self.carries_nodes:
+            for fate in get_args(Fate):  # its real packet passes all faults that are active now
+                self.meets(fate, link)
+            return 0
+        if self.loss and self._rng.random() < self.loss:
+            self.meets("loss", link)
+            return 0
+        if self.duplicates and self._rng.random() < self.duplicates:
+            self.meets("duplicate", link)
+            return 2
+        return 1
 
     def _deliver_in(self, seconds: float, message: Message, source: str) -> None:
         for delay_s in self.arrivals(
@@ -171,6 +190,7 @@ class Network:
 
     def _deliver(self, message: Message, source: str) -> None:
         receive, link = self._receivers.get(message.dest), (source, message.dest)
+        self.meets("due", link)
         is_cut = link in self.cuts or (link, str(message.body.get("type"))) in self.typed_cuts
         if receive is not None and not is_cut:
             self.watch("recv", message)
@@ -179,8 +199,6 @@ class Network:
     def _flood(self, source: str) -> str:
         """Count a message from a node or service. Return an error if it exceeds a flood limit, else ""."""
         self.sent_between_nodes += 1
-        if self.sent_between_nodes > MESSAGES_MAX:
-            return f"the nodes have sent {MESSAGES_MAX:,} messages, which is the limit of one run"
         second = int(self._clock.now())
         if second != self._second:
             self._second, self._in_second = second, Counter()

@@ -49,7 +49,7 @@ class ClockFromZero(SystemClock):
 
 def play(settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) -> Result:
     """Play one run, on virtual time if possible. Raises NoStart, or Failed if the fork server fails."""
-    if _is_real_time(settings, choice):
+    if is_real_time(settings, choice):
         return asyncio.run(_play(settings, choice, seed, watch))
     return run_on_virtual_time(_play(settings, choice, seed, watch))
 
@@ -60,7 +60,7 @@ def play_many(settings: Settings, choice: Choice, seeds: Iterable[int]) -> Itera
     In real time, runs are sequential: programs that compete for the CPU would look slow.
     """
     play_one = partial(play, settings, choice)
-    for result in map(play_one, seeds) if _is_real_time(settings, choice) else play_seeds(play_one, seeds):
+    for result in map(play_one, seeds) if is_real_time(settings, choice) else play_seeds(play_one, seeds):
         yield result
         if result.mistakes:
             return
@@ -75,14 +75,15 @@ def replayed(settings: Settings, choice: Choice, result: Result) -> Result:
     return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
 
 
-def _is_real_time(settings: Settings, choice: Choice) -> bool:
+def is_real_time(settings: Settings, choice: Choice) -> bool:
+    """Return whether the run cannot, or must not, use virtual time."""
     return settings.is_real_time or bool(settings.cluster) or not choice.language
 
 
 async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> Result:
     async with AsyncExitStack() as opened:
         jails = None
-        if settings.jail or (choice.language == "python" and not _is_real_time(settings, choice)):
+        if settings.jail or (choice.language == "python" and not is_real_time(settings, choice)):
             jails = opened.enter_context(closing(Jails(choice, settings.jail)))
             root = jails.root
         else:

@@ -15,11 +15,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from shoal.judge.history import History, Operation, Outcome
+from shoal.judge.history import History, HistoryFull, Operation, Outcome
 from shoal.judge.verdict import Finding, MaelstromKind, Verdict
 from shoal.maelstrom.adversary import Adversary
-from shoal.maelstrom.clients import Clients
+from shoal.maelstrom.clients import SMALLER, Clients
 from shoal.maelstrom.cluster import Cluster
+from shoal.maelstrom.effects import Effects
 from shoal.maelstrom.faults import RandomFaults
 from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import Network, Wires, flood_limit
@@ -94,8 +95,8 @@ class Run:
         self._place = place
         self._clock = clock = place.clock
         watch.begins(clock)
-        self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
-        """The first fatal finding, which aborts the run."""
+        self._failure: asyncio.Future[Judgement] = asyncio.get_running_loop().create_future()
+        """The first fatal finding, or the limit of Shoal, that aborts the run."""
         self._changes: list[Change] = []
         self._scope = TaskScope(self._report_bug)
         limit = flood_limit(len(settings.options.nodes), settings.rate)
@@ -109,6 +110,8 @@ class Run:
         self._scripted = History(clock.now)
         self._adversary = adversary = Adversary(settings.faults, self._rng, clock.now)
         self._network.arrivals = adversary.arrivals
+        self._network.gives_up = self._give_up
+        self._effects = Effects(settings.options.nodes)
         self._clients = Clients(
             self._network, clock, self._history, self._rng("clients"), self._fail, adversary
         )
@@ -132,7 +135,7 @@ class Run:
             ends: list[asyncio.Future[Any]] = [work, self._failure]
             await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             if self._failure.done():
-                judgement, silent = Judgement((self._failure.result(),)), []
+                judgement, silent = self._failure.result(), []
             else:
                 silent = work.result()
                 judgement = self._workload.judge(tuple(self._history))
@@ -141,11 +144,15 @@ class Run:
             await cluster.close()
         unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
-        verdict = judgement + Verdict((*unanswered, *self._judge_availability()))
+        verdict = judgement + Verdict(tuple(unanswered), tuple(self._history.gaps))
+        if judgement.findings or not self._failure.done():  # requests that Shoal cut off have not failed
+            verdict += Verdict(self._judge_availability())
         if settings.rule and not self._failure.done():
             verdict = settings.rule(self._whole_history()) + verdict
         if verdict and not self._history and not settings.script:
             verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
+        if verdict and settings.faults and settings.must_be_touched:
+            verdict = self._effects.verdict()
         is_compared = self._watch.run_log or (
             verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
         )
@@ -158,6 +165,7 @@ class Run:
             figures={
                 **figures_of(tuple(self._history), self._network.sent_between_nodes),
                 **judgement.figures,
+                **({"faults": str(self._effects)} if settings.faults else {}),
             },
             faults=tuple(self._changes),
             has_requests=bool([*self._history, *self._scripted]),
@@ -181,6 +189,8 @@ class Run:
         try:
             await cluster.start()
             self._clients.connect(settings.options.nodes, settings.options.concurrency)
+            if settings.faults:
+                self._network.meets, self._adversary.disturbs = self._effects.meet, self._effects.touch
             until = self._clock.now() + settings.time_limit_s
             self._adversary.until_s = until if settings.time_limit_s else math.inf
             wires = self._place.wires or self._network
@@ -191,6 +201,7 @@ class Run:
                 settings.fault_interval_s,
                 until,
                 self._adversary,
+                settings.must_be_touched,
             )
             # Separate instances, so that a script's `start` and its default nodes ignore random faults.
             script, nemesis = (
@@ -207,13 +218,17 @@ class Run:
             )
             parts = (
                 self._clients.ask(workload, settings.rate, until, self._scope),
-                *(nemesis.apply(faults.draw(kind)) for kind in settings.faults),
+                *(nemesis.apply(self._effects.follow(kind, faults.draw(kind))) for kind in settings.faults),
                 script.play(settings.script),
             )
             await asyncio.gather(*(self._scope.start(self._run_part(part), "part") for part in parts))
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
                 await self._clock.sleep(REST_S)
                 return await self._clients.ask_last(workload)
+            if settings.must_be_touched and self._effects.awaits_requests:
+                # Its clients have spent the rest of the time waiting for the dead node.
+                until = self._clock.now() + settings.time_limit_s / 2
+                await self._clients.ask(workload, settings.rate, until, self._scope)
         except Failure as failure:
             self._fail(str(failure))
         return []
@@ -268,9 +283,16 @@ class Run:
 
     def _end_with(self, finding: Finding) -> None:
         if not self._failure.done():
-            self._failure.set_result(finding)
+            self._failure.set_result(Judgement((finding,)))
+
+    def _give_up(self, what: str) -> None:
+        if not self._failure.done():
+            reason = f"at {self._clock.now():.2f} s, {what}, which is the limit of one run: {SMALLER}"
+            self._failure.set_result(Judgement(undecided=(reason,)))
 
     def _report_bug(self, name: str, error: BaseException) -> None:
-        """Abort the run with the exception of a background task, which is a bug in Shoal."""
-        if not self._failure.done():
+        """Abort the run with the exception of a background task, which is a limit or a bug of Shoal."""
+        if isinstance(error, HistoryFull):
+            self._give_up(f"the clients have sent {len(self._history):,} requests")
+        elif not self._failure.done():
             self._failure.set_exception(error)

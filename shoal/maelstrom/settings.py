@@ -59,3 +59,5 @@ class Settings:
     has_services: bool = True
     jail: Limits | None = None
     """If set, each node must run in a jail with these limits. Python on virtual time always has a jail."""
+    must_be_touched: bool = True
+    """Whether a run with ``faults`` is undecided unless one of them touches something."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from shoal.cli.output import (
 )
 from shoal.cli.scenario_results import keep_option, make_empty_folder, report_option
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
+from shoal.maelstrom.adversary import LASTING_KINDS
 from shoal.maelstrom.faults import KINDS
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.suggestions import suggested
@@ -218,7 +219,9 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
                 "latency and late-copy do not act on real packets: leave out --in-containers"
             )
         make_empty_folder(options["keep"])
-        return Test(settings, choice, options, ctx.meta[WORDS], as_json).run(seeds)
+        return Test(settings, choice, options, ctx.meta[WORDS], as_json, tuple(_unused(ctx, options))).run(
+            seeds
+        )
     except (NoStart, Failed, ClusterError) as error:
         print_error(str(error))
         return 2
@@ -230,6 +233,29 @@ def _check_dashes(arguments: tuple[str, ...]) -> None:
         if word.startswith(LONG_DASHES):
             meant = f"--{word.lstrip('-' + ''.join(LONG_DASHES))}"
             raise click.UsageError(f'"{word}" begins with a long dash, as on some web pages: type "{meant}"')
+
+
+def _unused(ctx: click.Context, options: dict[str, Any]) -> Iterator[str]:
+    """Name the given options that cannot act. Maelstrom accepts them, so they are not refused."""
+    workload = options["workload"]
+    has_transactions, here = workload.startswith("txn"), f"with the workload {workload}"
+    for name, is_used, when in (
+        ("topology", workload == "broadcast", here),
+        ("consistency_models", has_transactions, here),
+        ("max_txn_length", has_transactions, here),
+        ("max_writes_per_key", has_transactions or workload == "kafka", here),
+        ("key_count", has_transactions or workload in ("kafka", "lin-kv"), here),
+        ("latency_dist", options["latency"], "without --latency"),
+        (
+            "nemesis_interval",
+            {*options["nemesis"]} - {*LASTING_KINDS},
+            "without a --nemesis that comes and goes",
+        ),
+        ("node_count", not options["nodes"], "with --nodes"),
+        ("test_count", options["seeds"] is None, "with --seeds"),
+    ):
+        if not is_used and ctx.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            yield f"--{name.replace('_', '-')} has no effect {when}"
 
 
 def _check_for_containers(options: dict[str, Any]) -> None:

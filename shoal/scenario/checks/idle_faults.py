@@ -1,9 +1,13 @@
 """Makes a run undecided if its faults had no effect.
 
-Each fault written in the timeline must affect something. Of those that `chaos` generates, one must.
+Each fault written in the timeline must affect something. Of those that `chaos` or Maelstrom's `--nemesis`
+generates, one must.
 """
 
 from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import Evidence
@@ -12,6 +16,22 @@ from shoal.scenario.schema.variant import Variant
 
 REASONS_MAX = 10
 """How many faults are given as reasons why a run is undecided."""
+
+
+class Effect(Protocol):
+    """What a fault of a scenario or of a Maelstrom run has done."""
+
+    @property
+    def what(self) -> str:
+        """The description of the fault."""
+
+    @property
+    def matched(self) -> int | None:
+        """How many things it has touched."""
+
+    @property
+    def idle(self) -> str:
+        """Why it has touched nothing, if so."""
 
 
 def idle_faults(run: Evidence) -> Verdict:
@@ -25,13 +45,19 @@ def idle_faults(run: Evidence) -> Verdict:
     ]
     if not run.is_cut and variant.drawn is not None and not variant.is_fork:
         drawn = [one for one in run.faults if one.is_drawn]
-        if not variant.drawn:
-            reasons.append("chaos drew no fault with this seed: make `every` shorter, or `until` later")
-        elif drawn and not any(one.matched for one in drawn):
-            reasons.append(
-                f'no fault of chaos touched anything; the first is "{drawn[0].what}": {drawn[0].idle}'
-            )
+        if drawn or not variant.drawn:
+            reasons += idle_random_faults(drawn, "chaos", "make `every` shorter, or `until` later").undecided
     return _undecided(reasons)
+
+
+def idle_random_faults(drawn: Sequence[Effect], source: str, remedy: str) -> Verdict:
+    """Return "undecided" unless a random fault has touched something. ``remedy`` says how to draw one."""
+    if not drawn:
+        return _undecided([f"{source} drew no fault with this seed: {remedy}"])
+    if any(fault.matched for fault in drawn):
+        return Verdict()
+    first = drawn[0]
+    return _undecided([f'no fault of {source} touched anything; the first is "{first.what}": {first.idle}'])
 
 
 def unreached_faults(run: Evidence) -> Verdict:

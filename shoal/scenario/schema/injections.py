@@ -12,6 +12,7 @@ from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.partition_shapes import ring
 from shoal.scenario.schema.step import FaultStep
 
 WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
@@ -113,13 +114,8 @@ def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
 def _ends(step: FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
     """Yield each node that gets the fault, with its peers and the direction."""
     if isinstance(step, PartitionStep) and step.shape == "ring":
-        size, reach = len(step.on), (len(step.on) // 2 + 1) // 2
-        for place, node in enumerate(step.on):
-            yield (
-                node,
-                tuple(step.on[(place + far) % size] for far in range(reach + 1, size - reach)),
-                step.direction,
-            )
+        for node, unreached in ring(step.on).items():
+            yield node, unreached, step.direction
         return
     if isinstance(step, PartitionStep) and step.groups:
         if GOSSIP_PORT in step.ports and not step.containers:

@@ -1,0 +1,129 @@
+"""Finds out which random faults of a run have touched a message."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterable, AsyncIterator, Collection
+from dataclasses import dataclass
+
+from shoal.judge.verdict import Verdict
+from shoal.maelstrom import steps
+from shoal.maelstrom.adversary import LASTING_KINDS
+from shoal.maelstrom.messages import is_client
+from shoal.maelstrom.network import Fate, Link
+from shoal.scenario.checks.idle_faults import idle_random_faults
+
+LONGER = "raise --time-limit or --rate"
+NO_MESSAGE = f"no message met it: {LONGER}, or choose another fault"
+NOT_ASKED = f"the node got no request before it, or none after its restart: {LONGER}"
+NONE_DRAWN = "raise --time-limit; a partition also needs two nodes"
+
+
+@dataclass(slots=True)
+class _Fault:
+    what: str
+    idle: str = NO_MESSAGE
+    matched: int = 0
+    requests: int = 0
+    """Of a cut: the requests of clients to the nodes that it has parted."""
+
+
+class Effects:
+    """Follows the steps of random faults, and counts the messages that each fault meets."""
+
+    def __init__(self, nodes: Collection[str]) -> None:
+        self._nodes = frozenset(nodes)
+        self._do_nodes_talk = False
+        self._used: set[str] = set()
+        """The nodes that have got a message since their setup, and so have something to forget."""
+        self._faults: list[_Fault] = []
+        self._by_kind: dict[str, _Fault] = {}
+        self._cuts: dict[str, tuple[frozenset[Link], set[str], _Fault]] = {}
+        self._paused: dict[str, _Fault] = {}
+        self._dead: dict[str, _Fault] = {}
+        self._restarted: dict[str, _Fault] = {}
+
+    async def follow(
+        self, kind: str, drawn: AsyncIterable[steps.DrawnStep]
+    ) -> AsyncIterator[steps.DrawnStep]:
+        """Yield the steps of one kind of fault, and note each when it has been applied."""
+        if kind in LASTING_KINDS:
+            self._by_kind[kind] = self._begin(kind)
+        if kind == "clock-skew":  # it acts on programs, not on messages
+            self.touch(kind)
+        async for step in drawn:
+            yield step
+            self._note(kind, step)
+
+    def touch(self, kind: str) -> None:
+        """Count a message that the current fault of this kind has lost, delayed or copied."""
+        if kind in self._by_kind:
+            self._by_kind[kind].matched += 1
+
+    def meet(self, fate: Fate, link: Link) -> None:
+        """Count a message for the faults in its way. This is a ``Network.meets`` callback."""
+        source, destination = link
+        self._do_nodes_talk |= source != destination and self._nodes.issuperset(link)
+        if fate != "due":
+            self.touch(fate)
+            return
+        for links, parted, fault in self._cuts.values():
+            fault.matched += link in links
+            fault.requests += destination in parted and is_client(source)
+        for faults in (self._paused, self._restarted):
+            if destination in faults:
+                faults[destination].matched += 1
+        if destination in self._dead:
+            # A client that asks a dead node learns nothing about the program.
+            self._dead[destination].matched += source in self._nodes
+        elif destination in self._nodes:
+            self._used.add(destination)
+
+    @property
+    def awaits_requests(self) -> bool:
+        """Whether no fault has touched anything, and a request to a restarted node would change that."""
+        return bool(self._restarted and self.verdict().undecided)
+
+    def verdict(self) -> Verdict:
+        """Return "undecided" unless a fault has touched something."""
+        return idle_random_faults(self._counted(), "--nemesis", NONE_DRAWN)
+
+    def __str__(self) -> str:
+        touching = sum(fault.matched > 0 for fault in self._counted())
+        return f"{len(self._faults):,}, of which {touching:,} touched something"
+
+    def _counted(self) -> list[_Fault]:
+        if self._do_nodes_talk:
+            return self._faults
+        # To need no other node is a right way to survive a partition, as with unique ids.
+        return [_Fault(fault.what, fault.idle, fault.matched + fault.requests) for fault in self._faults]
+
+    def _begin(self, what: str, idle: str = NO_MESSAGE) -> _Fault:
+        self._faults.append(_Fault(what, idle))
+        return self._faults[-1]
+
+    def _note(self, kind: str, step: steps.DrawnStep) -> None:
+        match step:
+            case steps.Cut() if step.links:
+                parted = {node for link in step.links for node in link}
+                self._cuts[kind] = step.links, parted, self._begin(step.text)
+            case steps.Cut():
+                self._cuts.pop(kind, None)
+            case steps.Loss() | steps.Duplicate() if step.rate:
+                self._by_kind[kind] = self._begin(kind)
+            case steps.Loss() | steps.Duplicate():
+                self._by_kind.pop(kind, None)
+            case steps.Pause():
+                for node in step.nodes:
+                    self._paused[node] = self._begin(f"{node} freezes")
+            case steps.Resume():
+                for node in step.nodes:
+                    self._paused.pop(node, None)
+            case steps.Kill():
+                for node in step.nodes:
+                    self._restarted.pop(node, None)
+                    self._dead[node] = self._begin(f"{node} crashes", NOT_ASKED)
+            case steps.Start():
+                for node in self._dead.keys() & step.nodes:
+                    fault = self._dead.pop(node)
+                    if node in self._used:
+                        self._restarted[node] = fault
