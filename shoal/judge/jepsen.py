@@ -6,7 +6,7 @@
 An operation ends with "ok", "fail" or "info", which means unknown. Times are nanoseconds. The order of the
 events decides what is concurrent. With several keys, a value is [key, value].
 
-Shoal adds some fields, which other tools ignore. "client_name" outlives a process number, which changes after
+Shoal adds some fields, which other tools ignore. "client_name" outlives "process", which changes after
 each "info". "refused" marks a "fail" that is the system's answer, such as that of a compare-and-set.
 "shoal" in the first event is a note about the run. With it, "phase" and "node" are those of an Operation.
 """

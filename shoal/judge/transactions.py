@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Any
 
 from shoal.judge.history import Operation, Outcome
@@ -77,14 +78,22 @@ def judge_lists(operations: Iterable[Operation]) -> Verdict:
             what = f"{read.text(list(values))}: {twice} is in it twice, but was appended once"
             findings.append(_finding("doubled append", what, read.transaction))
         if read.own and values[-len(read.own) :] != read.own:
-            what = (
-                f"{read.text(list(values))}, although the same transaction had appended {read.own[-1]} before"
-            )
+            what = f"{read.text(list(values))}{_against_own_appends(values, read.own)}"
             findings.append(_finding("own write ignored", what, read.transaction))
     for reads in by_key.values():
         findings += _contradicting(reads)
     findings += _lost(writes, by_key)
     return _verdict(found, [*findings, *filter(None, wrong.values())])
+
+
+def _against_own_appends(values: tuple[Any, ...], own: tuple[Any, ...]) -> str:
+    """Say why a list does not end with what its reader had appended."""
+    if missing := [value for value in own if value not in values]:
+        return f": it lacks {missing[0]}, which the same transaction had appended before"
+    for earlier, later in pairwise(values):
+        if earlier in own and later not in own:
+            return f": {later} follows the transaction's own {earlier}, but it had not appended {later}"
+    return f", but the same transaction had appended exactly {list(own)}, in this order"
 
 
 def _ignored(read: _Read, value: object) -> Finding:

@@ -19,6 +19,8 @@ LEVELS = (
     "strong-snapshot-isolation",
     "serializable",
     "strict-serializable",
+    "strong-session-snapshot-isolation",
+    "strong-session-serializable",
 )
 
 
@@ -90,35 +92,70 @@ def small(seed):
     return history
 
 
-def allowed_by_search(history):
-    """Return the levels for which some order of commits, with some snapshots, gives all answers."""
+def as_registers(history):
+    """Return the history in which each append is a write, and each read shows only the last value."""
+
+    def changed(steps):
+        return steps and tuple(
+            ("r", key, value[-1] if value else None) if function == "r" else ("w", key, value)
+            for function, key, value in steps
+        )
+
+    return [replace(each, argument=changed(each.argument), result=changed(each.result)) for each in history]
+
+
+def _in_sessions(history):
+    """Give a client a new name after each unknown outcome."""
+    crashes = Counter()
+    for transaction in sorted(history, key=lambda each: each.begin):
+        yield replace(transaction, client=(transaction.client, crashes[transaction.client]))
+        crashes[transaction.client] += transaction.outcome is Outcome.UNKNOWN
+
+
+def _must_precede(level, first, second):
+    is_bound = first.client == second.client if "session" in level else level.startswith("str")
+    return is_bound and first.end < second.begin
+
+
+def allowed_by_search(history, shown=slice(None)):
+    """Return the levels for which some order of commits, with some snapshots, gives all answers.
+
+    ``shown`` is the part of a list that a read shows.
+    """
+    history = [*_in_sessions(history)]
     sure = [one for one in history if one.outcome is Outcome.OK]
     unknown = [one for one in history if one.outcome is Outcome.UNKNOWN]
     began = {step[1:]: one.begin for one in history for step in one.argument if step[0] == "append"}
     reads = [
-        (one, key, value) for one in sure for did, key, read in one.result if did == "r" for value in read
+        (one, key, value)
+        for one in sure
+        for did, key, read in one.result
+        if did == "r"
+        for value in read[shown]
     ]
     if any(began.get((key, value), 0) > one.end for one, key, value in reads):
         return set()
     subsets = [[*some] for size in range(len(unknown) + 1) for some in itertools.combinations(unknown, size)]
-    return {level for level in LEVELS if any(_goes_on(level, [], [{}], sure + some) for some in subsets)}
+    return {
+        level for level in LEVELS if any(_goes_on(level, [], [{}], sure + some, shown) for some in subsets)
+    }
 
 
-def _goes_on(level, order, states, left):
+def _goes_on(level, order, states, left, shown):
     for one in left:
         rest = [other for other in left if other is not one]
-        if level.startswith("str") and any(other.end < one.begin for other in rest):
+        if any(_must_precede(level, other, one) for other in rest):
             continue
-        if _can_commit(level, one, order, states):
+        if _can_commit(level, one, order, states, shown):
             state = dict(states[-1])
             for function, key, value in one.argument:
                 state[key] = state.get(key, ()) + (value,) * (function == "append")
-            if _goes_on(level, [*order, one], [*states, state], rest):
+            if _goes_on(level, [*order, one], [*states, state], rest, shown):
                 return True
     return not left
 
 
-def _can_commit(level, one, order, states):
+def _can_commit(level, one, order, states, shown):
     reads, own = [], {}
     for function, key, value in one.result or one.argument:
         if function == "append":
@@ -131,24 +168,28 @@ def _can_commit(level, one, order, states):
             for key, mine, value in reads
         )
     for taken in range(0 if "snapshot" in level else len(order), len(states)):
-        if level.startswith("str") and any(other.end < one.begin for other in order[taken:]):
+        if any(_must_precede(level, other, one) for other in order[taken:]):
             continue
         is_first = all(states[taken].get(key, ()) == states[-1].get(key, ()) for key in own)
-        if is_first and all(states[taken].get(key, ()) + mine == value for key, mine, value in reads):
+        if is_first and all(
+            (states[taken].get(key, ()) + mine)[shown] == value[shown] for key, mine, value in reads
+        ):
             return True
     return False
 
 
-def compared(seeds):
+def compared(seeds, *, has_lists=True):
     """Return the seeds on which the judge is wrong, and how often it gave each word and anomaly."""
     wrong, counts = [], Counter()
     for seed in seeds:
         history = small(seed)
         if not any(one.outcome is Outcome.OK for one in history):
             continue
-        found, allowed = judge_isolation(history), allowed_by_search(history)
+        found = judge_isolation(history if has_lists else as_registers(history), has_lists=has_lists)
+        allowed = allowed_by_search(history, slice(None if has_lists else -1, None))
+        levels = LEVELS if has_lists else LEVELS[1:]  # the search knows read-committed only for lists
         counts.update(one.name for one in found.anomalies)
-        for level in LEVELS:
+        for level in levels:
             counts[word := found.verdict(level).word] += 1
             if word == ("failed" if level in allowed else "passed"):
                 wrong.append((seed, level))

@@ -3,12 +3,28 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import click
 
 from shoal.cli.output import json_option, print_error
+from shoal.judge import edn
 from shoal.judge.isolation.levels import LEVELS
+from shoal.judge.jepsen import BadHistory, encodable, frozen
 from shoal.scenario.models.foreign import NAMES
+
+
+def _value(_context: object, _option: object, text: str | None) -> Any:
+    """Read the value of --initial as a value in a history is read."""
+    if text is None:
+        return None
+    try:
+        value, end = (None, len(text)) if text == "null" else edn.decode(text)
+        if text[end:].strip():
+            raise ValueError("it is more than one value")
+        return frozen(value)
+    except (ValueError, RecursionError) as error:
+        raise click.BadParameter(f"""{error}. Write a value such as 0, '"a text"' or '[1, 2]'""") from None
 
 
 @click.command()
@@ -20,20 +36,26 @@ from shoal.scenario.models.foreign import NAMES
     metavar="LEVEL",
     help=f"Of transactions: {', '.join(LEVELS)}.  [default: that of the kept run, or serializable]",
 )
+@click.option(
+    "--initial",
+    metavar="VALUE",
+    callback=_value,
+    help="Of a register: its value before the first write, such as 0.  [default: none]",
+)
 @json_option
-def command(path: Path, model: str | None, isolation: str | None, as_json: bool) -> int:
+def command(path: Path, model: str | None, isolation: str | None, as_json: bool, initial: Any) -> int:
     """Judge a folder of --keep again, or a history of Jepsen, in EDN or JSON.
 
     \b
     shoal judge run-1
     shoal judge run-1 --isolation snapshot-isolation
     shoal judge history.edn --model list-append
+    shoal judge history.edn --model cas-register --initial 0
 
     Exit code 0: passed; 1: failed; 2: the history cannot be read; 3: undecided.
     """
     import msgspec
 
-    from shoal.judge.jepsen import BadHistory, encodable
     from shoal.judge.verdict import Verdict
     from shoal.report.summary import verdict_lines, workload_lines
     from shoal.scenario.models.foreign import judged_file
@@ -45,9 +67,13 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool)
         raise click.UsageError(
             "a folder knows its models: leave out --model" if model else "a file needs --model"
         )
+    if path.is_dir() and initial is not None:
+        raise click.UsageError("a folder knows how its run began: leave out --initial")
     try:
         results = (
-            [judged_file(path, model, isolation or "")] if model else judged_again(path, isolation or "")
+            [judged_file(path, model, isolation or "", initial)]
+            if model
+            else judged_again(path, isolation or "")
         )
     except BadHistory as error:
         print_error(encodable(str(error)))

@@ -15,8 +15,6 @@ from shoal.judge.verdict import Verdict
 
 BETWEEN = {
     "strong-serializable": (STRICT, STRICT),
-    "strong-session-serializable": ("serializable", STRICT),
-    "strong-session-snapshot-isolation": ("snapshot-isolation", "strong-snapshot-isolation"),
     "cursor-stability": ("read-committed", "serializable"),
     **dict.fromkeys(
         ("consistent-view", "monotonic-atomic-view", "monotonic-view", "read-atomic"),

@@ -109,7 +109,8 @@ def _link(edge: Edge, source: str, target: str, has_lists: bool) -> Link:
         "rw": f"{source} read {key} without {edge.later}, which {target} {wrote}",
         "rt": f"{source} had ended before {target} began",
     }
-    return Link(edge.kind, "" if edge.kind == "rt" else str(edge.key), sentences[edge.kind])
+    sentence = f"{sentences[edge.kind]} ({edge.reason})" if edge.reason else sentences[edge.kind]
+    return Link(edge.kind, "" if edge.kind == "rt" else str(edge.key), sentence)
 
 
 def without_cycles(

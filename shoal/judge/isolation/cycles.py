@@ -29,9 +29,12 @@ def cycles(graph: Graph) -> dict[str, Cycle]:
         for node, part in sorted(cyclic.items())
     }
     found = _Search(inner, graph.size, ()).all({})
-    for name, cycle in _Search(inner, graph.size, ("rt",)).all({*found}).items():
-        found[name + "-realtime" * any(edge.kind == "rt" for edge in cycle)] = cycle
-    return found
+    found |= _Search(inner, graph.size, ("rt",)).all({*found})
+    return {name + graph.suffix if _needs_time(cycle) else name: cycle for name, cycle in found.items()}
+
+
+def _needs_time(cycle: Cycle) -> bool:
+    return any(edge.kind == "rt" or edge.reason for edge in cycle)
 
 
 def components(nodes: Iterable[int], targets: Callable[[int], Iterable[int]]) -> dict[int, int]:

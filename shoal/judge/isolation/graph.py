@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import heapq
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from itertools import pairwise
 from typing import Any, Literal, NamedTuple, TypeAlias
 
 from shoal.judge.history import Operation, Outcome
+from shoal.judge.isolation.time_order import SUCCESSORS_MAX, sessions, successions
 from shoal.judge.isolation.versions import Key
 
 Kind: TypeAlias = Literal["ww", "wr", "rw", "rt", "hub"]
@@ -29,12 +31,20 @@ class Edge(NamedTuple):
     """The value that the source wrote or read."""
     later: Any = None
     """The value that the target wrote."""
+    reason: str = ""
+    """Why the earlier value is the older one, if only time shows that."""
 
 
 class Graph:
-    """The edges from each node."""
+    """The edges from each node. With ``by_session``, time orders only the transactions of one session."""
 
-    def __init__(self, history: Sequence[Operation], keys: Mapping[Hashable, Key]) -> None:
+    def __init__(
+        self, history: Sequence[Operation], keys: Mapping[Hashable, Key], *, by_session: bool = False
+    ) -> None:
+        self._history, self._keys = history, keys
+        self._groups = sessions(history) if by_session else dict.fromkeys(range(len(history)), 0)
+        self.suffix = "-process" if by_session else "-realtime"
+        """Ends the name of an anomaly that depends on time."""
         self.size = len(history)
         self.edges: list[list[Edge]] = [[] for _ in history]
         for name, key in keys.items():
@@ -44,7 +54,25 @@ class Graph:
             if not key.is_contradicted:
                 self._add_overwrites(name, key)
         committed = {number for key in keys.values() for number in key.writers.values()}
-        self._add_real_time(history, committed)
+        members: dict[int, dict[int, Operation]] = defaultdict(dict)
+        for number, group in self._groups.items():
+            members[group][number] = history[number]
+        for transactions in members.values():
+            self._add_real_time(transactions, committed)
+
+    def order_registers_by_time(self, *, by_later_reads: bool) -> None:
+        """Add the edges of versions that only time orders."""
+        for name, key in self._keys.items():
+            overwrites: dict[Any, list[Edge]] = defaultdict(list)
+            for earlier, later, reason in successions(
+                self._history, key, self._groups, by_later_reads=by_later_reads
+            ):
+                edge = Edge(key.writers[later], "ww", name, earlier, later, reason)
+                self._add(key.writers[earlier], edge)
+                overwrites[earlier].append(edge)
+            for reader, version, _ in key.reads:
+                for edge in overwrites[version][:SUCCESSORS_MAX]:
+                    self._add(reader, edge._replace(kind="rw"))
 
     def _add(self, source: int, edge: Edge) -> None:
         if source != edge.target:
@@ -80,14 +108,14 @@ class Graph:
                     self._add(reader, Edge(writer, "rw", name, version, rest[writer]))
                 first = reader if first < 0 else first
 
-    def _add_real_time(self, history: Sequence[Operation], committed: Collection[int]) -> None:
+    def _add_real_time(self, transactions: Mapping[int, Operation], committed: Collection[int]) -> None:
         """Add a chain of hubs, one for each answer. A transaction hangs on the last one before its begin."""
-        ends = sorted((one.end, number) for number, one in enumerate(history) if one.outcome is Outcome.OK)
+        ends = sorted((one.end, number) for number, one in transactions.items() if one.outcome is Outcome.OK)
         first = len(self.edges)
         for place, (_, number) in enumerate(ends, first):
             onward = [Edge(place + 1, "hub")] if place + 1 < first + len(ends) else []
             self._add(number, Edge(self._hub(onward), "rt"))
-        for number, one in enumerate(history):
+        for number, one in transactions.items():
             if (one.outcome is Outcome.OK or number in committed) and (
                 before := bisect_left(ends, (one.begin, -1))
             ):

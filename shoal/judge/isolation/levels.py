@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.isolation.anomalies import OF_VALUES, Anomaly, of_cycle, of_finding, without_cycles
-from shoal.judge.isolation.cycles import cycles
+from shoal.judge.isolation.cycles import Cycle, cycles
 from shoal.judge.isolation.graph import Graph, Kind
 from shoal.judge.isolation.versions import Key, versions
 from shoal.judge.transactions import judge_lists, judge_registers
@@ -17,19 +17,24 @@ _UNCOMMITTED = ("malformed-answer", "garbage-read", "duplicate-elements", "inter
 _COMMITTED = (*_UNCOMMITTED, "G1a", "G1b", "incompatible-order", "G1c")
 _SNAPSHOT = (*_COMMITTED, "G-single", "G-nonadjacent", "lost-update", "non-repeatable-read")
 _REAL_TIME = ("G0-realtime", "G1c-realtime", "G-single-realtime", "G-nonadjacent-realtime")
+_SESSION = ("G0-process", "G1c-process", "G-single-process", "G-nonadjacent-process")
+_SESSION_SNAPSHOT, _SESSION_SERIAL = "strong-session-snapshot-isolation", "strong-session-serializable"
 STRICT = "strict-serializable"
 LEVELS: dict[str, tuple[str, ...]] = {
     "read-uncommitted": _UNCOMMITTED,
     "read-committed": _COMMITTED,
     "snapshot-isolation": _SNAPSHOT,
-    "strong-snapshot-isolation": (*_SNAPSHOT, *_REAL_TIME),
+    _SESSION_SNAPSHOT: (*_SNAPSHOT, *_SESSION),
+    "strong-snapshot-isolation": (*_SNAPSHOT, *_REAL_TIME, *_SESSION),
     "serializable": (*_SNAPSHOT, "G2-item"),
     "repeatable-read": (*_SNAPSHOT, "G2-item"),  # Adya's PL-2.99, which differs only in reads by predicate
-    STRICT: (*_SNAPSHOT, "G2-item", *_REAL_TIME, "G2-item-realtime"),
+    _SESSION_SERIAL: (*_SNAPSHOT, "G2-item", *_SESSION, "G2-item-process"),
+    STRICT: (*_SNAPSHOT, "G2-item", *_REAL_TIME, "G2-item-realtime", *_SESSION, "G2-item-process"),
 }
 """What each level forbids, the worst first."""
+_NOT_RANKED = ("repeatable-read", _SESSION_SNAPSHOT, _SESSION_SERIAL)
 _ORDERS_ANY_WAY = ("read-uncommitted", "read-committed")
-_ORDER_LISTS_ANY_WAY = (*_ORDERS_ANY_WAY, "serializable", "repeatable-read", STRICT)
+_ORDER_LISTS_ANY_WAY = (*_ORDERS_ANY_WAY, "serializable", "repeatable-read", _SESSION_SERIAL, STRICT)
 """Without a cycle, these levels have an order for the writes that nobody has read."""
 
 
@@ -44,13 +49,23 @@ class Isolation:
 
     @property
     def strongest(self) -> tuple[str, ...]:
-        """The allowed levels that no other implies."""
-        forbids = {name: {*LEVELS[name]} for name in self.allowed if name != "repeatable-read"}
+        """The allowed levels that no other implies. Those of sessions are only in ``allowed``."""
+        forbids = {name: {*LEVELS[name]} for name in self.allowed if name not in _NOT_RANKED}
         return tuple(name for name, own in forbids.items() if not any(own < one for one in forbids.values()))
 
     def breaking(self, level: str) -> list[Anomaly]:
         """Return the anomalies that a level forbids."""
-        return [one for one in self.anomalies if one.name in LEVELS[level]]
+        return [one for one in self.shown(level) if one.name in LEVELS[level]]
+
+    def shown(self, *levels: str) -> list[Anomaly]:
+        """Return the anomalies to report. Only a session level gets both forms of a cycle with time."""
+        is_asked = _SESSION_SERIAL in levels or _SESSION_SNAPSHOT in levels
+        repeated = {
+            anomaly.name.replace("-realtime", "-process")
+            for anomaly in self.anomalies
+            if anomaly.name.endswith("-realtime")
+        }
+        return [anomaly for anomaly in self.anomalies if is_asked or anomaly.name not in repeated]
 
     def verdict(self, level: str) -> Verdict:
         """Return whether the history has a level."""
@@ -77,7 +92,7 @@ def judge_isolation(operations: Iterable[Operation], *, has_lists: bool = True) 
     for anomaly in without_cycles(history, keys, has_lists=has_lists):
         found.setdefault(anomaly.name, anomaly)
     graph = Graph(history, keys)
-    for name, cycle in cycles(graph).items():
+    for name, cycle in _all_cycles(history, keys, graph).items():
         found[name] = of_cycle(name, cycle, history, has_lists=has_lists)
     possible = _without(LEVELS, found)
     allowed = {*possible}.intersection(_ORDER_LISTS_ANY_WAY if has_lists else _ORDERS_ANY_WAY)
@@ -85,9 +100,39 @@ def judge_isolation(operations: Iterable[Operation], *, has_lists: bool = True) 
         allowed = {*possible}
     guesses = _guesses(history, keys, graph)
     while allowed != {*possible} and (guess := next(guesses, None)):
-        allowed.update(_without(possible, cycles(Graph(history, guess))))
+        allowed.update(_without(possible, _all_cycles(history, guess, Graph(history, guess))))
+    if not has_lists:
+        for name, cycle in _cycles_of_registers(history, keys, {*possible} - allowed).items():
+            if name.removesuffix("-realtime").removesuffix("-process") not in found:
+                found.setdefault(name, of_cycle(name, cycle, history, has_lists=False))
     anomalies = tuple(found[name] for name in LEVELS[STRICT] if name in found)
     return Isolation(anomalies, tuple(name for name in LEVELS if name in allowed))
+
+
+def _all_cycles(history: Sequence[Operation], keys: Mapping[Hashable, Key], graph: Graph) -> dict[str, Cycle]:
+    """Return the cycles of a graph, and those of sessions. Each of the latter is one of real time, too."""
+    found = cycles(graph)
+    if any(name.endswith(graph.suffix) for name in found):
+        return cycles(Graph(history, keys, by_session=True)) | found
+    return found
+
+
+def _cycles_of_registers(
+    history: Sequence[Operation], keys: Mapping[Hashable, Key], undecided: set[str]
+) -> dict[str, Cycle]:
+    """Return the cycles that appear when time orders the versions, as far as they can decide a level."""
+    found: dict[str, Cycle] = {}
+    for by_session, levels in (
+        (False, {STRICT, "strong-snapshot-isolation"}),
+        (True, {_SESSION_SERIAL, _SESSION_SNAPSHOT}),
+    ):
+        # By later writes first: that shows a stale read as such, and not as a cycle of writes.
+        for by_later_reads in (False, True):
+            if _without(levels & undecided, found):
+                graph = Graph(history, keys, by_session=by_session)
+                graph.order_registers_by_time(by_later_reads=by_later_reads)
+                found = cycles(graph) | found
+    return found
 
 
 def _without(levels: Iterable[str], anomalies: Collection[str]) -> list[str]:
@@ -104,9 +149,16 @@ def _guesses(
         ("ww", "wr"),
     )
     for kinds in ways:
-        for times in ([one.end for one in history], [one.begin for one in history]):
-            ranks = graph.ranks(kinds, times.__getitem__)
-            yield {name: _ordered(key, ranks) for name, key in keys.items()}
+        yield from _orders(history, keys, graph, kinds)
+    yield from _orders(history, keys, Graph(history, keys, by_session=True), ways[0])
+
+
+def _orders(
+    history: Sequence[Operation], keys: Mapping[Hashable, Key], graph: Graph, kinds: Collection[Kind]
+) -> Iterator[dict[Hashable, Key]]:
+    for times in ([each.end for each in history], [each.begin for each in history]):
+        ranks = graph.ranks(kinds, times.__getitem__)
+        yield {name: _ordered(key, ranks) for name, key in keys.items()}
 
 
 def _ordered(key: Key, ranks: Mapping[int, int]) -> Key:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Hashable, Iterator, Sequence
 from pathlib import Path
 
@@ -14,7 +15,9 @@ from shoal.judge.by_model.table import JUDGES, judge
 from shoal.judge.by_model.terms import Ending, Judged, Terms
 from shoal.judge.isolation.levels import LEVELS
 from shoal.judge.jepsen import TRANSACTION, BadHistory, encodable
+from shoal.judge.values import key_of
 from shoal.scenario.models.history_files import read_text
+from shoal.scenario.models.unstated import possible_initial, with_successors_joined
 from shoal.scenario.results.workload_result import WorkloadResult, with_anomalies
 
 NAMES = tuple(name for name, model in JUDGES.items() if model.functions)
@@ -50,7 +53,8 @@ def judged_file(
         raise BadHistory(f"a {name} has no initial value: leave out --initial")
     text = read_text(file)
     history = jepsen.parse(text, str(file), model.functions)
-    note = _note_in(text, file) or default or RunNote()
+    known = _note_in(text, file) or default
+    note = known or RunNote()
     terms = replace(note.terms, initial=initial)
     if isolation and (isolation,) != terms.isolation:
         terms = replace(terms, isolation=(isolation,))
@@ -60,6 +64,8 @@ def judged_file(
         judged = with_note(judge(name, history, terms, note.ending), note)
     except ValueError as error:
         raise BadHistory(f"the values in {file} do not fit a {name}: {error}") from None
+    if known is None and judged.verdict.findings:
+        judged = _with_doubts(judged, name, history, terms)
     sentence = judged.sentence
     if judged.verdict.findings and judged.isolation is None:
         sentence = f"{judged.verdict.findings[0].kind}: {sentence}"
@@ -75,6 +81,24 @@ def judged_file(
         doubled=judged.doubled,
     )
     return with_anomalies(result, judged.isolation, terms.isolation)
+
+
+def _with_doubts(failed: Judged, name: str, history: Sequence[Operation], terms: Terms) -> Judged:
+    """Check whether a failure can come from what Jepsen's form leaves unsaid."""
+    model = JUDGES[name]
+    if model.has_initial and terms.initial is None and (value := possible_initial(history)) is not None:
+        option = f"--initial {shlex.quote(key_of(value))}"
+        hint = f"A register starts empty: if yours has an initial value, give it, as in {option}"
+        return failed._replace(sentence=f"{failed.sentence}. {hint}")
+    if "release" in model.functions and all(operation.client.startswith("process ") for operation in history):
+        joined = with_successors_joined(history)
+        if joined != history and not judge(name, joined, terms).verdict.findings:
+            reason = (
+                'a process released a lock that it may have held under its number before an "info": '
+                'add "client_name" to the events'
+            )
+            return Judged(Verdict(undecided=(reason,)), f"not decided: {reason}")
+    return failed
 
 
 def _note_in(text: str, file: Path) -> RunNote | None:

@@ -176,7 +176,7 @@ def with_anomalies(result: WorkloadResult, found: Isolation | None, levels: Sequ
     """Add what the judge has found in transactions, if there were any. ``levels`` are the claimed ones."""
     if found is None:
         return result
-    anomalies = tuple(AnomalyResult.of(anomaly, levels) for anomaly in found.anomalies)
+    anomalies = tuple(AnomalyResult.of(anomaly, levels) for anomaly in found.shown(*levels))
     return msgspec.structs.replace(result, anomalies=anomalies, allows=found.strongest)
 
 

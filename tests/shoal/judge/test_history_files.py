@@ -57,6 +57,23 @@ def test_a_folder_of_jepsens_store_is_read(tmp_path):
     assert run(tmp_path, "--model", "register")[0] == 1
 
 
+@pytest.mark.parametrize("first", [call("read", "nil", "0"), call("cas", "[0 3]")])
+def test_a_register_can_have_an_initial_value(judged, first):
+    text = first + call("write", "0") + call("read", "nil", "0")
+    assert "--initial 0" in judged(text, model="cas-register")[1]
+    codes = [judged(text, "--initial", value, model="cas-register")[0] for value in ("0", "1", '"0"', "null")]
+    assert codes == [0, 1, 1, 1]
+    assert judged(text, "--initial", "0", model="set")[0] == 2
+    assert "--initial" not in judged(stale(1, 2))[1]
+
+
+@pytest.mark.parametrize(("end", "code"), [("info", 3), ("ok", 1)])
+def test_a_new_process_may_be_the_holder_that_lost_a_reply(judged, end, code):
+    assert (
+        judged(call("acquire", "nil", end=end) + call("release", "nil", process=5), model="mutex")[0] == code
+    )
+
+
 def test_values_of_edn():
     text = r'[-1 2N 1.5M 1e3 nil true :a/b :nil #_ [1 :x] () [1 2] #{2 1} "\u00fc" #uuid "a"]'
     assert edn.decode(text)[0] == [-1, 2, 1.5, 1000, None, True, "a/b", "nil", [], [1, 2], [1, 2], "ü", "a"]

@@ -1,11 +1,12 @@
 """The judge of transactions names each anomaly, and agrees with a search through all orders."""
 
 import random
+from dataclasses import replace
 
 import pytest
 
 from shoal.judge import Operation, Outcome, judge_isolation
-from tests.tools.transactions import compared, played
+from tests.tools.transactions import as_registers, compared, played
 
 
 def txn(text, at=0, outcome=Outcome.OK):
@@ -56,6 +57,39 @@ def test_it_agrees_with_a_search_through_all_orders(seeds):
     wrong, counts = compared(seeds)
     assert wrong == []
     assert min(counts["passed"], counts["failed"]) > 100 * counts["undecided"]
+
+
+def test_registers_agree_with_that_search():
+    wrong, counts = compared(range(500), has_lists=False)
+    assert wrong == []
+    assert min(counts["passed"], counts["failed"]) > 4 * counts["undecided"]
+
+
+@pytest.mark.parametrize(("reader", "word"), [("ada", "failed"), ("bob", "passed")])
+def test_a_stale_register_breaks_real_time_and_the_writers_session(reader, word):
+    history = as_registers([txn("x+1"), txn("x+2", 2), replace(txn("x=1", 4), client=reader)])
+    found = judge_isolation(history, has_lists=False)
+    assert "(ada wrote 1 by 1.000 s, and ada wrote 2 after that)" in str(found.verdict("strict-serializable"))
+    assert found.verdict("strong-session-serializable").word == word
+    assert found.verdict("serializable")
+
+
+def test_reads_order_concurrent_writes_of_a_register():
+    history = as_registers([txn("x+1"), txn("x+2"), txn("x=1", 2), txn("x=2", 4)])
+    assert judge_isolation(history, has_lists=False).verdict("strict-serializable").word == "failed"
+
+
+@pytest.mark.parametrize(
+    ("read", "said"),
+    [
+        ("123", "3 follows the transaction's own 2"),
+        ("132", "3 follows the transaction's own 1"),
+        ("32", "it lacks 1"),
+        ("21", "appended exactly [1, 2], in this order"),
+    ],
+)
+def test_an_internal_anomaly_says_what_is_wrong(read, said):
+    assert said in str(judge_isolation([txn(f"x+1 x+2 x={read}"), txn("x+3")]).verdict("serializable"))
 
 
 def test_a_long_history_of_snapshots_has_only_write_skew():

@@ -36,14 +36,16 @@ def test_a_stale_read_is_found_beside_many_unanswered_writes():
 
 def test_a_search_that_gives_up_is_no_pass(monkeypatch):
     monkeypatch.setattr(serial_order, "STEPS_MAX", 2)
-    assert workload("txn-rw-register").judge(STALE).word == "undecided"
+    # Only a search shows that neither order of the two writers fits.
+    writers = [txn(1, ("w", 0, value), ("w", 1, value)) for value in (1, 2)]
+    torn = [*writers, txn(1, ("r", 0, 1), ("r", 1, 2))]
+    assert workload("txn-rw-register").judge(torn).word == "undecided"
 
 
 @pytest.mark.parametrize("model", MODELS)
 def test_each_consistency_model_is_checked(model):
     assert workload("txn-rw-register", model).judge(RIGHT)
-    words = {"strict-serializable": "failed", "strong-serializable": "failed"}
-    stale = words.get(model, "undecided" if model.startswith("strong") else "passed")
+    stale = "failed" if model.startswith(("strict", "strong")) else "passed"
     assert workload("txn-rw-register", model).judge(STALE).word == stale
     each_reads_the_other = [txn(1, ("w", 0, 1), ("r", 1, 1)), txn(1, ("w", 1, 1), ("r", 0, 1))]
     verdict = workload("txn-rw-register", model).judge(each_reads_the_other)

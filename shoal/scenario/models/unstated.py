@@ -1,0 +1,35 @@
+"""Finds what a history of Jepsen leaves unsaid: a register's initial value, and who a new process is."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
+
+from shoal.judge.history import Operation, Outcome, answered
+
+
+def possible_initial(history: Sequence[Operation]) -> Hashable:
+    """Return a value that a register had before any write to it was confirmed, or None."""
+    first_writes: dict[Hashable, float] = {}
+    for write in answered(history, "write"):
+        first_writes[write.key] = min(write.end, first_writes.get(write.key, math.inf))
+    for operation in sorted(history, key=lambda each: each.end):
+        is_early = operation.begin < first_writes.get(operation.key, math.inf)
+        if is_early and operation.outcome is Outcome.OK and operation.result is not False:
+            value: Hashable = operation.argument[0] if operation.function == "cas" else operation.result
+            if value is not None:
+                return value
+    return None
+
+
+def with_successors_joined(history: Sequence[Operation]) -> list[Operation]:
+    """Give one name to the processes with an unknown outcome, and to those that can be their successors."""
+    unknown = [operation for operation in history if operation.outcome is Outcome.UNKNOWN]
+    first = min((operation.begin for operation in unknown), default=math.inf)
+    certain = {operation.client for operation in history if operation.begin <= first}
+    certain -= {operation.client for operation in unknown}
+    return [
+        operation if operation.client in certain else replace(operation, client="a replaced process")
+        for operation in history
+    ]
