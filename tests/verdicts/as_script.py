@@ -19,8 +19,12 @@ def perform(swarm, text):
         swarm.judge(**rule)
     for name, watch in fields.get("watch", {}).items():
         swarm.watch(name, **watch)
+    workloads = []
     for traffic in fields.get("traffic", ()):
-        swarm.traffic(traffic.pop("from"), **traffic)
+        if "model" in traffic:
+            workloads.append(swarm.workload(traffic.pop("model"), traffic.pop("from"), **traffic))
+        else:
+            swarm.traffic(traffic.pop("from"), **traffic)
     start = swarm.now
     for step, written in zip(scenario.timeline, fields.get("timeline", ()), strict=True):
         swarm.sleep(start + step.at - swarm.now)
@@ -29,3 +33,5 @@ def perform(swarm, text):
     swarm.sleep(start + scenario.lasts - swarm.now)
     if any("for" in step for step in fields.get("timeline", ())):
         swarm.wait_until(lambda: all(fault.ended is not None for fault in swarm.faults))
+    for workload in workloads:
+        workload.finish().verdict.require()

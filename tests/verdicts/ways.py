@@ -111,6 +111,15 @@ def operations(*pairs):
         yield "PAUSE"
 
 
+def set_in_a_file(sources, file="/tmp/set"):
+    """A workload that adds to a file of each container, and reads /tmp/set."""
+    return PAIR + (
+        "lasts: 2s\n"
+        f"traffic: [{{from: {sources}, model: set, clients: 1, every: 300ms, timeout: 20s, settle: 1s,"
+        f" add: [sh, -c, 'echo {{value}} >> {file}'], read: [sh, -c, 'echo >> /tmp/set; cat /tmp/set']}}]"
+    )
+
+
 async def crash(*_):
     raise KeyError("planted")
 
@@ -119,6 +128,9 @@ ADD, READ = {"function": "add", "argument": 7}, {"function": "read"}
 WAYS = {
     "all is checked": Way("passed", "", PAIR + "traffic: [{from: probe, to: web, every: 100ms}]\n" + CUT),
     "a model holds": Way("passed", "", app(*operations((ADD, None), (READ, [7]))) + SET),
+    "a workload holds": Way("passed", "", set_in_a_file("web")),
+    "a workload loses writes": Way("failed", " lost", set_in_a_file("web", "/tmp/other")),
+    "replicas never meet": Way("undecided", "make settle longer", set_in_a_file("[web, probe]")),
     "expectation": Way(
         "failed",
         "nobody",

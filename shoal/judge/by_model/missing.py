@@ -69,14 +69,17 @@ def missing_items(history: Operations, _read: Operation) -> Missing:
     return Missing(max(0, len(writes) - unanswered), (), doubt)
 
 
-def shows_all(markers: Operations, _before: Operation, after: Operation) -> bool:
-    """Return whether a set or a list has all markers."""
-    return not missing_values(markers, after).number
+def shows_some(markers: Operations, _before: Operation, after: Operation) -> bool:
+    """Return whether a set or a list has a marker of each client that wrote some."""
+    lacked = missing_values(markers, after).writes
+    return {marker.client for marker in markers if marker not in lacked} == {
+        marker.client for marker in markers
+    }
 
 
 def shows_last(markers: Operations, _before: Operation, after: Operation) -> bool:
-    """Return whether a register has the last marker."""
-    return bool(after.result == markers[-1].argument)
+    """Return whether a register has a marker of the client that wrote last."""
+    return any(marker.argument == after.result and marker.client == markers[-1].client for marker in markers)
 
 
 def shows_sum(markers: Operations, before: Operation, after: Operation) -> bool:

@@ -124,7 +124,10 @@ def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> I
             continue
         if not hole.writes and len(markers) <= hole.number:
             continue  # the late additions alone can have raised a counter by so much
-        read = next(read for read in later.answers[name].values() if later.missing_in(read).number)
+        reads = later.answers[name].values()
+        read = next(
+            read for read in reads if not hole.writes or hole.writes[0] in later.missing_in(read).writes
+        )
         sentence = (
             f"the replicas differ: {name} shows a marker that was written at {markers[-1].end:.2f} s, but "
             f"after {settle_s:g} s still lacks {counted(hole.number, 'earlier confirmed write')} that "
@@ -134,11 +137,11 @@ def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> I
 
 
 def _beyond(own: Missing, other: Missing) -> Missing:
-    """Return what one replica lacks, and the other has."""
+    """Return the writes before the markers that one replica lacks, and the other has."""
     if not own.writes:
         return Missing(max(0, own.number - other.number))
     shared = set(other.writes)
-    writes = tuple(write for write in own.writes if write not in shared)
+    writes = tuple(write for write in own.writes if write not in shared and write.phase != "marker")
     return Missing(len(writes), writes)
 
 

@@ -11,6 +11,7 @@ from shoal.judge.history import Operation, Outcome
 from shoal.judge.isolation.cycles import Cycle
 from shoal.judge.isolation.graph import Edge
 from shoal.judge.isolation.versions import Key, reads_of
+from shoal.judge.values import short
 from shoal.judge.verdict import Finding
 
 OF_VALUES = {
@@ -58,10 +59,15 @@ class Anomaly:
 def steps_of(transaction: Operation) -> list[str]:
     """Describe the steps of a transaction, such as "read 3: [4, 7]"."""
     is_answered, words = transaction.outcome is Outcome.OK, {"r": "read", "w": "write"}
-    return [
-        f"{words.get(function, function)} {key}: {_shown(value) if is_answered or function != 'r' else '?'}"
-        for function, key, value in (transaction.result if is_answered else transaction.argument)
-    ]
+    steps = transaction.result if is_answered else transaction.argument
+    try:
+        return [
+            f"{words.get(function, function)} {key}: "
+            f"{_shown(value) if is_answered or function != 'r' else '?'}"
+            for function, key, value in steps
+        ]
+    except (TypeError, ValueError):  # a client that prints its history can print anything
+        return [short(steps)]
 
 
 def when(transaction: Operation) -> str:

@@ -25,6 +25,8 @@ from shoal.scenario.worlds.testbed import Testbed
 
 ROUND_S = 0.5
 """The pause between two rounds of final reads."""
+MARKERS = 3
+"""For each container. A replica that drops some writes can drop a marker, too."""
 
 Unsettled: TypeAlias = Callable[[], Awaitable[str]]
 """Returns why the system is not in its final state yet, or ""."""
@@ -93,9 +95,9 @@ class Settling:
         return any(missing.number > everywhere for missing in final.missing.values())
 
     async def _write_markers(self, final: Round) -> bool:
-        """Write a marker through each container that takes one. Return False if too few were confirmed.
+        """Write markers through each container that takes them. Return False if too few were confirmed.
 
-        One would not do: a replica can show its own writes at once, and get those of the others late.
+        One is too few: a replica can show its own writes at once, and get those of the others late.
         """
         writers = [client for client in self._clients if client.name in final.answers]
         # A register keeps only the last marker, which must come from the replica that is furthest ahead.
@@ -106,16 +108,22 @@ class Settling:
         while True:
             confirming = []
             for client in writers:
-                marker = await self._operations.do(client, self._model.write(key), "marker")
-                if marker.outcome == "ok":
+                if confirmed := await self._write_some(client, key):
                     confirming.append(client)
-            left -= len(confirming)
+                    left -= confirmed
             if left <= 0 or self._testbed.now() >= deadline:
                 return left <= 0
             if confirming:
                 writers = confirming
             else:
                 await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
+
+    async def _write_some(self, client: Client, key: Hashable) -> int:
+        """Write markers until one is not confirmed. Return how many were."""
+        for confirmed in range(MARKERS):
+            if (await self._operations.do(client, self._model.write(key), "marker")).outcome != "ok":
+                return confirmed
+        return MARKERS
 
     def _marker_key(self, final: Round) -> Hashable:
         """Return the key in which the replicas lack the fewest writes."""

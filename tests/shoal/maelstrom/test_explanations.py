@@ -109,7 +109,7 @@ def test_a_kept_folder_has_safe_logs_and_is_judged_again(tmp_path: Path) -> None
     assert re.search(rf"requests +{len(history)}:", output)
     code, output = judged(folder)
     assert code == 1
-    assert "read nothing for key" in output
+    assert "n0 answered nothing for key" in output
     assert "is not empty" in typed(f"{FORGETS} --keep {folder}")[1]
 
 
