@@ -1,4 +1,4 @@
-"""Finds out which random faults of a run have touched a message."""
+"""Finds out which random faults of a run have touched something."""
 
 from __future__ import annotations
 
@@ -38,7 +38,6 @@ class Effects:
         self._faults: list[_Fault] = []
         self._by_kind: dict[str, _Fault] = {}
         self._cuts: dict[str, tuple[frozenset[Link], set[str], _Fault]] = {}
-        self._paused: dict[str, _Fault] = {}
         self._dead: dict[str, _Fault] = {}
         self._restarted: dict[str, _Fault] = {}
 
@@ -69,9 +68,8 @@ class Effects:
         for links, parted, fault in self._cuts.values():
             fault.matched += link in links
             fault.requests += destination in parted and is_client(source)
-        for faults in (self._paused, self._restarted):
-            if destination in faults:
-                faults[destination].matched += 1
+        if destination in self._restarted:
+            self._restarted[destination].matched += 1
         if destination in self._dead:
             # A client that asks a dead node learns nothing about the program.
             self._dead[destination].matched += source in self._nodes
@@ -114,10 +112,7 @@ class Effects:
                 self._by_kind.pop(kind, None)
             case steps.Pause():
                 for node in step.nodes:
-                    self._paused[node] = self._begin(f"{node} freezes")
-            case steps.Resume():
-                for node in step.nodes:
-                    self._paused.pop(node, None)
+                    self._begin(f"{node} freezes").matched = 1  # it also holds up the timers of a program
             case steps.Kill():
                 for node in step.nodes:
                     self._restarted.pop(node, None)

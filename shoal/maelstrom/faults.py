@@ -100,7 +100,7 @@ class RandomFaults:
         drawn = self._rng.uniform(0.0, 2 * self._interval_s)
         left_s = max(0.0, self._until_s - self._now())
         if must_fit and drawn > LATE * left_s > 0:
-            drawn %= left_s / 2
+            drawn = left_s / 4 + drawn % (left_s / 4)  # in the second quarter, after some requests
         return steps.Wait(lasts=Seconds(min(drawn, left_s)))
 
     def _fault_and_repair(self, kind: str, *, must_restart: bool) -> Iterator[steps.DrawnStep]:
