@@ -19,6 +19,12 @@ class Refusal(Exception):
         """Return the error message that ``program`` prints."""
         return f"{program}: {self} is not known to this stub of {program}: {REAL_ONES}"
 
+    def fail(self, process: Process, program: str) -> int:
+        """Print the error and return the exit code. Report a usage that the real program may accept."""
+        if not isinstance(self, MissingArgument):
+            process.userland.report_gap(program, str(self))
+        return process.fail(self.message(program), REFUSED_CODE)
+
 
 class MissingArgument(Refusal):
     """A required argument is missing from the command line."""

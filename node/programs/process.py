@@ -89,6 +89,8 @@ class Userland:
     """Those of the container's root, without "CAP_". Stub programs ask only for NET_ADMIN."""
     tasks: dict[asyncio.Task[Any], None] = field(default_factory=dict)
     """The parts of shells that run at the same time, such as the commands of a pipeline."""
+    report_gap: Callable[[str, str], None] = lambda _program, _usage: None
+    """Called with a program that has no stub, and ""; or with a stub, and the usage that it refuses."""
     _next_pid: int = 1
 
     def enter(self, command: str, parent: int, user: User, *, terminal: bool) -> ProcessEntry:

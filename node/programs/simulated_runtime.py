@@ -14,6 +14,7 @@ import posixpath
 import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from ..datapath.counters import Counters
 from ..errors import Failed, InvalidParameter
@@ -177,6 +178,7 @@ class SimulatedTask:
         if not files.is_directory(directory):
             reason = cannot_enter(directory, exists=files.read(directory) is not None)
         elif refusal := _refusal(spec.command[0], files, self.userland.programs):
+            self.userland.report_gap(spec.command[0], "")
             reason, exists = f'exec: "{spec.command[0]}": {refusal}', refusal.exists
         if reason:
             raise NotExecutable(
@@ -239,6 +241,8 @@ class SimulatedRuntime:
         self.volumes = SimulatedVolumes(clock)
         self.clock_of: Callable[[str], Clock] = lambda name: clock
         """Returns the clock for a container that starts. Faults can make it differ from the node's."""
+        self.report_gap: Callable[[ContainerRecord, str, str], None] = lambda *_: None
+        """Gets the container, and the arguments of ``Userland.report_gap``."""
         self.sends_super_frames = False
         """Whether the TCP of its containers does (node/stack/tcp/protocol.py)."""
 
@@ -297,6 +301,7 @@ class SimulatedRuntime:
         except InvalidParameter as error:
             raise Failed(str(error)) from None
         if refusal := _refusal(arguments[0], files, self._programs):
+            self.report_gap(container, arguments[0], "")
             message = f'{host_config.NOT_STARTED}exec: "{arguments[0]}": {refusal}'
             raise NotExecutable(message, exists=refusal.exists)
         host_config.apply_sysctls(spec, program.sandbox.stack)
@@ -309,6 +314,7 @@ class SimulatedRuntime:
             pid_base=self._rng.randrange(2_000, 4_000_000),
             programs=self._programs,
             capabilities=capabilities.chosen(spec.host_config),
+            report_gap=partial(self.report_gap, container),
         )
         environment = _environment(program, user.home)
         process = _process(userland, arguments, environment, program.console, user, tty=spec.tty)

@@ -13,7 +13,7 @@ from ..runtime.signals import SIGTERM
 from .options import Refusal, read, whole
 from .process import Process
 from .removed import advice
-from .table import find, perform
+from .table import look_up, perform
 
 SLEEP_MAX_S = 10 * 365 * 86_400
 _RELATIONS = {
@@ -31,7 +31,7 @@ async def sleep(process: Process) -> int:
 async def timeout(process: Process) -> int:
     """timeout DURATION COMMAND: terminates the command if it takes longer"""
     words = read(process, least=2, until_word=True).words
-    program = find(words[1], process.userland.programs)
+    program = look_up(words[1], process)
     if program is None:
         reason = f"No such file or directory{advice(words[1])}"
         return process.fail(f"timeout: can't execute '{words[1]}': {reason}", 127)
@@ -161,7 +161,7 @@ async def hello(process: Process) -> int:
 async def entrypoint(process: Process) -> int:
     """/docker-entrypoint.sh PROGRAM [ARGUMENT ...], or busybox PROGRAM ...: execs that program"""
     words = process.arguments[1:]
-    program = find(words[0], process.userland.programs) if words else None
+    program = look_up(words[0], process) if words else None
     if program is None:
         reason = f"not found{advice(words[0]) if words else ''}"
         return process.fail(f"{process.arguments[0]}: exec: {' '.join(words)}: {reason}", 127)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from .files import NoSpace
-from .options import REFUSED_CODE, Refusal
+from .options import Refusal
 from .process import Process, Program
 from .resolve import NoAddress
 
@@ -21,6 +21,14 @@ def find(name: str, own: Mapping[str, Program]) -> Program | None:
     return own.get(short) or PROGRAMS.get(name) or PROGRAMS.get(short)
 
 
+def look_up(name: str, process: Process) -> Program | None:
+    """Return the program that a process wants to start. Report it if there is no such stub."""
+    program = find(name, process.userland.programs)
+    if program is None:
+        process.userland.report_gap(name, "")
+    return program
+
+
 async def perform(program: Program, process: Process) -> int:
     """Run a program and return its exit code. Common exceptions become error messages on stderr."""
     name = process.arguments[0].rpartition("/")[2]
@@ -29,7 +37,7 @@ async def perform(program: Program, process: Process) -> int:
         await process.stdout.drain()
         return code
     except Refusal as refusal:
-        return process.fail(refusal.message(name), REFUSED_CODE)
+        return refusal.fail(process, name)
     except NoAddress as error:
         return process.fail(f"{name}: bad address '{error}'")
     except NoSpace:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from shoal.cli import debug
 from shoal.cli.terminal import live_line
-from shoal.guest.choice import load_for_virtual_time
+from shoal.guest.choice import Choice, load_for_virtual_time
 from shoal.judge.verdict import Verdict
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.faults.fork import forked
@@ -23,7 +23,7 @@ from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.validation.problems import all_programs
+from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulator
 from shoal.simulator.explore import explore
@@ -37,28 +37,31 @@ if TYPE_CHECKING:
 
 def engine_for(file: Path, seed: int, options: Mapping[str, Any]) -> tuple[Scenario, Engine]:
     """Read a scenario, and prepare the engine that plays it. Raises ScenarioError, Unsupported, NodeError."""
-    scenario, is_guest = load_for_virtual_time(file, guest=options["guest"])
+    scenario, choice = load_for_virtual_time(
+        file, guest=options["guest"], traces=bool(options["trace"]), has_cluster=bool(options["name"])
+    )
     scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
     if options["without"]:
         forked(drawn(scenario, seed), options["without"])  # to refuse a wrong one at once
-    for name in ("trace",) if is_guest else ("replay", "name"):
-        if options[name]:
-            needs = (
-                "shows the simulator's events: use --keep"
-                if is_guest
-                else "is for the guest kernel: add --guest"
-            )
-            raise click.UsageError(f"--{name} {needs}")
+    if choice.is_guest and options["trace"]:
+        raise click.UsageError(f"--trace shows the simulator's events: use --keep. This plays {choice}")
+    for name in ("replay", "name"):
+        if options[name] and not choice.is_guest:
+            raise click.UsageError(f"--{name} is for the guest kernel: add --guest")
     if options["replay"] and not guest_run.ID.fullmatch(options["replay"]):
         raise click.BadParameter("copy it from the command that the run has printed", param_hint="--replay")
-    return scenario, GuestKernel(file, options, scenario) if is_guest else Simulator(file, options)
+    if not choice.is_guest:
+        return scenario, Simulator(file, options, choice)
+    if not options["json"]:  # before the images and the kernel, which can take minutes
+        _log(f"{scenario.title}: {choice}")
+    return scenario, GuestKernel(file, options, choice, scenario)
 
 
 class Engine(ABC):
     """Plays the scenario of ``file``, with the ``options`` of `shoal sim`."""
 
-    def __init__(self, file: Path, options: Mapping[str, Any]) -> None:
-        self.file, self.options = file, options
+    def __init__(self, file: Path, options: Mapping[str, Any], choice: Choice) -> None:
+        self.file, self.options, self.choice = file, options, choice
         self._without: Sequence[str] = options["without"]
 
     def as_played(self, scenario: Scenario, seed: int) -> Scenario:
@@ -154,12 +157,12 @@ class Simulator(Engine):
 class GuestKernel(Engine):
     """Plays any program, in user-mode Linux."""
 
-    def __init__(self, file: Path, options: Mapping[str, Any], scenario: Scenario) -> None:
+    def __init__(self, file: Path, options: Mapping[str, Any], choice: Choice, scenario: Scenario) -> None:
         from shoal.cluster.testbed.compose import variables_of  # these are slow to import
         from shoal.guest.experiment import Experiment
         from shoal.guest.progress import Progress
 
-        super().__init__(file, options)
+        super().__init__(file, options, choice)
         progress = Progress(_log, live_line)
         self._experiment = Experiment(scenario, progress, options["name"] or "", kept=options["keep"])
         if options["replay"]:
@@ -182,8 +185,6 @@ class GuestKernel(Engine):
         self._experiment.close()
 
     def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
-        if emit is not None:
-            _log(f"{scenario.title}: in the guest kernel")
         return self._experiment.play(scenario, seed, emit or ignore, self._without)
 
     def explore(
@@ -218,7 +219,6 @@ class GuestKernel(Engine):
             _log(f"Playing seed {seed} to its end first")
             result = self._experiment.play(scenario, seed, lambda *event: events.append(event), self._without)
             if result.guest is None:
-                _log(f"not decided: {result.undecided[0]}")
                 return result.verdict
             wanted = self.options["replay"] or result.guest.id
             if difference := self._experiment.difference(wanted, scenario, result.guest, self._without):
@@ -228,10 +228,7 @@ class GuestKernel(Engine):
             stop_s = verdict.findings[0].at
             _log(f"seed {seed} fails at {stop_s:.3f} s: {verdict.findings[0].text}")
         with self._experiment.started(scenario, seed, self._without, stop_s) as machine:
-            verdict = debug.in_guest(machine, events, verdict)
-        for reason in verdict.undecided:
-            _log(f"not decided: {reason}")
-        return verdict
+            return debug.in_guest(machine, events, verdict)
 
 
 def _log(text: str) -> None:

@@ -26,6 +26,7 @@ from shoal.node.text import NotText, decode_text
 from shoal.scenario.files.load import ScenarioError, converted, read
 from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.invariants.catalogue import KINDS
+from shoal.scenario.schema.programs import node_names
 from shoal.scenario.validation import limits
 from shoal.scenario.validation import problems as validation
 from shoal.scenario.validation.problems import Problem
@@ -216,7 +217,7 @@ def _condition_problems(lab: Lab, one: Condition) -> Iterator[str]:
         (
             "host",
             [each.on for each in inspected] or hosts,
-            validation.node_names(lab.cluster) if lab.cluster else (),
+            node_names(lab.cluster) if lab.cluster else (),
         ),
     ):
         for name in names:

@@ -2,22 +2,67 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+import os
+from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.node.runtime import catalogue
-from shoal.scenario.files.load import ScenarioError, load
+from shoal.scenario.files.load import read_file, resolved
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.validation.needs import Feature, unmet
 
 
-def load_for_virtual_time(file: Path, *, guest: bool = False) -> tuple[Scenario, bool]:
-    """Read a scenario, and tell whether the guest kernel plays it. Raises ScenarioError, Unsupported."""
-    with suppress(ScenarioError):  # if the file is wrong for the guest kernel too, the second reading says so
-        scenario = load(file, simulated=True)
-        # The simulator has only built-in images. A step may mean to miss its own.
-        at_start = (*scenario.containers.values(), *scenario.services.values())
-        if not guest and all(catalogue.find(one.image) for one in at_start):
-            return scenario, False
+@dataclass(frozen=True, slots=True)
+class Choice:
+    """An engine, and why it was chosen."""
+
+    is_guest: bool
+    because: str
+
+    def __str__(self) -> str:
+        return f"in the {'guest kernel' if self.is_guest else 'simulator'}, because {self.because}"
+
+
+def choose(scenario: Scenario, *, guest: bool = False, no_original: str = "") -> Choice:
+    """Choose the simulator if it offers all that a scenario needs, and else the guest kernel.
+
+    A version of a built-in image gets its stand-in if the guest could not play the original, as on a live
+    host. ``no_original`` is such a reason that lies outside the scenario.
+    """
+    if guest:
+        return Choice(True, "you asked for it")
+    missing = unmet(scenario, "simulator")
+    if not missing:
+        return Choice(False, "it can play every image and fault of the scenario")
+    for need in missing:
+        if need.feature is not Feature.VERSION:
+            return Choice(True, need.reason)
+    if in_guest := unmet(scenario, "guest"):
+        no_original = f"only it can play {in_guest[0].feature.value}"
+    if no_original:
+        return Choice(False, f"{no_original}, although {missing[0].reason}")
+    return Choice(True, missing[0].reason)
+
+
+def load_for_virtual_time(
+    file: Path, *, guest: bool = False, traces: bool = False, has_cluster: bool = False
+) -> tuple[Scenario, Choice]:
+    """Read a scenario, and choose its engine. Raises ScenarioError, Unsupported.
+
+    ``traces``: the user wants the simulator's events. ``has_cluster``: a cluster supplies the images.
+    """
+    scenario, positions = read_file(file)
+    choice = choose(scenario, guest=guest, no_original="only it has --trace" if traces else "")
+    if choice.is_guest and not (has_cluster or _has_registry(scenario)):
+        choice = choose(scenario, guest=guest, no_original="no registry may be asked")
+    if not choice.is_guest:
+        return resolved(scenario, positions, file, simulated=True), choice
     from shoal.cluster.testbed.compose import read_model  # slow to import
 
-    return load(file, read_model=read_model), True
+    return resolved(scenario, positions, file, read_model=read_model), choice
+
+
+def _has_registry(scenario: Scenario) -> bool:
+    from shoal.cluster.live.downloads import has_internet  # slow to import
+
+    mirror = scenario.settings.get("registry_mirror") or os.environ.get("SHOAL_NODE_REGISTRY_MIRROR")
+    return bool(mirror) or has_internet()

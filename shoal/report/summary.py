@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Verdict
@@ -67,9 +67,18 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from result.troubles[:OUTAGES_SHOWN]
     if more := result.troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
+    yield from engine_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
         yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
     yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
+
+
+def engine_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:
+    """Yield why an engine was chosen, and which images it has replaced."""
+    if reason:
+        yield f"played {reason}"
+    if stubs:
+        yield f"built-in stubs stood in for {', '.join(stubs)}; --guest runs real programs"
 
 
 def verdict_lines(verdict: Verdict, title: str) -> Iterator[str]:

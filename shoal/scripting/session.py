@@ -8,6 +8,7 @@ import json
 import random
 import re
 import sys
+import warnings
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -18,9 +19,11 @@ import msgspec
 
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.errors import NodeError
+from shoal.node.runtime import catalogue
 from shoal.scenario.checks.evidence import Check
 from shoal.scenario.compose.replicas import replicas_of, steps_for
 from shoal.scenario.docker.client import error_message, ok
+from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.files.load import explain_error, explain_step, span, with_folders
 from shoal.scenario.play.background import is_background
 from shoal.scenario.play.run import Run, at_one_instant
@@ -28,11 +31,13 @@ from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.roles import roles_of, wrong_aims
 from shoal.scenario.schema.targets import are_at_once, has_several, singles
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import wrong_step
-from shoal.scenario.validation.problems import all_programs, is_python, live_only, nodes_of, wrong_expectation
+from shoal.scenario.validation.needs import Feature, live_only, unmet
+from shoal.scenario.validation.problems import nodes_of, wrong_expectation
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 from shoal.scenario.worlds.transcript import Printed
 from shoal.scripting.logs import LogLine, Logs, log_lines
@@ -224,8 +229,8 @@ class Session:
         """Validate a step against the current state, and return it with absolute folder paths."""
         check_hosts([name for _, name in nodes_of(step)], self.testbed.nodes())
         alone = model.Scenario(title="", timeline=(step,))
-        for _, reason in live_only(alone, "use shoal.live()") if self.testbed.world == "simulated" else ():
-            raise Refused(reason)
+        if self.testbed.world == "simulated":
+            _check_simulated(self, alone)
         for _, program in all_programs(alone):
             if not Path(program.files).is_dir():
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
@@ -258,6 +263,22 @@ class Session:
                 for host in tuple(self.docker.living):
                     while not await self.docker.knows_network(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
+
+
+def _check_simulated(session: Session, alone: model.Scenario) -> None:
+    """Raise Refused if a simulation cannot do a step, and warn if it replaces the step's image."""
+    instead = "use shoal.live(), or pytest --live"
+    for _, reason in live_only(alone, instead):
+        raise Refused(reason)
+    for need in unmet(alone, "simulator"):
+        if need.feature is Feature.IMAGE and isinstance(step := alone.timeline[0], model.RunStep):
+            missing = catalogue.missing(
+                step.container.image, f"a simulation cannot pull it, {NO_RESULT}: {instead}"
+            )
+            raise session.blamed(Refused(missing))
+        if need.feature in (Feature.IMAGE, Feature.VERSION):
+            session.note(need.reason)
+            warnings.warn(f"{need.reason}: for the real image instead of a stub, {instead}", stacklevel=1)
 
 
 def _aimed(session: Session, step: AnyStep, number: int) -> AnyStep:

@@ -147,10 +147,12 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
         return play_live(load(Path(scenario), read_model=read_model), seed=seed)
-    read, is_guest = load_for_virtual_time(Path(scenario), guest=guest)
-    if is_guest:
+    read, choice = load_for_virtual_time(Path(scenario), guest=guest)
+    if choice.is_guest:
         from shoal.guest.experiment import Experiment  # slow to import
 
         with closing(Experiment(read)) as experiment:
-            return experiment.replayed(read, experiment.play(read, seed))
-    return replayed(read, play_simulated(read, seed).result)
+            result = experiment.replayed(read, experiment.play(read, seed))
+    else:
+        result = replayed(read, play_simulated(read, seed).result)
+    return replace(result, engine_reason=str(choice))

@@ -22,7 +22,8 @@ from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.timeline import Timeline
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.model import AnyStep, Scenario
-from shoal.scenario.validation.problems import all_programs, is_python, live_only
+from shoal.scenario.schema.programs import all_programs, is_python
+from shoal.scenario.validation.needs import live_only, stand_ins
 from shoal.scenario.worlds.exchanges import Exchange, describe_exchange
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import loop
@@ -177,7 +178,9 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
     finally:
         await world.end()
     crashes = timeline.parties.attributed(world.log.crashes.take(start))  # during the shutdown
-    result = msgspec.structs.replace(result, story=_story(world, start), verdict=result.verdict + crashes)
+    result = msgspec.structs.replace(
+        result, story=_story(world, start), verdict=result.verdict + crashes, stubs=stand_ins(scenario)
+    )
     if result.verdict.findings or options.is_replay:
         # At equal times, program output sorts first: it is the cause, and the story's event the effect.
         run_log = sorted((*printed, *result.story), key=lambda line: line.at)

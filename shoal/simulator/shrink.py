@@ -1,8 +1,10 @@
 """Shrinks a scenario that fails with one seed to a minimal one.
 
-It removes steps and other parts, and shortens and rounds times. Every candidate is played with the same seed,
-and must fail in the same way (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input",
-2002).
+It removes faults, and shortens and rounds their times. Every candidate is played with the same seed, and must
+fail in the same way (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).
+
+A right program must still pass the result. So the user's other steps and programs stay: without the write,
+the read fails in any program. An invariant of Shoal's swarm holds in every scenario, so there all can go.
 """
 
 from __future__ import annotations
@@ -10,20 +12,26 @@ from __future__ import annotations
 import math
 import re
 import time
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import closing
-from typing import TypeVar
+from functools import partial
+from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding
+from shoal.scenario.docker.container_body import FOREVER, command_of
 from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.faults.fewer import ROUNDING_S, ended_at, without_faults
+from shoal.scenario.files.load import written
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import length_of
 from shoal.scenario.schema.rules import describe_rule
-from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
 from shoal.scenario.validation.problems import problems
 from shoal.simulator.play import play
 
@@ -34,7 +42,6 @@ MARGIN_S = 1.0
 """How much later than the current scenario a candidate may fail."""
 SHORTEST_S = 0.001
 """No fault becomes shorter than this."""
-ROUNDING_S = 0.002
 AT_THE_END = ("recovery", "traffic")
 """These failures show only at the end of a run."""
 _FIGURE = re.compile(r"[0-9a-f]{6,}|\d+(?:\.\d+)?")
@@ -52,11 +59,14 @@ class Shrinker:
         self._failure = failure
         self._emit = emit
         self._plays = 0
+        self._pinned: set[str] = set()
+        """The ids of the faults that stay as they are."""
         self._end = time.monotonic() + self._budget_s()
 
     def shrink(self, scenario: Scenario) -> Scenario:
         """Shrink until no candidate still fails, or the budget of runs or time is spent."""
         scenario = self._without_rest(drawn(scenario, self.seed))
+        self._pin_written_faults(scenario)
         while True:
             before = scenario
             for smaller in self._passes():
@@ -68,7 +78,7 @@ class Shrinker:
         return SECONDS_MAX
 
     def _passes(self) -> Sequence[Callable[[Scenario], Scenario]]:
-        return self._fewer_parts, self._shorter, self._rounder
+        return self._fewer_faults, self._fewer_parts, self._shorter, self._rounder
 
     def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
         """Yield the runs in which a candidate may fail."""
@@ -87,10 +97,28 @@ class Shrinker:
         if self._failure.kind in AT_THE_END:
             return scenario
         rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
-        end = Seconds(round(self._failure.at + ROUNDING_S, 3))
-        timeline = tuple(ended_by(end, step) for step in scenario.timeline if step.at < end)
-        shorter = replace(scenario, timeline=timeline, judge=rules, watch={}, lasts=end)
+        end = round(self._failure.at + ROUNDING_S, 3)
+        shorter = replace(ended_at(scenario, end), judge=rules)
         return shorter if self._still_fails(shorter) else scenario
+
+    def _misses_something(self, scenario: Scenario) -> bool:
+        """Return whether the failure is that something expected has not happened."""
+        rules = [describe_rule(rule) for rule in scenario.judge if rule.at_least]
+        return self._failure.kind == "step" or self._failure.name in rules
+
+    def _pin_written_faults(self, scenario: Scenario) -> None:
+        """Keep the faults of the file if an expectation fails without them, too.
+
+        It may expect their effect, such as a refused write or a new leader.
+        """
+        random = scenario.until if isinstance(scenario, Variant) else {}
+        faults = self._faults(scenario)
+        of_file = {scenario.timeline[number].id for number in faults} - random.keys()
+        if of_file and self._misses_something(scenario):
+            known = self._failure, self.seed
+            if self._still_fails(_without(scenario, faults)):
+                self._pinned = of_file
+            self._failure, self.seed = known
 
     def _still_fails(self, scenario: Scenario) -> bool:
         if self._is_over or next(problems(scenario), None) is not None:
@@ -108,41 +136,46 @@ class Shrinker:
 
     # -- fewer parts ------------------------------------------------------------------------------
 
+    def _faults(self, scenario: Scenario) -> list[int]:
+        """Return the positions of the faults that may be removed or changed."""
+        return [
+            number
+            for number, step in enumerate(scenario.timeline)
+            if model.is_fault(step) and step.id not in self._pinned
+        ]
+
+    def _fewer_faults(self, scenario: Scenario) -> Scenario:
+        faults = self._faults(scenario)
+
+        def keeping(some: list[int]) -> Scenario:
+            return _without(scenario, {*faults} - {*some})
+
+        kept = (
+            []
+            if faults[1:] and self._still_fails(keeping([]))
+            else _fewest(faults, keeping, self._still_fails)
+        )
+        # Only a scenario that was played is known to fail: even one that means the same is another run.
+        return scenario if kept == faults else keeping(kept)
+
     def _fewer_parts(self, scenario: Scenario) -> Scenario:
-        for field in ("timeline", "traffic", "invariants"):
-            parts = getattr(scenario, field)
-            kept = self._fewest(parts, lambda some, f=field, s=scenario: replace(s, **{f: tuple(some)}))  # type: ignore[misc]
-            scenario = replace(scenario, **{field: tuple(kept)})
-        for field in ("watch", "services", "containers", "networks"):
-            items = list(getattr(scenario, field).items())
-            left = self._fewest(items, lambda some, f=field, s=scenario: replace(s, **{f: dict(some)}))  # type: ignore[misc]
-            scenario = replace(scenario, **{field: dict(left)})
+        is_shoals = self._failure.kind == "invariant"
+        for field in ("timeline", "traffic", "invariants", "watch", "services", "containers", "networks"):
+            parts = _parts(scenario, field)
+            spare = [key for key, part in parts.items() if is_shoals or _is_unused(scenario, key, part)]
+            keeping = partial(_keeping, scenario, field, spare)
+            scenario = keeping(_fewest(spare, keeping, self._still_fails))
+        if scenario.services and not is_shoals:  # their tasks may need the hosts
+            return scenario
         while scenario.nodes > 1 and self._still_fails(replace(scenario, nodes=scenario.nodes - 1)):
             scenario = replace(scenario, nodes=scenario.nodes - 1)
         return scenario
 
-    def _fewest(self, parts: Sequence[Item], made: Callable[[list[Item]], Scenario]) -> list[Item]:
-        """Remove halves, quarters, and so on down to single parts, as long as the scenario still fails."""
-        kept = list(parts)
-        size = max(1, len(kept) // 2)
-        while kept:
-            at, before = 0, len(kept)
-            while at < len(kept):
-                rest = kept[:at] + kept[at + size :]
-                if self._still_fails(made(rest)):
-                    kept = rest
-                else:
-                    at += size
-            if size == 1 and len(kept) == before:
-                break
-            size = max(1, size // 2)
-        return kept
-
     # -- shorter and rounder ----------------------------------------------------------------------
 
     def _shorter(self, scenario: Scenario) -> Scenario:
-        for number, step in enumerate(scenario.timeline):
-            if not (duration := model.duration_of(step)):
+        for number in self._faults(scenario):
+            if not (duration := model.duration_of(scenario.timeline[number])):
                 continue
             for halvings in range(1, 8):
                 lasts = duration / 2**halvings
@@ -153,9 +186,9 @@ class Shrinker:
         return scenario
 
     def _rounder(self, scenario: Scenario) -> Scenario:
-        for number, step in enumerate(scenario.timeline):
-            for field in ("at", "lasts", "within"):
-                value = getattr(step, field, None)
+        for number in self._faults(scenario):
+            for field in ("at", "lasts"):
+                value = getattr(scenario.timeline[number], field, None)
                 if value is None:
                     continue
                 for rounder in _rounded(value):
@@ -166,11 +199,55 @@ class Shrinker:
         return scenario
 
 
-def ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
-    """Return the step, with its fault shortened so that it ends by ``end``."""
-    if isinstance(step, FaultStep) and step.at + step.lasts > end:
-        return replace(step, lasts=Seconds(round(end - step.at, 3)))
-    return step
+def _without(scenario: Scenario, faults: Collection[int]) -> Scenario:
+    """Return the scenario without some faults. It lasts as long as before, so that its workload does."""
+    return replace(without_faults(scenario, faults), lasts=Seconds(length_of(scenario)))
+
+
+def _fewest(
+    parts: Sequence[Item], made: Callable[[list[Item]], Scenario], fails: Callable[[Scenario], bool]
+) -> list[Item]:
+    """Remove halves, quarters, and so on down to single parts, as long as the scenario still fails."""
+    kept = list(parts)
+    size = max(1, len(kept) // 2)
+    while kept:
+        at, before = 0, len(kept)
+        while at < len(kept):
+            rest = kept[:at] + kept[at + size :]
+            if fails(made(rest)):
+                kept = rest
+            else:
+                at += size
+        if size == 1 and len(kept) == before:
+            break
+        size = max(1, size // 2)
+    return kept
+
+
+def _parts(scenario: Scenario, field: str) -> dict[Any, Any]:
+    """Return the entries of a field, by name or by position."""
+    value = getattr(scenario, field)
+    return value if isinstance(value, dict) else dict(enumerate(value))
+
+
+def _keeping(scenario: Scenario, field: str, spare: list[Any], kept: list[Any]) -> Scenario:
+    """Return the scenario with only the ``kept`` ones of the ``spare`` entries of a field."""
+    parts = {key: part for key, part in _parts(scenario, field).items() if key in kept or key not in spare}
+    return replace(
+        scenario, **{field: parts if isinstance(getattr(scenario, field), dict) else (*parts.values(),)}
+    )
+
+
+def _is_unused(scenario: Scenario, name: str, part: object) -> bool:
+    """Return whether a part is a network or a container without a program, and nothing else names it."""
+    is_idle = (
+        isinstance(part, ScenarioContainer)
+        and command_of(part) == FOREVER
+        and not (part.aliases or part.address or part.address6)
+    )
+    if not (is_idle or isinstance(part, ScenarioNetwork)):
+        return False
+    return len(re.findall(rf"(?<![\w-]){re.escape(name)}(?![\w-])", written(scenario))) == 1
 
 
 def _alike(one: Finding, other: Finding) -> bool:

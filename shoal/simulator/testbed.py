@@ -181,10 +181,10 @@ class SimulatedTestbed(WorldListener):
         return 0.0
 
     def troubles(self) -> dict[str, None]:
-        return {}
+        return dict(self._world.stub_gaps.reasons)
 
     def take_crashes(self) -> Verdict:
-        return self._world.log.crashes.take(self._start)
+        return self._world.log.crashes.take(self._start) + self._world.stub_gaps.take()
 
     def watch(self, observer: RunObserver, *, closely: bool) -> None:
         self._observer = observer

@@ -38,6 +38,7 @@ from shoal.simulator.latencies import Timing
 from shoal.simulator.loop import NodeClock, VirtualClock, VirtualLoop
 from shoal.simulator.shared_views import SharedViews
 from shoal.simulator.store import DelayedStore
+from shoal.simulator.stub_gaps import StubGaps
 from shoal.simulator.swarm_stores import GIVEN, AllStores, SimulatedStores
 from shoal.simulator.task_owner import TaskOwner, new_owner, owner_of
 from shoal.simulator.transport import SimulatedUnderlay, Transport
@@ -127,6 +128,7 @@ class World:
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualLoop), "a simulated world runs on virtual time"
         self.loop = loop
+        self.stub_gaps = StubGaps()
         self.listeners: list[WorldListener] = []
         self.seed = seed
         self.timing = timing or Timing()
@@ -229,7 +231,13 @@ class World:
             for listener in self.listeners:
                 listener.program_aborted(container, reason)
 
-        with_python = partial(VirtualTimeRuntime, disk=host.disk, python=host.config.python, aborted=aborted)
+        with_python = partial(
+            VirtualTimeRuntime,
+            disk=host.disk,
+            python=host.config.python,
+            aborted=aborted,
+            report_gap=self.stub_gaps.add,
+        )
         return Dependencies(
             outside=host.outside,
             clock=NodeClock(self.loop, owner),

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from ..options import Refusal, read, whole
 from ..process import Process
 from ..removed import advice
-from ..table import find, perform
+from ..table import look_up, perform
 from .state import Exit, LoopEnded, ShellState
 
 
@@ -69,7 +69,7 @@ async def _wait(shell: ShellState, process: Process) -> int:
 async def _exec(shell: ShellState, process: Process) -> int:
     """Replace the shell by another program, keeping its PID and signal handlers."""
     words = process.arguments[1:]
-    program = find(words[0], process.userland.programs) if words else None
+    program = look_up(words[0], process) if words else None
     if program is None and words and (instead := advice(words[0])):
         raise Exit(process.fail(f"exec: {words[0]}: not found{instead}", 127))
     if program is None:

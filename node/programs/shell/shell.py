@@ -16,7 +16,7 @@ from ..options import REAL_ONES, REFUSED_CODE, Refusal, read
 from ..process import Handlers, LimitReached, Process
 from ..removed import advice
 from ..streams import BrokenPipe, Pipe, Writer
-from ..table import find, perform
+from ..table import look_up, perform
 from .builtins import BUILTINS
 from .expansion import fields, reader, redirected, value_of
 from .grammar import (
@@ -68,7 +68,7 @@ class Shell(ShellState):
         if isinstance(error, LoopEnded):
             return 0  # `break` without a loop
         if isinstance(error, Refusal):
-            return self.process.fail(error.message(self.name), REFUSED_CODE)
+            return error.fail(self.process, self.name)
         return self.process.fail(f"{self.name}: {error}", REFUSED_CODE)
 
     def interrupt(self) -> None:
@@ -210,7 +210,7 @@ class Shell(ShellState):
     async def program(self, process: Process) -> int:
         """Run a program as a process of its own; return its exit code."""
         name = process.arguments[0]
-        program = find(name, process.userland.programs)
+        program = look_up(name, process)
         if program is None:
             instead = advice(name) or f": this container has only a few stub programs; {REAL_ONES}"
             return process.fail(f"{self.name}: {name}: not found{instead}", NOT_FOUND_CODE)

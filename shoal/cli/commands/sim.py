@@ -11,7 +11,7 @@ import click
 
 from shoal.cli.output import json_option, machines_options, print_error, python_option, seed_option
 from shoal.cli.parameter_types import CLUSTER, TIME
-from shoal.cli.scenario_results import Reports, print_result, report_options
+from shoal.cli.scenario_results import FILE, Reports, print_result, report_options
 from shoal.cli.seed_ranges import is_count
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
 from shoal.cli.terminal import live_line
@@ -20,6 +20,26 @@ if TYPE_CHECKING:
     from shoal.cli.engines import Engine
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
+
+_PROMPT = (
+    "opens a prompt in a single run",
+    ("seeds", "reconvergence", "shrink", "trace", "report", "junit", "json"),
+)
+EXCLUDES = {
+    "keep": ("keeps one whole run", ("reconvergence", "debug", "stop-at")),
+    "debug": _PROMPT,
+    "stop-at": _PROMPT,
+    "reconvergence": ("measures all seeds", ("shrink",)),
+    "trace": ("shows a single run", ("seeds",)),
+    "without": ("forks a single run", ("seeds",)),
+    "replay": ("checks a single run", ("seeds",)),
+}
+"""What an option does, and the options that it cannot be used with."""
+REQUIRES = {
+    "reconvergence": ("measures many seeds", "seeds"),
+    "on": ("distributes many seeds over machines", "seeds"),
+    "insecure": ("allows a scheduler without TLS", "on"),
+}
 
 
 @click.command()
@@ -31,7 +51,7 @@ if TYPE_CHECKING:
     is_flag=True,
     help="After a failure, write the smallest scenario that fails to FILE.smaller.yaml.",
 )
-@click.option("--trace", type=click.Path(path_type=Path), help="Write a log of all events to this file.")
+@click.option("--trace", type=FILE, help="Write a log of all events to this file.")
 @click.option(
     "--reconvergence",
     is_flag=True,
@@ -49,7 +69,7 @@ if TYPE_CHECKING:
     help="Fork the run: from this time on, leave out the fault of this step. Steps count from 1.",
 )
 @click.option("--stop-at", type=TIME, metavar="TIME", help="Open the prompt of --debug at this time: 4.5s.")
-@click.option("--guest", is_flag=True, help="Play in the guest kernel, also what the simulator could play.")
+@click.option("--guest", is_flag=True, help="Always use the guest kernel.")
 @click.option("--replay", metavar="ID", help="Check that this is the run of a guest kernel that had this id.")
 @click.option("--name", type=CLUSTER, help="Take the guest kernel's images from this running cluster.")
 @python_option
@@ -82,14 +102,18 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     from shoal.scenario.files.load import ScenarioError
     from shoal.scenario.worlds.testbed import Unsupported
 
-    options["debug"] |= options["stop_at"] is not None
-    _check_options(seeds, options, reports)
+    options |= {"json": as_json, "keep": reports.folder}
+    _check_options(options | {"seeds": seeds, "report": reports.html, "junit": reports.junit})
     chosen = () if seeds is None else chosen_seeds(seeds, seed)
     try:
-        scenario, engine = engine_for(file, seed, options | {"keep": reports.folder})
+        scenario, engine = engine_for(file, seed, options)
         with closing(engine):
-            if options["debug"]:
-                return engine.debug(scenario, seed).exit_code
+            if options["debug"] or options["stop_at"] is not None:
+                verdict = engine.debug(scenario, seed)
+                _show_engine(engine, scenario)
+                for reason in verdict.undecided:
+                    click.echo(f"not decided: {reason}", err=True)
+                return verdict.exit_code
             if seeds is None:
                 result = engine.play(scenario, seed, None if as_json else _emit)
                 return _finish(engine, scenario, result, reports, shows=True, as_json=as_json)
@@ -105,6 +129,16 @@ def _emit(at: float, what: str) -> None:
     click.echo(moment(at, what))
 
 
+def _show_engine(engine: Engine, scenario: Scenario) -> None:
+    """Say what the simulator has played, where no summary does. The guest kernel says so at its start."""
+    from shoal.report.summary import engine_lines
+    from shoal.scenario.validation.needs import stand_ins
+
+    if not engine.choice.is_guest and not engine.options["json"]:
+        for line in engine_lines(str(engine.choice), stand_ins(scenario)):
+            click.echo(line, err=True)
+
+
 def _many(
     engine: Engine, scenario: Scenario, seeds: str, chosen: Sequence[int], reports: Reports, *, as_json: bool
 ) -> int:
@@ -115,6 +149,7 @@ def _many(
         results = engine.explore(scenario, chosen, machines)
         if options["reconvergence"]:
             every = list(played(results, chosen, silent=as_json))
+            _show_engine(engine, scenario)
             return _reconvergence(
                 scenario, engine.command(engine.file), seeds, every, reports, as_json=as_json
             )
@@ -129,34 +164,40 @@ def _finish(
     engine: Engine, scenario: Scenario, result: Result, reports: Reports, *, shows: bool, as_json: bool
 ) -> int:
     """Check that a failure repeats, show the result, shrink it, and write the reports."""
+    from msgspec.structs import replace
+
     result = engine.checked(scenario, result, has_pages=bool(reports.pages))
+    result = replace(result, engine_reason=str(engine.choice))
     again, exit_code = engine.again(engine.file, result), result.verdict.exit_code
     if shows:
         print_result(engine.as_played(scenario, result.seed), result, again, as_json=as_json)
+    else:
+        _show_engine(engine, scenario)
     if engine.options["shrink"] and result.replay_differs:
         click.echo("\nNothing is shrunk, because the run does not repeat.", err=True)
     elif engine.options["shrink"] and result.verdict.findings:
         scenario, result, again = _shrink(engine, scenario, result, is_quiet=as_json)
+    elif engine.options["shrink"] and result.undecided:
+        click.echo("\nNothing is shrunk, because nothing has failed.", err=True)
     reports.recording = engine.recording(scenario, result) if reports.pages else None
     reports.write(engine.as_played(scenario, result.seed), result, again)
     return exit_code
 
 
-def _check_options(seeds: str | None, options: dict[str, Any], reports: Reports) -> None:
-    if reports.folder is not None and (options["reconvergence"] or options["debug"]):
-        raise click.UsageError("--keep keeps one whole run: use it without --reconvergence and --debug")
-    if options["reconvergence"] and (seeds is None or options["shrink"]):
-        raise click.UsageError("--reconvergence needs --seeds, and does not work with --shrink")
-    if seeds is not None and options["debug"]:
-        raise click.UsageError("--debug plays a single seed: use it without --seeds")
-    if seeds is not None and options["trace"] is not None:
-        raise click.UsageError("--trace shows a single run: use it without --seeds")
-    if seeds is not None and options["without"]:
-        raise click.UsageError("--without forks a single run: use it without --seeds")
-    if seeds is None and options["on"]:
-        raise click.UsageError("--on distributes many seeds over machines: add --seeds")
-    if seeds is not None and options["replay"]:
-        raise click.UsageError("--replay checks a single run: use it without --seeds")
+def _check_options(options: dict[str, Any]) -> None:
+    """Refuse an option that would have no effect beside the others. Raises UsageError."""
+    given = {name.replace("_", "-") for name, value in options.items() if value}
+    given |= {name.replace("_", "-") for name in ("seeds", "stop_at") if options[name] is not None}
+    for name, (purpose, others) in EXCLUDES.items():
+        for other in others:
+            if {name, other} <= given:
+                raise click.UsageError(f"--{name} {purpose}: use it without --{other}")
+    for name, (purpose, other) in REQUIRES.items():
+        if name in given and other not in given:
+            raise click.UsageError(f"--{name} {purpose}: add --{other}")
+    for name in ("trace", "report", "junit"):
+        if name in given and not options[name].parent.is_dir():
+            raise click.BadParameter(f"there is no folder {options[name].parent}", param_hint=f"--{name}")
 
 
 def _reconvergence(
@@ -223,4 +264,4 @@ def _shrink(
         click.echo(line, err=is_quiet)
     again = engine.again(into, smaller)
     click.echo(f"Play it: {again}", err=is_quiet)
-    return shrunk, smaller, again
+    return shrunk, replace(smaller, engine_reason=result.engine_reason), again

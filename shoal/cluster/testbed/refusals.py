@@ -3,38 +3,27 @@
 from __future__ import annotations
 
 from shoal.cluster.processes import alive, is_stopped
-from shoal.cluster.record import NODES_MAX, existing
+from shoal.cluster.record import existing
 from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.validation import data_folders
-from shoal.scenario.validation.problems import skews_real_programs
+from shoal.scenario.validation.needs import Feature, unmet
 from shoal.suggestions import suggested
 
 
 def impossible(scenario: model.Scenario, *, is_guest: bool = False) -> str:
     """Return why no live cluster can play this scenario, on this machine or in the guest kernel; or ""."""
-    if scenario.nodes > NODES_MAX:
-        simulated = suggested("sim")
-        return (
-            f"{scenario.nodes} nodes are too many for one machine ({NODES_MAX} at most): "
-            f'"{simulated}" plays it in a simulation, if it has no real programs'
-        )
-    for _, nodes, containers in data_folders.disk_faults(scenario):
-        if names := data_folders.without_data(scenario, nodes, containers):
-            return (
-                f"real programs on {names[0]} notice no fault of a disk: {data_folders.ADVICE}, "
-                f'or use "{suggested("sim")}"'
-            )
-    if is_guest:
-        return ""
-    if skews_real_programs(scenario):
-        return (
-            f'real programs keep the clock of this machine, except with "{suggested("sim")}". {CLOCK_ADVICE}'
-        )
-    return why_unavailable() if data_folders.has_data(scenario) else ""
+    if missing := unmet(scenario, "guest" if is_guest else "live"):
+        simulated = f'"{suggested("sim")}"'
+        advice = {
+            Feature.MANY_NODES: f": {simulated} plays it in a simulation, if it has no real programs",
+            Feature.CLOCKS: f", except with {simulated}. {CLOCK_ADVICE}",
+        }
+        return missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}")
+    return why_unavailable() if not is_guest and data_folders.has_data(scenario) else ""
 
 
 def refusal(scenario: model.Scenario, cluster: str) -> str:

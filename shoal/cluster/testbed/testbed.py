@@ -30,7 +30,7 @@ from shoal.cluster.testbed.node_clients import answering, connect, is_up
 from shoal.cluster.testbed.output_follower import OutputFollower
 from shoal.cluster.testbed.packet_observers import PacketObservers
 from shoal.cluster.testbed.snapshots import ClusterStateReader
-from shoal.cluster.testbed.user_changes import POLL_S, UserChanges
+from shoal.cluster.testbed.user_changes import UserChanges, spread
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
@@ -45,9 +45,6 @@ from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.engine_api import NotStarted, exec_id, new_exec
 from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed
-
-SPREAD_TRIES = 40
-"""How often to poll until all nodes have seen the cleanup. Another user's fault may prevent that."""
 
 REQUESTS_MAX = 200
 """The limit on concurrent requests; each takes a thread."""
@@ -378,7 +375,7 @@ class LiveTestbed:
             await self._observers.close()
             steps = () if self._keeps else (self.restore, *self.undo_first, self._changes.undo)
             problems = [problem for step in steps for problem in await step()]
-            await _spread(self)
+            await spread(self.snapshot)
             return problems
         finally:
             self.crash_logs.close()
@@ -394,12 +391,3 @@ class LiveTestbed:
 
 def _no_faults(testbed: LiveTestbed, node: str, client: NodeClient) -> InjectedFaults:
     return InjectedFaults(node, client, lambda: testbed.entry(node).is_alive)
-
-
-async def _spread(testbed: LiveTestbed) -> None:
-    """Wait, for a limited time, until every node has caught up with the store's revision."""
-    for _ in range(SPREAD_TRIES):
-        snapshot = await testbed.snapshot()
-        if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
-            return
-        await asyncio.sleep(POLL_S)

@@ -9,8 +9,11 @@ from collections.abc import Awaitable, Callable
 import msgspec
 
 from shoal import timeouts
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.worlds.testbed import Outcome
 
+SPREAD_TRIES = 40
+"""How often to poll until all nodes have seen the cleanup. Another user's fault may prevent that."""
 POLL_S = 0.05
 REMOVE_TRIES = 40
 """Attempts to remove a network. Its last endpoint must disappear from the store first."""
@@ -98,3 +101,12 @@ class UserChanges:
                 return ""
             await asyncio.sleep(POLL_S)
         return f"{node} does not remove {identity[:12]} of its {kind}: {outcome.text.strip()}"
+
+
+async def spread(take_snapshot: Callable[[], Awaitable[SwarmSnapshot]]) -> None:
+    """Wait, for a limited time, until every node has caught up with the store's revision."""
+    for _ in range(SPREAD_TRIES):
+        snapshot = await take_snapshot()
+        if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
+            return
+        await asyncio.sleep(POLL_S)

@@ -41,8 +41,9 @@ from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
 from shoal.scenario.compose.project import Project, portable_image_names
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
-from shoal.scenario.validation.problems import all_programs
+from shoal.scenario.validation.needs import needed_images
 from shoal.scenario.worlds.testbed import Unsupported
 
 TRANSFER_S = 3600.0
@@ -93,7 +94,7 @@ def gather(
 
     ``boot`` prepares a guest that unpacks layers. It is called only after all images have been found.
     """
-    needed = {one.image for one in (*scenario.containers.values(), *scenario.services.values())}
+    needed = {name for _, name in needed_images(scenario)}
     services = project.file()["services"].values() if project else ()
     needed |= {service["image"] for service in services}
     later = {program.image for _, program in all_programs(scenario)}

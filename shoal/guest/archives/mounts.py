@@ -21,7 +21,7 @@ from shoal.node.edge.oci.bind_sources import BindSources
 from shoal.node.model.mount import MountPoint
 from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.validation.problems import all_programs
+from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.worlds.testbed import Unsupported
 
 PLACE = "/shoal/mounts"

@@ -22,8 +22,9 @@ from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.docker.container_body import FOREVER
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.programs import node_names
 from shoal.scenario.validation import data_folders
-from shoal.scenario.validation.problems import Problem, node_names, problems
+from shoal.scenario.validation.problems import Problem, problems
 
 NO_IPV6_ON_OVERLAYS = (
     "the network {} has enable_ipv6 and is an overlay, where IPv6 does not work, as in Docker: "

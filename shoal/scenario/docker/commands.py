@@ -38,6 +38,8 @@ SAID_MAX = 4000
 ERROR_MAX = 400
 """How many of them stand in the first line of an error message."""
 REFUSED = "Connection refused"
+_ABORTED = re.compile(r"^[\w.]+: (?:\[Errno \d+\] )?shoal: .*\Z|^shoal: (?s:.*), at [\d.]+ s\Z", re.MULTILINE)
+"""Matches the last words of a Python program that the simulator could not run."""
 _BY_ID = re.compile(r"^([Cc]ontainer )[0-9a-f]{64}")
 """Matches the start of an engine's error message that has a container's id where users expect its name."""
 
@@ -115,7 +117,7 @@ class Commands:
             if outcome.is_late and timeout_s is None:
                 return default_limit_reached(key)
             if deadline.is_over() or (outcome.is_late and limit_s >= within_s):
-                return _error_of(outcome)
+                return aborted(outcome) or _error_of(outcome)
             await self._testbed.sleep_until(self._testbed.now() + timeouts.GAP_S)
         return ""
 
@@ -189,6 +191,14 @@ class Commands:
 def default_limit_reached(key: str) -> str:
     """Return the message for a command that has outlasted a limit which the user did not choose."""
     return f"it had not ended after {COMMAND_S:g} s, {NO_RESULT}: give it more time, as in `{key}: 10m`"
+
+
+def aborted(outcome: Outcome) -> str:
+    """Return a message if a command has ended at a limit of the simulator; else ""."""
+    found = _ABORTED.search(outcome.streams[1][-SAID_MAX:].rstrip())
+    if outcome.code <= 0 or found is None:
+        return ""
+    return f"the simulator could not run it to its end, {NO_RESULT}; try --guest: {found[0]}"
 
 
 def _error_of(outcome: Outcome) -> str:

@@ -42,7 +42,8 @@ from shoal.scenario.schema.model import AnyStep, RunStep, Scenario
 from shoal.scenario.schema.step import with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.problems import Problem, live_only, problems
+from shoal.scenario.validation.needs import live_only
+from shoal.scenario.validation.problems import Problem, problems
 from shoal.scenario.validation.programs import unreadable_programs, wrong_folders, wrong_names
 from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 

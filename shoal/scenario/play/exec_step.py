@@ -12,6 +12,7 @@ from shoal.scenario.docker.commands import (
     COMMAND_S,
     NO_RESULT,
     TIMEOUT_S,
+    aborted,
     default_limit_reached,
     end_of_output,
     last_line,
@@ -72,7 +73,7 @@ def _problem(step: model.ExecStep, outcome: Outcome) -> str:
             return f"it printed too much at once, {NO_RESULT}: let it print less"
         return f"it has no exit code: {last}"
     if outcome.code != step.code:
-        return f"exit code {outcome.code}, not {step.code}: {last}"
+        return aborted(outcome) or f"exit code {outcome.code}, not {step.code}: {last}"
     if step.prints not in outcome.text:
         return f'it did not print "{step.prints}": {last}'
     if step.prints_exactly is not None and _lines(outcome.text) != _lines(step.prints_exactly):

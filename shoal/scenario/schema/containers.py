@@ -56,7 +56,7 @@ class Program(Struct, frozen=True, kw_only=True):
     networks: tuple[str, ...] = ()
     """Several networks, in place of `network`."""
     image: str = "alpine"
-    """The image. `python` runs your Python programs, and `host` any program of your machine (live only)."""
+    """The image. `python` runs your Python programs, and `host` any program of your machine."""
     command: tuple[str, ...] = ()
     """The program and its arguments; by default those of the image."""
     files: str = ""

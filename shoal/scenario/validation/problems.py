@@ -7,14 +7,14 @@ from collections.abc import Collection, Iterator
 from typing import TypeAlias
 
 from shoal.node.errors import NodeError
-from shoal.node.runtime import catalogue
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import Program
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
-from shoal.scenario.schema.injections import injections, skews_only_hosts
+from shoal.scenario.schema.injections import injections
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import end_of
+from shoal.scenario.schema.programs import is_python, node_names, programs_at
 from shoal.scenario.schema.roles import is_role, roles_of
 from shoal.scenario.schema.rules import wrong_rule
 from shoal.scenario.schema.services import ScenarioService
@@ -25,14 +25,12 @@ from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import background_problems
 from shoal.scenario.validation.data_folders import disk_faults, without_data, wrong_data
 from shoal.scenario.validation.faults import wrong_chaos, wrong_step
-from shoal.suggestions import suggested
+from shoal.scenario.validation.needs import live_only
 
 _SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
 
 Key: TypeAlias = limits.Key
 Problem: TypeAlias = limits.Problem
-Target: TypeAlias = tuple[Key, tuple[str, ...], tuple[str, ...]]
-"""The path to a fault, its nodes and its containers."""
 
 
 def problems(scenario: Scenario) -> Iterator[Problem]:
@@ -295,59 +293,6 @@ def _heals(scenario: Scenario) -> Iterator[Problem]:
                 yield ("timeline", number, "ids"), f'no fault before this step has the id "{identity}"'
 
 
-def all_programs(scenario: Scenario) -> Iterator[tuple[Key, Program]]:
-    """Yield every container and service with the path to it, also those that start later."""
-    for name, container in scenario.containers.items():
-        yield ("containers", name), container
-    for name, service in scenario.services.items():
-        yield ("services", name), service
-    for number, step in enumerate(scenario.timeline):
-        if isinstance(step, model.RunStep):
-            yield ("timeline", number, "container"), step.container
-        if isinstance(step, CreateServiceStep):
-            yield ("timeline", number, "service"), step.service
-
-
-def node_names(scenario: Scenario) -> tuple[str, ...]:
-    """Return the names of all nodes: node-1, node-2, ..."""
-    return tuple(f"node-{number}" for number in range(1, scenario.nodes + 1))
-
-
-def is_python(program: Program) -> bool:
-    """Return whether a container or service has the built-in image python."""
-    image = catalogue.find(program.image)
-    return image is not None and image.name == "python"
-
-
-def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
-    """Yield (path, message) for each part that a simulation cannot play. ``instead`` is a hint to append."""
-    instead = instead or f'use "{suggested("play")}", which starts a real cluster'
-    if scenario.compose:
-        yield ("compose",), f"a Compose project has real programs: {instead}"
-    for key, program in all_programs(scenario):
-        image = catalogue.find(program.image)
-        if image is not None and not image.is_simulated and not is_python(program):
-            yield (
-                (*key, "image"),
-                f'image "{image.name}" has real programs, a simulation has only Python: {instead}',
-            )
-        if program.files and not is_python(program):
-            yield (*key, "files"), f"in a simulation only the image python reads files: {instead}"
-        if program.cap_add:
-            yield (*key, "cap_add"), f"most capabilities have no effect in a simulation: {instead}"
-    for number, step in enumerate(scenario.timeline):
-        if isinstance(step, model.DamageStep):
-            yield (
-                ("timeline", number, "do"),
-                f"only the data folders of real programs can be damaged: {instead}",
-            )
-        if isinstance(step, StoreMemberLostStep):
-            yield (
-                ("timeline", number, "do"),
-                f"the simulated store has no members that can be lost: {instead}",
-            )
-
-
 def _in_no_world(scenario: Scenario) -> Iterator[Problem]:
     """Yield each fault that can act neither in a simulation nor on a live cluster."""
     needs_live = next(live_only(scenario, "remove one of the two"), None)
@@ -357,43 +302,8 @@ def _in_no_world(scenario: Scenario) -> Iterator[Problem]:
             continue
         if needs_live is not None:
             yield key, f"real programs notice a disk's faults only in `data` folders, and {where} has none"
-        elif not any(map(is_python, _programs_at(scenario, nodes, containers))):
+        elif not any(map(is_python, programs_at(scenario, nodes, containers))):
             yield (
                 key,
                 f"only `data` folders and the image python notice a disk's faults, and {where} has none",
             )
-
-
-def skews_real_programs(scenario: Scenario) -> bool:
-    """Return whether a fault is meant for the clock of a program that no simulation runs."""
-    return any(
-        scenario.compose or any(map(_is_always_real, _programs_at(scenario, nodes, containers)))
-        for _, nodes, containers in _clock_faults(scenario)
-    )
-
-
-def _clock_faults(scenario: Scenario) -> Iterator[Target]:
-    for number, chaos in enumerate(scenario.chaos):
-        if "clock-skew" in chaos.kinds:
-            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
-    for number, step in enumerate(scenario.timeline):
-        if isinstance(step, ClockSkewStep) and not skews_only_hosts(step):
-            nodes = () if step.containers else step.on or node_names(scenario)
-            yield ("timeline", number, "do"), nodes, step.containers
-
-
-def _programs_at(
-    scenario: Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]
-) -> Iterator[Program]:
-    """Yield these containers, and all programs that can run on these nodes."""
-    runs = ((step.name, step.container) for step in scenario.timeline if isinstance(step, model.RunStep))
-    yield from (
-        one for name, one in (*scenario.containers.items(), *runs) if name in containers or one.on in nodes
-    )
-    if nodes:
-        yield from (one for _, one in all_programs(scenario) if isinstance(one, ScenarioService))
-
-
-def _is_always_real(program: Program) -> bool:
-    image = catalogue.find(program.image)
-    return image is None or not (image.is_simulated or is_python(program))

@@ -9,7 +9,8 @@ from pathlib import Path
 from shoal.node.model.ids import NAME_PATTERN
 from shoal.node.text import NotText, check_source
 from shoal.scenario.schema.model import RunStep, Scenario
-from shoal.scenario.validation.problems import Key, Problem, all_programs
+from shoal.scenario.schema.programs import all_programs
+from shoal.scenario.validation.problems import Key, Problem
 
 HEAD_BYTES = 1024
 

@@ -48,6 +48,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         disk: Disk,
         python: Path | None = None,
         aborted: Callable[[str, str], None] = lambda _container, _reason: None,
+        report_gap: Callable[[ContainerRecord, str, str], None] = lambda *_: None,
     ) -> None:
         """``python`` is the interpreter; None for the one that runs the simulation.
 
@@ -56,6 +57,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         """
         self._aborted = aborted
         super().__init__(clock, rng, counters, bug, {"python": self._python, "python3": self._python})
+        self.report_gap = report_gap
         self._interpreter = str(python or sys.executable)
         self._disk = disk
         self._seed = rng.getrandbits(64)

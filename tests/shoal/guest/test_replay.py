@@ -17,6 +17,7 @@ import pytest
 import shoal
 from shoal.scenario.files.load import load
 from tests.shoal.guest.scenarios import LANGUAGES, LOCK, RACE, SKEW, SMALL
+from tests.support import repairs
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 RUNS = int(os.environ.get("SHOAL_GUEST_RUNS", "2"))
@@ -106,6 +107,14 @@ def test_a_race_is_shrunk_and_replays(sh):
     assert load(sh.folder / "it.smaller.yaml").lasts < 4
     for _ in range(2 * RUNS):
         assert sh.sim(again, 1)["undecided"] == []
+
+
+def test_the_repaired_program_passes_the_shrunk_scenario(sh):
+    (sh.folder / "it.yaml").write_text(repairs.FORGETS)
+    assert "has 4 of 6 steps" in sh("fails shoal sim it.yaml --guest --shrink")
+    smaller = sh.folder / "it.smaller.yaml"
+    smaller.write_text(smaller.read_text().replace(repairs.BUG, ""))
+    sh.sim("it.smaller.yaml --guest")
 
 
 def test_the_prompt_looks_into_the_same_run(sh):

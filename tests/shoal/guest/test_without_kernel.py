@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from shoal.guest.archives import mounts
-from shoal.guest.choice import load_for_virtual_time
 from shoal.guest.kernel import build, source
 from shoal.guest.machine import MEMORY, limit
 from shoal.guest.progress import Progress
@@ -19,25 +18,6 @@ from shoal.node.errors import NodeError
 from shoal.scenario.files.load import parse
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
-
-
-@pytest.mark.parametrize(
-    ("text", "is_guest"),
-    [
-        ("containers: {one: {on: node-1}}", False),
-        ("containers: {one: {on: node-1, image: python, files: .}}", False),
-        ("timeline: [{at: 1s, do: run, name: one, container: {on: node-1, image: missing}}]", False),
-        ("services: {one: {image: 'postgres:15'}}", True),
-        ("containers: {one: {on: node-1, image: redis}}", True),
-        ("containers: {one: {on: node-1, image: 'postgres:15'}}", True),
-        ("containers: {one: {on: node-1, files: .}}", True),
-        ("timeline: [{at: 3s, do: store-member-lost, for: 1s}]", True),
-    ],
-)
-def test_the_guest_plays_what_the_simulator_cannot(tmp_path, text, is_guest):
-    (file := tmp_path / "it.yaml").write_text(f"title: It\n{text}")
-    assert load_for_virtual_time(file)[1] == is_guest
-    assert load_for_virtual_time(file, guest=True)[1]
 
 
 def packed(folder):
@@ -92,7 +72,7 @@ def test_a_misspelled_image_is_named_before_a_kernel_is_built(crun):
         (sh.folder / "it.yaml").write_text("title: It\ncontainers: {app: {on: node-1, image: pyton}}")
         said = sh("fails shoal sim it.yaml")
     assert "the image pyton is not available" in said
-    assert "kernel" not in said
+    assert "kernel" not in said.partition("\n")[2], "only the choice of the engine names it"
 
 
 def test_a_guest_is_not_given_the_home_directory():

@@ -177,3 +177,10 @@ def test_chaos_that_never_had_its_turn_is_no_pass():
     result = play(parse(timeline(command("sleep 9")) + CHAOS)).result
     assert result.faults == ()
     assert "chaos left out 7 faults" in result.undecided[0]
+
+
+@pytest.mark.slow
+def test_a_call_that_the_simulator_lacks_fails_nobody():
+    text = timeline(command("python -c 'import os; os.fork()'")).replace("app}", "app, image: python}")
+    verdict = play(parse(text)).result.verdict
+    assert (verdict.word, "--guest" in str(verdict)) == ("undecided", True)

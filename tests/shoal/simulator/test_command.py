@@ -72,7 +72,7 @@ def test_a_run_that_fails_says_why_and_how_to_see_it_again(here: Path) -> None:
 def test_seeds_that_were_not_played_after_a_failure_are_no_secret(here: Path) -> None:
     assert "0 seeds passed, 1 failed; 39 were not played (" in run("bad.yaml", "--seeds", "40").output
     assert re.fullmatch(
-        r"3 seeds passed, 0 failed \([\d,]+ an hour\)\.\n", run("good.yaml", "--seeds", "3").output
+        r"3 seeds passed, 0 failed \([\d,]+ an hour\)\.\n", run("good.yaml", "--seeds", "3").stdout
     )
 
 
@@ -111,3 +111,17 @@ def test_files_are_checked(here: Path) -> None:
     assert result.return_value == 2
     assert "good.yaml: a short story (2 nodes, 2 steps)" in result.output
     assert 'wrong.yaml, line 6, column 11: there is no node "node-9"' in result.output
+
+
+@pytest.mark.parametrize("prompt", ["--debug", "--stop-at=1s"])
+@pytest.mark.parametrize(
+    "other", ["--report=a", "--junit=a", "--keep=a", "--trace=a", "--json", "--shrink", "--seeds=2"]
+)
+def test_an_option_that_the_prompt_would_ignore_is_refused(here: Path, prompt: str, other: str) -> None:
+    error = run("good.yaml", prompt, other).exception
+    assert set(re.findall(r"--[a-z-]+", str(error))) == {prompt.partition("=")[0], other.partition("=")[0]}
+
+
+@pytest.mark.parametrize(("option", "reason"), [("--insecure", "add --on"), ("--junit=no/a", "no folder no")])
+def test_an_option_that_cannot_work_costs_no_run(here: Path, option: str, reason: str) -> None:
+    assert reason in str(run("good.yaml", option).exception)

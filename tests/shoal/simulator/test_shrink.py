@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.scenario.files.load import parse
+from shoal.scenario.files.load import parse, written
 from shoal.simulator.explore import explore
 from shoal.simulator.play import play
 from shoal.simulator.shrink import Shrinker
+from tests.support import repairs
 
 pytestmark = pytest.mark.slow
 
@@ -31,15 +32,14 @@ timeline:
 """
 
 
-def test_only_what_is_needed_to_fail_is_left() -> None:
+def test_only_the_fault_that_is_needed_to_fail_is_left() -> None:
     scenario = parse(FAILS)
     failure = play(scenario, 2).result.failures[0]
     shrunk = Shrinker(2, failure, lambda _: None).shrink(scenario)
-    assert [type(step).__name__ for step in shrunk.timeline] == ["PartitionStep", "ExpectStep"]
-    assert shrunk.nodes == 2
+    kinds = [type(step).__name__ for step in shrunk.timeline]
+    assert kinds == ["RunStep", "PartitionStep", "ExpectStep", "ExpectStep"]
     assert set(shrunk.containers) == {"web", "probe"}
-    assert set(shrunk.networks) == {"app"}
-    cut = shrunk.timeline[0]
+    cut = shrunk.timeline[1]
     assert cut.lasts < 10
     assert cut.at == 3.0
     again = play(shrunk, 2).result.failures[0]
@@ -55,3 +55,14 @@ def test_many_seeds_are_played_in_processes_of_their_own() -> None:
     failed = next(explore(parse(FAILS), range(4), processes=1))
     assert not failed.passed
     assert failed.story, "what failed comes with its story"
+
+
+@pytest.mark.parametrize(
+    ("name", "steps"), [("FORGETS", 4), ("EXPECTS_THE_FAULT", 2), ("NEEDS_THE_RETURN", 3)]
+)
+def test_the_repaired_program_passes_the_shrunk_scenario(name: str, steps: int) -> None:
+    scenario = parse(getattr(repairs, name))
+    shrunk = Shrinker(0, play(scenario).result.verdict.findings[0], lambda _: None).shrink(scenario)
+    assert len(shrunk.timeline) == steps
+    assert play(parse(written(shrunk))).result.verdict.word == "failed"
+    play(parse(written(shrunk).replace(repairs.BUG, ""))).result.verdict.require()

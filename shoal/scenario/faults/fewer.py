@@ -1,0 +1,67 @@
+"""Takes faults out of a scenario, and keeps what a right program needs to pass it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from shoal.scenario.schema import model
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.values import Seconds
+
+ROUNDING_S = 0.002
+
+
+def without_faults(scenario: model.Scenario, numbers: Collection[int]) -> model.Scenario:
+    """Return the scenario without these faults, and without the `start` and `heal` that ended only them."""
+    steps: list[model.AnyStep] = []
+    spared: set[str] = set()
+    for number, step in enumerate(scenario.timeline):
+        if number in numbers:
+            if isinstance(step, model.KillStep) and not step.lasts:
+                spared.add(step.subject)
+        elif isinstance(step, model.StartStep) and step.subject in spared:
+            spared.remove(step.subject)
+        elif isinstance(step, model.HealStep):
+            if ended := {earlier.id for earlier in steps if step.ends(earlier)}:
+                steps.append(replace(step, ids=tuple(name for name in step.ids if name in ended)))
+        else:
+            steps.append(step)
+    return replace(scenario, timeline=tuple(steps))
+
+
+def ended_at(scenario: model.Scenario, end: float) -> model.Scenario:
+    """Return the scenario up to a time, or up to the last step that brings back what is away then."""
+    away: set[str] = set()
+    for step in scenario.timeline:
+        if step.at >= end and not away:
+            break
+        match step:
+            case model.KillStep(lasts=0):
+                away.add(step.subject)
+            case model.StopStep() | model.RemoveStep() | model.DisconnectStep():
+                away.add(step.container)
+        if (name := _brought_back(step)) in away:
+            away.remove(name)
+            end = max(end, round(step.at + ROUNDING_S, 3))
+    steps = tuple(_ended_by(end, step) for step in scenario.timeline if step.at < end)
+    return replace(scenario, timeline=steps, lasts=Seconds(end))
+
+
+def _brought_back(step: model.AnyStep) -> str:
+    match step:
+        case model.StartStep():
+            return step.subject
+        case model.RunStep():
+            return step.name
+        case model.ConnectStep():
+            return step.container
+    return ""
+
+
+def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
+    """Return the step, with its fault shortened so that it ends by ``end``."""
+    if isinstance(step, FaultStep) and step.at + step.lasts > end:
+        return replace(step, lasts=Seconds(round(end - step.at, 3)))
+    return step

@@ -1,0 +1,46 @@
+"""Lists the nodes, containers and services of a scenario, also those that start later."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shoal.node.runtime import catalogue
+from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.swarm_steps import CreateServiceStep
+
+
+def all_programs(scenario: Scenario) -> Iterator[tuple[tuple[str | int, ...], Program]]:
+    """Yield every container and service with the path to it, also those that start later."""
+    for name, container in scenario.containers.items():
+        yield ("containers", name), container
+    for name, service in scenario.services.items():
+        yield ("services", name), service
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.RunStep):
+            yield ("timeline", number, "container"), step.container
+        if isinstance(step, CreateServiceStep):
+            yield ("timeline", number, "service"), step.service
+
+
+def node_names(scenario: Scenario) -> tuple[str, ...]:
+    """Return the names of all nodes: node-1, node-2, ..."""
+    return tuple(f"node-{number}" for number in range(1, scenario.nodes + 1))
+
+
+def is_python(program: Program) -> bool:
+    """Return whether a container or service has the built-in image python."""
+    image = catalogue.find(program.image)
+    return image is not None and image.name == "python"
+
+
+def programs_at(scenario: Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]) -> Iterator[Program]:
+    """Yield these containers, and all programs that can run on these nodes."""
+    runs = ((step.name, step.container) for step in scenario.timeline if isinstance(step, model.RunStep))
+    yield from (
+        one for name, one in (*scenario.containers.items(), *runs) if name in containers or one.on in nodes
+    )
+    if nodes:
+        yield from (one for _, one in all_programs(scenario) if isinstance(one, ScenarioService))

@@ -1,0 +1,174 @@
+"""Lists what a scenario needs from an engine, and what each engine offers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+from typing import Literal, TypeAlias
+
+from shoal.node.runtime import catalogue
+from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
+from shoal.scenario.schema.injections import skews_only_hosts
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.programs import all_programs, is_python, node_names, programs_at
+from shoal.scenario.schema.swarm_steps import UpdateServiceStep
+from shoal.scenario.validation.data_folders import ADVICE, disk_faults, without_data
+from shoal.scenario.validation.limits import Key, Problem
+from shoal.suggestions import suggested
+
+REAL_NODES_MAX = 50
+"""The size of the largest live cluster (shoal/cluster/record.py)."""
+EngineName: TypeAlias = Literal["simulator", "guest", "live"]
+
+
+class Feature(Enum):
+    """Something that not every engine has. The value is its row in docs/guest-kernel.md."""
+
+    PROJECT = "a Compose project"
+    IMAGE = "an image that is not built in, such as `postgres`"
+    VERSION = "a certain version of a built-in image, such as `nginx:1.27`"
+    PROGRAMS = "a built-in image without stubs, such as `host` or `redis`"
+    FILES = "`files` for another image than `python`"
+    CAPABILITIES = "`cap_add`"
+    DAMAGE = "`damage`"
+    STORE_MEMBERS = "`store-member-lost`"
+    CLOCKS = "`clock-skew` for real programs"
+    MANY_NODES = f"more than {REAL_NODES_MAX} nodes"
+    WHOLE_DISK = "`disk` without a `data` folder"
+
+
+_SIMULATED = frozenset({Feature.MANY_NODES, Feature.WHOLE_DISK})
+OFFERS: dict[EngineName, frozenset[Feature]] = {
+    "simulator": _SIMULATED,
+    "guest": frozenset(Feature) - _SIMULATED,
+    "live": frozenset(Feature) - _SIMULATED - {Feature.CLOCKS},
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Need:
+    """A feature that the part of a scenario at ``key`` needs. ``reason`` says so to the user."""
+
+    feature: Feature
+    key: Key
+    reason: str
+
+
+def needs(scenario: Scenario) -> Iterator[Need]:
+    """Yield all that a scenario needs. Which commands its containers run shows only during the run."""
+    if scenario.nodes > REAL_NODES_MAX:
+        reason = f"{scenario.nodes} nodes are too many for one machine ({REAL_NODES_MAX} at most)"
+        yield Need(Feature.MANY_NODES, ("nodes",), reason)
+    if scenario.compose:
+        yield Need(Feature.PROJECT, ("compose",), "a Compose project has real programs")
+    for key, name in needed_images(scenario):
+        yield from _of_image(key, name)
+    for key, program in all_programs(scenario):
+        if program.files and not is_python(program):
+            yield Need(Feature.FILES, (*key, "files"), "in a simulation only the image python reads files")
+        if program.cap_add:
+            yield Need(
+                Feature.CAPABILITIES, (*key, "cap_add"), "most capabilities have no effect in a simulation"
+            )
+    for number, step in enumerate(scenario.timeline):
+        key = "timeline", number, "do"
+        if isinstance(step, model.DamageStep):
+            yield Need(Feature.DAMAGE, key, "only the data folders of real programs can be damaged")
+        if isinstance(step, StoreMemberLostStep):
+            yield Need(Feature.STORE_MEMBERS, key, "the simulated store has no members that can be lost")
+    for key, nodes, containers in disk_faults(scenario):
+        if names := without_data(scenario, nodes, containers):
+            yield Need(
+                Feature.WHOLE_DISK, key, f"real programs on {names[0]} notice no fault of a disk: {ADVICE}"
+            )
+    for key, nodes, containers in _clock_faults(scenario):
+        if scenario.compose or any(map(_is_always_real, programs_at(scenario, nodes, containers))):
+            yield Need(Feature.CLOCKS, key, "real programs keep the clock of this machine")
+
+
+def unmet(scenario: Scenario, engine: EngineName) -> list[Need]:
+    """Return the needs of a scenario that an engine does not offer."""
+    return [need for need in needs(scenario) if need.feature not in OFFERS[engine]]
+
+
+def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
+    """Yield (path, message) for each part that the simulator refuses. ``instead`` is a hint to append.
+
+    It takes any image name, as a host without a registry does: it has a stand-in, or the step fails.
+    """
+    instead = instead or f'use "{suggested("play")}", which starts a real cluster'
+    for need in unmet(scenario, "simulator"):
+        if need.feature not in (Feature.IMAGE, Feature.VERSION, Feature.CLOCKS):
+            yield need.key, f"{need.reason}: {instead}"
+
+
+def needed_images(scenario: Scenario) -> Iterator[tuple[Key, str]]:
+    """Yield each image with the path to it, except unknown ones that the scenario may mean to miss."""
+    images = [((*key, "image"), program.image) for key, program in all_programs(scenario)]
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, UpdateServiceStep) and step.image:
+            images.append((("timeline", number, "image"), step.image))
+    for key, name in images:
+        if key[0] != "timeline" or catalogue.find(name) or not _expects_failure(scenario, int(key[1])):
+            yield key, name
+
+
+def stand_ins(scenario: Scenario) -> tuple[str, ...]:
+    """Return the images that the simulator replaces. Plain `python` is none: it means the user's Python."""
+    names = set()
+    for _, name in needed_images(scenario):
+        image = catalogue.find(name)
+        if image is not None and (image.is_simulated or _has_version(name)):
+            names.add(name)
+    return tuple(sorted(names))
+
+
+def _of_image(key: Key, name: str) -> Iterator[Need]:
+    image = catalogue.find(name)
+    if image is None:
+        yield Need(Feature.IMAGE, key, f'the simulator has no image "{name}"')
+    elif not image.is_simulated and image.name != "python":
+        yield Need(
+            Feature.PROGRAMS, key, f'image "{image.name}" has real programs, a simulation has only Python'
+        )
+    elif _has_version(name):
+        yield Need(Feature.VERSION, key, f'the simulator has only a built-in {image.name}, not "{name}"')
+
+
+def _has_version(image: str) -> bool:
+    name, _, digest = image.partition("@")
+    if digest:
+        return digest not in catalogue.records()
+    return name.rpartition("/")[2].partition(":")[2] not in ("", "latest", catalogue.TAG)
+
+
+def _expects_failure(scenario: Scenario, number: int) -> bool:
+    """Return whether a step must be refused, or a later step expects the tasks of its service to fail."""
+    step = scenario.timeline[number]
+    if getattr(step, "fails", ""):
+        return True
+    service = getattr(step, "name", None) or getattr(step, "service", None)
+    return any(
+        later.task_error or later.running == 0 or later.update not in (None, "completed")
+        for later in scenario.timeline[number:]
+        if isinstance(later, model.ExpectStep) and later.service == service
+    )
+
+
+def _clock_faults(scenario: Scenario) -> Iterator[tuple[Key, tuple[str, ...], tuple[str, ...]]]:
+    """Yield the path, the nodes and the containers of each fault of programs' clocks."""
+    for number, chaos in enumerate(scenario.chaos):
+        if "clock-skew" in chaos.kinds:
+            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, ClockSkewStep) and not skews_only_hosts(step):
+            nodes = () if step.containers else step.on or node_names(scenario)
+            yield ("timeline", number, "do"), nodes, step.containers
+
+
+def _is_always_real(program: Program) -> bool:
+    image = catalogue.find(program.image)
+    return image is None or not (image.is_simulated or is_python(program))

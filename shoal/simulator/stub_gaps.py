@@ -1,0 +1,64 @@
+"""Keeps where a stub could not do what the real image may have done. Such a run is undecided."""
+
+from __future__ import annotations
+
+from shoal.judge.verdict import Verdict
+from shoal.node.model.container import ContainerRecord
+from shoal.node.programs.removed import INSTEAD, SHELL_INSTEAD
+from shoal.node.runtime import catalogue
+
+REASONS_MAX = 10
+"""More reasons would not change the verdict."""
+NAME_MAX = 60
+REMEDY = "play real programs, with --guest for a scenario, and shoal.live() or --live for a script"
+LARGE_IMAGES = ("python", "debian", "ubuntu", "nicolaka/netshoot")
+"""These may have any program."""
+_COMMON = """
+. [[ acpid addgroup adduser adjtimex alias apk apt apt-get ar arch arping ascii base64 basename bc
+blkdiscard blockdev brctl bunzip2 bzcat bzip2 cal chgrp chmod chown chroot chvt cksum clear cmp comm command
+cp cpio crc32 crond crontab cttyhack dc dd deallocvt declare depmod devmem df diff dirname dmesg
+dnsdomainname dos2unix dpkg dpkg-deb du dumpkmap dumpleases ed egrep envsubst eval expand expr factor
+fallocate fatattr fdisk fgrep find findfs flock fold free freeramdisk fsfreeze fstrim fsync ftpget ftpput
+fuser getopt getopts getty groups gunzip gzip halt hash hexdump hostid httpd hwclock i2cdetect i2cdump
+i2cget i2cset i2ctransfer ifdown ifup init insmod install ionice iostat ipcalc ipneigh jobs killall klogd
+last ldd less let link linux32 linux64 linuxrc ln loadfont loadkmap logger login logname logread losetup
+lsmod lsof lsscsi lzcat lzma lzop md5sum mdev microcom mim mkdosfs mke2fs mkfifo mknod mkpasswd mkswap
+mktemp modinfo modprobe more mount mt mv nameif nice nl nohup nologin nproc nsenter nuke od openssl openvt
+partprobe passwd paste patch perl pgrep pidof pivot_root pkill poweroff pstree rdate readlink readonly
+realpath reboot renice reset resume rev rmdir rmmod rpm rpm2cpio run-init run-parts sendmail setkeycodes
+setpriv setsid sha1sum sha256sum sha3sum sha512sum shred shuf source split ssl_client start-stop-daemon stat
+strings stty su sulogin sum svc svok swapoff swapon switch_root sync syslogd tac tar taskset tc telnet
+telnetd tftp time top tree truncate ts tty tunctl type ubirename udhcpc udhcpd uevent ulimit umask umount
+unalias uncompress unexpand unix2dos unlink unlzma unshare unxz unzip uptime usleep uudecode uuencode
+vconfig vi w watch watchdog who whois xargs xxd xz xzcat zcat
+"""
+IN_SMALL_IMAGES = frozenset({*_COMMON.split(), *INSTEAD, *SHELL_INSTEAD})
+"""What the other images may have: BusyBox, the shell's commands, and a few tools.
+
+Any other command is missing in the real image, too. Scenarios use that to make a program fail.
+"""
+
+
+class StubGaps:
+    """The commands and options that the containers of one world have asked for in vain."""
+
+    def __init__(self) -> None:
+        self.reasons: dict[str, None] = {}
+        self._taken = 0
+
+    def add(self, container: ContainerRecord, program: str, usage: str) -> None:
+        """Record that a stub has refused a ``usage`` or, without one, that a program has no stub."""
+        is_large = catalogue.image_of(container).name in LARGE_IMAGES
+        if usage:
+            gap = f"the simulator's stub of {program[:NAME_MAX]} does not know {usage[:NAME_MAX]}"
+        elif is_large or program.rpartition("/")[2] in IN_SMALL_IMAGES:
+            gap = f"the simulator has no stub of {program[:NAME_MAX]}"
+        else:
+            return
+        if len(self.reasons) < REASONS_MAX:
+            self.reasons[f"{gap}, which {container.name} has used: {REMEDY}"] = None
+
+    def take(self) -> Verdict:
+        """Return the reasons that are new since the last call."""
+        new, self._taken = tuple(self.reasons)[self._taken :], len(self.reasons)
+        return Verdict(undecided=new)

@@ -1,0 +1,115 @@
+"""The engine follows from what a scenario needs, and no stub stands in silently."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import shoal
+from shoal.cluster.record import NODES_MAX
+from shoal.guest.choice import choose
+from shoal.scenario.files.load import parse
+from shoal.scenario.validation.needs import OFFERS, REAL_NODES_MAX, Feature
+from shoal.simulator.play import play
+from tests.verdicts.ways import typed
+
+HEAD = "title: It\nnodes: 1\nlasts: 3s\ncontainers: {db: {on: node-1}}\n"
+UPDATE = "services: {web: {}}\ntimeline:\n- {at: 1s, do: update-service, service: web, image: %s}\n"
+RUN = "timeline: [{at: 1s, do: run, name: new, container: {on: node-1, %s}%s}]"
+
+
+@pytest.mark.parametrize(
+    ("text", "is_guest"),
+    [
+        ("containers: {db: {on: node-1}}", False),
+        ("containers: {db: {on: node-1, image: python, files: .}}", False),
+        ("containers: {db: {on: node-1, image: 'docker.io/library/nginx:latest'}}", False),
+        ("containers: {db: {on: node-1, image: 'alpine:built-in'}}", False),
+        ("containers: {db: {on: node-1, image: 'python:3.8'}}", True),
+        ("containers: {db: {on: node-1, image: 'nginx@sha256:12'}}", True),
+        ("containers: {db: {on: node-1, image: redis}}", True),
+        ("containers: {db: {on: node-1, image: 'postgres:15'}}", True),
+        ("containers: {db: {on: node-1, files: .}}", True),
+        ("services: {db: {image: 'nginx:1.27'}}", True),
+        ("services: {db: {image: 'nginx:1.27'}}\nnodes: 100", False),
+        (RUN % ("image: postgres", ""), True),
+        (RUN % ("image: missing", ", fails: No such image"), False),
+        (UPDATE % "redis", True),
+        (UPDATE % "missing", True),
+        (UPDATE % "missing" + "- {at: 9s, do: expect, service: web, update: paused}", False),
+        ("timeline: [{at: 3s, do: store-member-lost, for: 1s}]", True),
+    ],
+)
+def test_the_guest_plays_what_the_simulator_cannot(text, is_guest):
+    scenario = parse(f"title: It\n{text}")
+    assert choose(scenario).is_guest == is_guest
+    assert choose(scenario, guest=True).is_guest
+
+
+def test_the_manual_has_the_table_of_engines():
+    page = (Path(__file__).parents[3] / "docs/guest-kernel.md").read_text()
+    rows = page.partition("| the scenario needs |")[2].partition("\n\n")[0].splitlines()[2:]
+    for row, feature in zip(rows, Feature, strict=True):
+        answers = ["yes" if feature in offered else "no" for offered in OFFERS.values()]
+        assert row.strip("| ").split(" | ") == [feature.value, *answers]
+    assert REAL_NODES_MAX == NODES_MAX
+
+
+def test_the_reason_and_the_stubs_are_named(tmp_path, monkeypatch):
+    monkeypatch.setenv("SHOAL_NODE_INTERNET", "false")
+    monkeypatch.delenv("SHOAL_NODE_REGISTRY_MIRROR", raising=False)
+    (file := tmp_path / "it.yaml").write_text(HEAD + RUN % ("image: 'nginx:1.27'", ""))
+    fields, text = json.loads(typed("sim", file, "--json")[1]), typed("sim", file)[1]
+    assert fields["stubs"] == ["alpine", "nginx:1.27"]
+    assert fields["engine_reason"].startswith("in the simulator, because no registry may be asked")
+    assert fields["engine_reason"] == shoal.play(file).engine_reason
+    assert fields["engine_reason"] in text
+    assert "stubs stood in for alpine, nginx:1.27" in text
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "[seq, '3']",
+        "[ls, -laR]",
+        "[timeout, '1', sync]",
+        "[busybox, cp, a, b]",
+        "[sh, -c, 'sed p 2>/dev/null || true']",
+        "[sh, -c, 'echo $(date)']",
+    ],
+)
+@pytest.mark.parametrize(
+    "place",
+    [
+        "timeline: [{at: 1s, do: exec, container: db, command: %s}]",
+        "timeline: [{at: 1s, do: command, container: db, command: %s}]",
+        RUN % ("command: %s", ""),
+        "timeline: [{at: 1s, do: create-service, name: web, service: {command: %s}}]",
+        "setup: [{containers: [db], command: %s, within: 1s}]",
+        "watch: {it: {containers: [db], command: %s}}",
+        "traffic: [{from: db, model: set, add: [echo, '{value}'], read: %s, every: 1s, settle: 1s}]",
+    ],
+)
+def test_what_no_stub_can_do_is_undecided(place, command):
+    verdict = play(parse(HEAD + place % command)).result.verdict
+    assert verdict.word == "undecided"
+    assert "--guest" in str(verdict)
+
+
+def test_a_command_that_the_real_image_lacks_still_fails():
+    text = HEAD + "timeline: [{at: 1s, do: exec, container: db, command: [nope]}]"
+    assert play(parse(text)).result.verdict.word == "failed"
+
+
+@pytest.mark.parametrize("works", [True, False])
+def test_a_script_is_undecided_whatever_it_expects_of_a_missing_stub(works):
+    with pytest.raises(shoal.Undecided, match="no stub of seq"), shoal.simulated(nodes=1) as swarm:
+        assert (swarm.run("db").execute("seq", "3").code == 0) == works
+
+
+def test_a_script_learns_that_it_has_no_real_image():
+    with shoal.simulated(nodes=1) as swarm:
+        with pytest.warns(UserWarning, match='only a built-in nginx, not "nginx:1.27"'):
+            swarm.run("web", image="nginx:1.27")
+        with pytest.raises(shoal.Undecided, match="--live"):
+            swarm.run("db", image="postgres")
