@@ -278,7 +278,13 @@ def _check_simulated(session: Session, alone: model.Scenario) -> None:
             raise session.blamed(Refused(missing))
         if need.feature in (Feature.IMAGE, Feature.VERSION):
             session.note(need.reason)
-            warnings.warn(f"{need.reason}: for the real image instead of a stub, {instead}", stacklevel=1)
+            warn_of_stub(f"{need.reason}: for the real image instead of a stub, {instead}")
+
+
+def warn_of_stub(text: str) -> None:
+    """Show a warning that no filter turns into an error, since a script may mean to use the stubs."""
+    with warnings.catch_warnings(action="always"):
+        warnings.warn(text, stacklevel=1)
 
 
 def _aimed(session: Session, step: AnyStep, number: int) -> AnyStep:

@@ -22,7 +22,7 @@ from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scripting.session import Session, check_no_loop, scenario_part
+from shoal.scripting.session import Session, check_no_loop, scenario_part, warn_of_stub
 from shoal.scripting.swarm import Swarm
 from shoal.simulator.loop import VirtualLoop
 from shoal.simulator.play import play as play_simulated
@@ -130,6 +130,10 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
     idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
     for text in (*idle[:1], *reasons):
         warnings.warn(text, stacklevel=1)
+    if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
+        for gap in session.testbed.troubles():
+            warn_of_stub(gap)
+            reasons += (gap,)
     Verdict(needed.findings, tuple(one for one in needed.undecided if one not in reasons)).require()
 
 

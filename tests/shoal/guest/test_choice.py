@@ -11,7 +11,7 @@ from shoal.guest.choice import choose
 from shoal.scenario.files.load import parse
 from shoal.scenario.validation.needs import OFFERS, REAL_NODES_MAX, Feature
 from shoal.simulator.play import play
-from tests.verdicts.ways import typed
+from tests.verdicts.ways import run_pytest, typed
 
 HEAD = "title: It\nnodes: 1\nlasts: 3s\ncontainers: {db: {on: node-1}}\n"
 UPDATE = "services: {web: {}}\ntimeline:\n- {at: 1s, do: update-service, service: web, image: %s}\n"
@@ -101,10 +101,20 @@ def test_a_command_that_the_real_image_lacks_still_fails():
     assert play(parse(text)).result.verdict.word == "failed"
 
 
-@pytest.mark.parametrize("works", [True, False])
-def test_a_script_is_undecided_whatever_it_expects_of_a_missing_stub(works):
+def test_a_missing_stub_fails_no_script():
     with pytest.raises(shoal.Undecided, match="no stub of seq"), shoal.simulated(nodes=1) as swarm:
-        assert (swarm.run("db").execute("seq", "3").code == 0) == works
+        assert swarm.run("db").execute("seq", "3").code == 0
+
+
+def test_a_script_that_passes_without_a_stub_is_warned():
+    with pytest.warns(UserWarning, match="no stub of seq"), shoal.simulated(nodes=1) as swarm:
+        assert swarm.run("db").execute("seq", "3").code != 0
+
+
+@pytest.mark.slow
+def test_a_test_that_passes_without_a_stub_is_undecided(tmp_path):
+    source = "def test_it(swarm): assert swarm.run('db').execute('seq', '3').code != 0"
+    assert run_pytest(tmp_path, source)[0] == "undecided"
 
 
 def test_a_script_learns_that_it_has_no_real_image():
