@@ -372,6 +372,8 @@ def test_a_write_that_one_final_read_has_is_not_lost():
         return "\n".join(half) if asked.verb == "read" else await honest()
 
     result = run(changed("set", split), ", settle: 2s")
+    assert ([finding.kind for finding in result.verdict.findings], result.lost) == (["replicas differ"], 0)
+    result = run(changed("set", split), ", settle: 2s, may_differ: true")
     assert (result.verdict.word, result.lost) == ("undecided", 0)
 
 
