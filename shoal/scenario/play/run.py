@@ -33,7 +33,7 @@ from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallWatch
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
-from shoal.scenario.play.background import BackgroundSteps
+from shoal.scenario.play.background import BackgroundSteps, is_background
 from shoal.scenario.play.log import Emit, RunLog, ignore
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -187,7 +187,9 @@ class Run:
         ):
             self.members_change()
         if problem:
-            self.log.fail("step", done.what, f"{done.what}: {problem}", number)
+            self.log.fail(
+                "step", done.what, f"{done.what}: {problem}", None if is_background(step) else number
+            )
         elif isinstance(step, model.ExpectStep | model.WaitStep):
             self.log.say(f"{done.what}: ok")
         elif done.said and not isinstance(step, model.ExecStep):

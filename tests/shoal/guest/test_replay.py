@@ -109,6 +109,7 @@ def test_a_race_is_shrunk_and_replays(sh):
         assert sh.sim(again, 1)["undecided"] == []
 
 
+@pytest.mark.further
 def test_the_repaired_program_passes_the_shrunk_scenario(sh):
     (sh.folder / "it.yaml").write_text(repairs.FORGETS)
     assert "has 4 of 6 steps" in sh("fails shoal sim it.yaml --guest --shrink")

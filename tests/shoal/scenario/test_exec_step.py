@@ -119,6 +119,11 @@ def test_a_timeout_is_not_zero():
         parse(timeline(command("true", timeout="0s")))
 
 
+def test_a_failure_in_the_background_stays_in_the_verdict_of_a_script():
+    with pytest.raises(AssertionError, match="exit code 1"), shoal.simulated(nodes=1) as swarm:
+        perform(swarm, timeline(command("sleep 1; exit 1", background=True), KILL))
+
+
 def test_a_script_does_not_pass_while_its_command_runs():
     with shoal.simulated(nodes=1) as swarm:
         perform(swarm, timeline(command("sleep 50", background=True)))
