@@ -23,7 +23,7 @@ from shoal.scenario.checks.idle_faults import idle_faults
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import ALLOWANCES, Scenario
-from shoal.scripting.session import Session, check_no_loop, scenario_part
+from shoal.scripting.session import Session, check_no_loop, scenario_part, warn_of_stub
 from shoal.scripting.swarm import Swarm
 from shoal.simulator.loop import VirtualLoop
 from shoal.simulator.play import play as play_simulated
@@ -139,6 +139,10 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
     idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
     for text in (*idle[:1], *reasons):
         warnings.warn(text, stacklevel=1)
+    if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
+        for gap in session.testbed.troubles():
+            warn_of_stub(gap)
+            reasons += (gap,)
     Verdict(needed.findings, tuple(one for one in needed.undecided if one not in reasons)).require()
 
 
@@ -156,10 +160,12 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
         return play_live(load(Path(scenario), read_model=read_model), seed=seed)
-    read, is_guest = load_for_virtual_time(Path(scenario), guest=guest)
-    if is_guest:
+    read, choice = load_for_virtual_time(Path(scenario), guest=guest)
+    if choice.is_guest:
         from shoal.guest.experiment import Experiment  # slow to import
 
         with closing(Experiment(read)) as experiment:
-            return experiment.replayed(read, experiment.play(read, seed))
-    return replayed(read, play_simulated(read, seed).result)
+            result = experiment.replayed(read, experiment.play(read, seed))
+    else:
+        result = replayed(read, play_simulated(read, seed).result)
+    return replace(result, engine_reason=str(choice))

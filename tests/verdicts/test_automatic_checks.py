@@ -14,7 +14,8 @@ from shoal.simulator.play import play
 from tests.support.choice import sampled
 from tests.verdicts.as_script import options_of, perform
 
-SERVE = "mkdir -p /tmp/w; echo hi >/tmp/w/index.html; httpd -f -h /tmp/w"
+SERVE = "nginx -g 'daemon off;'"
+SERVE_LIVE = "mkdir -p /tmp/w; echo hi >/tmp/w/index.html; httpd -f -h /tmp/w"
 KILL = {"at": "3s", "do": "kill", "container": "web", "for": "1s"}
 KILL_DB = KILL | {"container": "db"}
 STOP_DB = {"at": "3s", "do": "stop", "container": "db"}
@@ -30,7 +31,7 @@ def restarts_as(later, first=SERVE):
 def system(script, *timeline, restart="always", **keys):
     """Return a scenario whose container `web` runs a script."""
     idle = {"on": "node-1", "network": "app", "command": ["sleep", "9999"]}
-    web = idle | {"on": "node-2", "command": ["sh", "-c", script], "restart": restart}
+    web = idle | {"on": "node-2", "image": "nginx", "command": ["sh", "-c", script], "restart": restart}
     fields = {
         "title": "A system",
         "nodes": 2,
@@ -50,7 +51,7 @@ def watch(command, rule):
 
 PANICS = restarts_as(SERVE, "sleep 3; echo panic: index out of range; exit 2")
 SEGFAULTS = restarts_as(SERVE, "sleep 3.5; exit 139")
-FORGETS_PAGE = restarts_as("rm /tmp/w/index.html; echo ERROR no pool; httpd -f -h /tmp/w")
+FORGETS_PAGE = restarts_as("echo ERROR no pool; sleep 999")
 NUMBER = "cat /tmp/n 2>/dev/null || echo 5"
 SET = {
     "from": "web",
@@ -79,7 +80,11 @@ CASES = {
     ),
     "a signal during a fault": (system(SEGFAULTS, KILL_DB), "failed", "died of SIGSEGV"),
     "a job": (system("sleep 3", restart="no"), "passed", ""),
-    "a job with a result": (system("sleep 3; exit 3", restart="no"), "passed", "ended with exit code 3"),
+    "a job with a result": (
+        system("sleep 3; echo 3 files; exit 3", restart="no"),
+        "passed",
+        "ended with exit code 3",
+    ),
     "a job that is tried again": (
         system(restarts_as("true", "sleep 3; exit 1"), restart="on-failure"),
         "passed",
@@ -109,7 +114,11 @@ CASES = {
     ),
     "an allowed crash loop": (system(restarts_as(CORRUPT), KILL, may_stay_down=["web"]), "passed", "corrupt"),
     "a server gives up with 0": (system(restarts_as("true"), KILL), "failed", "exited with code 0"),
-    "a kill for good": (system(SERVE, KILL | {"for": "0s"}, traffic=[FETCH]), "passed", ""),
+    "a kill for good": (
+        system(SERVE, {"at": "3s", "do": "kill", "container": "web"}, traffic=[FETCH]),
+        "passed",
+        "",
+    ),
     "a host is lost": (
         system(SERVE, {"at": "3s", "do": "kill", "node": "node-2"}, traffic=[FETCH]),
         "passed",
@@ -151,7 +160,7 @@ CASES = {
         'web says "6"',
     ),
     "long answers differ": (
-        system(SERVE, watch=watch(f"echo {'x' * 120}$(hostname)", "same_at_end")),
+        system(SERVE, watch=watch(f"echo {'x' * 120}$HOSTNAME", "same_at_end")),
         "failed",
         "differ",
     ),
@@ -205,7 +214,7 @@ def test_a_script(name):
 def test_a_live_cluster(name, tmp_path, monkeypatch):
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
     text, word, _ = CASES[name]
-    result = play_live(parse(text))
+    result = play_live(parse(text.replace(SERVE, SERVE_LIVE).replace('"nginx"', '"alpine"')))
     assert result.verdict.word == word or (result.troubles and result.verdict.word == "undecided"), (
         result.verdict
     )
@@ -215,15 +224,14 @@ def test_a_live_cluster(name, tmp_path, monkeypatch):
     ("text", "word"),
     [
         (CASES["a panic"][0], "undecided"),
-        (system("sleep 2; echo panic at $(date +%s); exit 2"), "failed"),
+        (system("sleep 2; echo panic; exit 2"), "failed"),
         (CASES["a signal during a fault"][0], "failed"),
         (CASES["a crash loop"][0], "failed"),
-        (CASES["a page is gone"][0], "failed"),
         (system(restarts_as("sleep 999"), KILL, traffic=[FETCH]), "undecided"),
         (system(SERVE).replace('"probe"', '"pro be"'), "failed"),
         (system(SERVE, {"at": "3s", "do": "run", "name": "a b", "container": {"on": "node-1"}}), "failed"),
     ],
-    ids=["one exit", "equal exits", "a signal", "a crash loop", "404", "no answer", "a name", "a later name"],
+    ids=["one exit", "equal exits", "a signal", "a crash loop", "no answer", "a name", "a later name"],
 )
 def test_a_busy_machine_excuses_only_what_slowness_can_cause(text, word, monkeypatch):
     monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)

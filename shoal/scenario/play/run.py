@@ -34,7 +34,7 @@ from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallWatch
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
-from shoal.scenario.play.background import BackgroundSteps
+from shoal.scenario.play.background import BackgroundSteps, is_background
 from shoal.scenario.play.log import Emit, RunLog, ignore
 from shoal.scenario.play.script_hooks import ScriptHooks
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
@@ -209,7 +209,8 @@ class Run:
         ):
             self.members_change()
         if problem:
-            self.log.fail("step", done.what, f"{done.what}: {problem}" if names_step else problem, number)
+            text = f"{done.what}: {problem}" if names_step else problem
+            self.log.fail("step", done.what, text, None if is_background(step) else number)
         elif isinstance(step, model.ExpectStep | model.WaitStep):
             self.log.say(f"{done.what}: ok")
         elif done.said and not isinstance(step, model.ExecStep):

@@ -17,7 +17,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.models.base import Request
-from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.operations import NEW_KEY, Client, Operations
 from shoal.scenario.workload.programs import Commands, Session

@@ -119,6 +119,11 @@ def test_a_timeout_is_not_zero():
         parse(timeline(command("true", timeout="0s")))
 
 
+def test_a_failure_in_the_background_stays_in_the_verdict_of_a_script():
+    with pytest.raises(AssertionError, match="exit code 1"), shoal.simulated(nodes=1) as swarm:
+        perform(swarm, timeline(command("sleep 1; exit 1", background=True), KILL))
+
+
 def test_a_script_does_not_pass_while_its_command_runs():
     with shoal.simulated(nodes=1) as swarm:
         perform(swarm, timeline(command("sleep 50", background=True)))
@@ -177,3 +182,10 @@ def test_chaos_that_never_had_its_turn_is_no_pass():
     result = play(parse(timeline(command("sleep 9")) + CHAOS)).result
     assert result.faults == ()
     assert "chaos left out 7 faults" in result.undecided[0]
+
+
+@pytest.mark.slow
+def test_a_call_that_the_simulator_lacks_fails_nobody():
+    text = timeline(command("python -c 'import os; os.fork()'")).replace("app}", "app, image: python}")
+    verdict = play(parse(text)).result.verdict
+    assert (verdict.word, "--guest" in str(verdict)) == ("undecided", True)
