@@ -97,7 +97,7 @@ CASES = {
         "",
     ),
     "an exit by design": (system(NEEDS_DB, KILL_DB | {"for": "3s"}), "passed", 'after "docker kill db'),
-    "a long back-off": (system(NEEDS_DB, KILL_DB | {"for": "70s"}), "passed", "cannot reach db"),
+    "a long back-off": (system(NEEDS_DB, KILL_DB | {"for": "70s"}, lasts="73s"), "passed", "cannot reach db"),
     "a forbidden exit": (system(NEEDS_DB, KILL_DB, may_exit=False), "failed", "`may_exit: [web]`"),
     "an exit without a return": (system(NEEDS_DB, KILL_DB, restart="no"), "failed", "web did not come back"),
     "its dependency is stopped": (system(NEEDS_DB, STOP_DB), "passed", "the scenario has not undone"),

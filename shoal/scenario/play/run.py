@@ -10,7 +10,7 @@ A front end calls ``begin``, then ``do`` for each step that it chooses, then ``f
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -19,7 +19,8 @@ from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.automatic.checks import AutomaticChecks
 from shoal.scenario.checks.evidence import Check, Evidence
-from shoal.scenario.checks.started import ended_with_errors, has_programs
+from shoal.scenario.checks.result import result_of
+from shoal.scenario.checks.started import has_programs
 from shoal.scenario.checks.table import run_checks
 from shoal.scenario.compose.outages import ProjectHistory
 from shoal.scenario.docker.client import DockerClient
@@ -28,7 +29,6 @@ from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import dropped
 from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.leaders import rivals
 from shoal.scenario.observers.parties import SWARM, Parties, Trouble
 from shoal.scenario.observers.recovery import Recovery
 from shoal.scenario.observers.service_history import ServiceHistory
@@ -77,7 +77,7 @@ class Run:
         self.faults = FaultRecord(testbed.now, self.docker.containers)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say, self.faults.is_away)
         self._executor = StepExecutor(
-            testbed, self.docker, self.watches, self.faults, self.tasks, self._not_returned
+            testbed, self.docker, self.watches, self.faults, self.tasks, partial(_not_returned, self.log)
         )
         self.lifecycle = self._executor.lifecycle
         self.traffic = Traffic(
@@ -92,18 +92,8 @@ class Run:
         self.crash: BaseException | None = None
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self._automatic = AutomaticChecks(
-            testbed=testbed,
-            docker=self.docker,
-            faults=self.faults,
-            traffic=self.traffic,
-            watches=self.watches,
-            parties=self.parties,
-            say=self.log.say,
-            scenario=lambda: self.scenario,
-            steps=self.log.counted_steps,
-        )
-        self.script = ScriptHooks(self.log, self._automatic, self._judged_effects)
+        self._automatic: AutomaticChecks = _automatic_checks(self)
+        self.script = ScriptHooks(self.log, self._automatic, self.effects)
         self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
@@ -262,15 +252,6 @@ class Run:
         drawn = self.scenario.drawn or () if isinstance(self.scenario, Variant) else ()
         return tuple(replace(one, is_drawn=one.id in drawn) for one in effects)
 
-    async def _judged_effects(self) -> list[FaultEffect]:
-        return self._judged(await self.effects())
-
-    def _judged(self, effects: Iterable[FaultEffect]) -> list[FaultEffect]:
-        """Return the faults that count for the verdict. All of a script with random steps count as drawn."""
-        faults = [one for one in effects if not self.log.is_excused(one.step)]
-        is_drawn = self.script.is_random() and any(one.matched for one in faults)
-        return [replace(one, is_drawn=True) for one in faults] if is_drawn else faults
-
     async def result(self, *, is_cut: bool = False, leave_out: Check | None = None) -> Result:
         """Run all checks on what has happened so far. ``is_cut``: not all steps were done."""
         testbed, log = self.testbed, self.log
@@ -286,7 +267,7 @@ class Run:
             now=now,
             is_cut=is_cut,
             steps=tuple(result for _, result in done),
-            faults=self._judged(effects),
+            faults=self.script.judged(effects),
             output=output,
             seen_exits=self._automatic.seen_exits,
             automatic=automatic,
@@ -301,37 +282,17 @@ class Run:
         checked = run_checks(evidence, leave_out)
         verdict = log.verdict(checked.verdict + self.background.unfinished())
         printed = [*evidence.output.lines, *log.outputs]
-        # What the judge finds at the end can be the cause of what failed during the run.
-        findings = (
-            with_printed(self._automatic.with_context(finding, output), printed)
-            for finding in sorted(verdict.findings, key=lambda finding: finding.at)
-        )
-        return Result(
-            title=self.scenario.title,
-            world=testbed.world,
-            seed=self.seed,
-            lasted_s=now,
-            steps=tuple(evidence.steps),
-            samples=tuple(self.traffic.samples),
+        findings = [self._automatic.with_context(finding, output) for finding in verdict.findings]
+        verdict = Verdict(tuple(with_printed(finding, printed) for finding in findings), verdict.undecided)
+        return replace(
+            result_of(evidence, verdict, testbed.world, self.seed),
             workloads=tuple(checked.histories),
-            rivals=rivals(self.watches.answers, self.watches.sole_roles),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
-            errors=ended_with_errors(evidence.scenario, evidence.output),
             allowed=allowed,
-            broken=tuple(self.invariants.broken),
-            verdict=Verdict(tuple(findings), verdict.undecided),
-            troubles=tuple(map(str, self.parties.troubles)),
             story=tuple(log.story),
-            moments=self.invariants.snapshots,
         )
-
-    def _not_returned(self, fault: Fault, text: str) -> None:
-        if getattr(fault.step, "optional", False):
-            self.log.say(f"{NOT_DONE}{text}")
-        else:
-            self.log.fail("step", describe(fault.step), f"{describe(fault.step)}: {text}", fault.number)
 
     def _broke(self, broken: Finding) -> None:
         self.log.fail("invariant", broken.subject, f"{broken.subject} is broken: {broken.sentence}")
@@ -349,6 +310,27 @@ async def at_one_instant(run: Run, steps: Mapping[int, model.AnyStep]) -> list[S
         return [await run.do(number, step) for number, step in steps.items()]
     async with run.lifecycle.halted([node for one in steps.values() if (node := getattr(one, "node", ""))]):
         return await asyncio.gather(*(run.do(number, step) for number, step in steps.items()))
+
+
+def _automatic_checks(run: Run) -> AutomaticChecks:
+    return AutomaticChecks(
+        testbed=run.testbed,
+        docker=run.docker,
+        faults=run.faults,
+        traffic=run.traffic,
+        watches=run.watches,
+        parties=run.parties,
+        say=run.log.say,
+        scenario=lambda: run.scenario,
+        steps=run.log.counted_steps,
+    )
+
+
+def _not_returned(log: RunLog, fault: Fault, text: str) -> None:
+    if getattr(fault.step, "optional", False):
+        log.say(f"{NOT_DONE}{text}")
+    else:
+        log.fail("step", describe(fault.step), f"{describe(fault.step)}: {text}", fault.number)
 
 
 def _result(number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str) -> StepResult:

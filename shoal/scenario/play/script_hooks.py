@@ -7,7 +7,9 @@ has been handed it, and never before.
 from __future__ import annotations
 
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+
+from msgspec.structs import replace
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.automatic.checks import AutomaticChecks
@@ -23,10 +25,10 @@ from shoal.scenario.workload.clients import Workload
 
 
 class ScriptHooks:
-    """A part of Run. ``faults`` returns the faults that count for the verdict."""
+    """A part of Run. ``faults`` returns what each fault has affected."""
 
     def __init__(
-        self, log: RunLog, automatic: AutomaticChecks, faults: Callable[[], Awaitable[list[FaultEffect]]]
+        self, log: RunLog, automatic: AutomaticChecks, faults: Callable[[], Awaitable[Sequence[FaultEffect]]]
     ) -> None:
         self._log, self._automatic, self._faults = log, automatic, faults
         self._unread: dict[Workload, WorkloadResult] = {}
@@ -38,6 +40,13 @@ class ScriptHooks:
     def unread(self) -> list[WorkloadResult]:
         """The failed workloads whose findings the script has not looked at."""
         return list(self._unread.values())
+
+    def judged(self, effects: Sequence[FaultEffect]) -> list[FaultEffect]:
+        """Return the faults that count for the verdict. All of a script with random steps count as drawn."""
+        faults = [fault for fault in effects if not self._log.is_excused(fault.step)]
+        if self.is_random() and any(fault.matched for fault in faults):
+            return [replace(fault, is_drawn=True) for fault in faults]
+        return faults
 
     def draws_from(self, rng: random.Random) -> None:
         """Count the script's steps as random once it has used this generator."""
@@ -82,7 +91,9 @@ class ScriptHooks:
         works_again = await self._automatic.finish_workload(workload)
         result = workload.result()
         faults = [
-            fault for fault in await self._faults() if fault.ended is None or fault.ended > result.began
+            fault
+            for fault in self.judged(await self._faults())
+            if fault.ended is None or fault.ended > result.began
         ]
         result = self._automatic.parties.of_workload(with_risks(result, faults))
         if result.verdict.findings:

@@ -1,0 +1,29 @@
+"""Makes the result of a run from its evidence and its verdict."""
+
+from __future__ import annotations
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.started import ended_with_errors
+from shoal.scenario.observers.leaders import rivals
+from shoal.scenario.results.result import Result
+
+
+def result_of(evidence: Evidence, verdict: Verdict, world: str, seed: int) -> Result:
+    """Return a result with the fields that follow from the evidence alone."""
+    # What the judge finds at the end can be the cause of what failed during the run.
+    findings = sorted(verdict.findings, key=lambda finding: finding.at)
+    return Result(
+        title=evidence.scenario.title,
+        world=world,
+        seed=seed,
+        lasted_s=evidence.now,
+        steps=tuple(evidence.steps),
+        samples=tuple(evidence.traffic.samples),
+        rivals=rivals(evidence.watches.answers, evidence.watches.sole_roles),
+        errors=ended_with_errors(evidence.scenario, evidence.output),
+        broken=tuple(evidence.invariants.broken),
+        verdict=Verdict(tuple(findings), verdict.undecided),
+        troubles=tuple(map(str, evidence.parties.troubles)),
+        moments=evidence.invariants.snapshots,
+    )
