@@ -26,6 +26,17 @@ MISTAKES = {
 ALLOWED = {"log": ("stale",), "total-queue": ("doubles", "reorders")}
 """What is no mistake in a model."""
 RIGHT = ("none", "refuses")
+AFTER_RESTART = ("never restarts", "stays stuck")
+OF_SERVER = ("panics", "segfaults", *AFTER_RESTART)
+"""Mistakes that leave the history right."""
+OF_REPLICA = {
+    "set": ("replica has a hole",),
+    "log": ("replica has a hole", "replica has another order"),
+    "list-append": ("replica has a hole", "replica has another order"),
+}
+"""c2 reads from the replica."""
+LOOKALIKES = ("exits by design", "restarts slowly", "slow replica")
+"""Right stores that resemble those mistakes."""
 ARGUMENTS = {"cas": ["{old}", "{value}"], "acquire": ["{client}"], "release": ["{client}"]}
 FAULTS = (
     {"do": "partition", "groups": [["node-1"], ["node-2"]]},
@@ -68,7 +79,7 @@ class Case:
 
     @property
     def is_right(self):
-        return self.mistake in (*RIGHT, *ALLOWED.get(self.model, ()))
+        return self.mistake in (*RIGHT, *LOOKALIKES, *ALLOWED.get(self.model, ()))
 
     @property
     def has_two(self):
@@ -89,6 +100,8 @@ class Case:
         workload |= {name: self._command(program, name, live) for name in MODELS[self.model].functions}
         if self.model != "lock":
             workload |= {"reads": self.reads, "settle": f"{self.lag_s + 2}s"}
+        if self.mistake in LOOKALIKES:
+            workload |= {"settle": "12s"}
         if self.model == "list-append":
             workload |= {"keys": 2, "isolation": "strict-serializable"}
         if self.stays_alive:
@@ -96,6 +109,7 @@ class Case:
         fields = {
             "title": f"seed {self.seed}",
             "nodes": 2,
+            "settle": "10s",
             "networks": {"app": {}},
             "containers": {**servers, "c1": {"on": "node-1", **client}, "c2": {"on": "node-2", **client}},
             "traffic": [workload],
@@ -128,7 +142,9 @@ class Case:
         if not live:
             yield {"at": "0s", "do": "wait", "until": f"role={self.leader}", "count": 1, "within": "12s"}
         yield from self.faults
-        yield {"at": f"{self._last_end() + 0.01:.2f}s", "do": "exec", "container": "db", "command": ["true"]}
+        # A command in a server that has exited would fail the run by itself.
+        used = "c2" if self.mistake in (*OF_SERVER, *LOOKALIKES) else "db"
+        yield {"at": f"{self._last_end() + 0.01:.2f}s", "do": "exec", "container": used, "command": ["true"]}
 
     def _last_end(self):
         ends = (float(one["at"][:-1]) + float(one.get("for", "0s")[:-1]) for one in self.faults)
@@ -140,8 +156,15 @@ def drawn(seed):
     rng = random.Random(f"known truth/{seed}")
     model = rng.choice([*MISTAKES])
     mistake = rng.choice(MISTAKES[model] if rng.random() < 0.5 else RIGHT)
+    if rng.random() < 0.3:
+        wrong = (*OF_SERVER, *OF_REPLICA.get(model, ()))
+        mistake = rng.choice(rng.choice((wrong, LOOKALIKES if model in ("set", "log") else LOOKALIKES[:2])))
     kinds = rng.sample(FAULTS, rng.choice((0, 1, 1, 2)))
-    if mistake == "forgets":
+    if mistake == "panics":  # a fault would explain its exit
+        kinds = []
+    if mistake == "exits by design":
+        kinds[:1] = FAULTS[:1]
+    if mistake in ("forgets", "restarts slowly", *AFTER_RESTART):
         kinds[:1] = [rng.choice([one for one in FAULTS if one["do"] in WIPES])]
     faults, at = [], rng.uniform(0, 0.3) if rng.random() < 0.02 else rng.uniform(1.2, 2)
     for kind in kinds:
@@ -149,6 +172,8 @@ def drawn(seed):
         faults.append({"at": f"{at:.2f}s", **kind, **({"for": f"{lasts:.2f}s"} if lasts else {})})
         at += lasts + rng.uniform(0.3, 1)
     lags = model in ("set", "counter") and mistake != "stale" and rng.random() < 0.1
+    lags &= mistake in (*RIGHT, *MISTAKES[model])
+    reads_last = lags or ("replica" in mistake and model != "list-append")
     stall = rng.choice(("node-1", "node-2")), rng.uniform(0, LASTS_S), rng.choice((1.1, 2, 5, 9, 20))
     style = rng.choice([*PATTERNS])
     return Case(
@@ -163,7 +188,9 @@ def drawn(seed):
         lag_s=rng.choice((3, 15)) * lags,
         role_s=6 * (rng.random() < 0.05),
         leader=rng.choice(("master", "true", "rw")),
-        reads=0 if lags or (model in ("set", "queue", "total-queue", "log") and rng.random() < 0.5) else 0.5,
+        reads=0
+        if reads_last or (model in ("set", "queue", "total-queue", "log") and rng.random() < 0.5)
+        else 0.5,
         stall=stall if rng.random() < 0.25 else None,
         has_setup=rng.random() < 0.5,
     )

@@ -14,6 +14,7 @@ from shoal.simulator.play import play_watched
 from tests.tools.known_truth.program.store import PORT, Store, printed, right
 
 PATIENCE_S = 3.0
+CRASH_S, RESTART_S, REPLICA_LAG_S = 3.0, 6.0, 5.0
 SPLIT_AT = 6
 """After this many requests, the second server takes over a copy of the data, and leads, too."""
 
@@ -38,6 +39,9 @@ class Simulation:
         self.stalled = (math.inf, math.inf)
         self._states = [(-math.inf, ())]
         self._servers, self._started = set(), set()
+        self._starts, self._has_heard_peer = 0, False
+        self.shown = ""
+        """How a mistake of the server or of its replica has come to light."""
 
     def play(self):
         """Return Shoal's result."""
@@ -45,7 +49,7 @@ class Simulation:
             return play_watched(self.case.scenario(), self.case.seed, self._stall)
 
     async def _stall(self, world, testbed):
-        testbed.can_stall = True
+        self._testbed, testbed.can_stall = testbed, True
         if self.case.stall:
             node, at, seconds = self.case.stall
             while not self.calls:
@@ -67,7 +71,17 @@ class Simulation:
     async def _serve(self, process, *_):
         if not self._servers:
             self._first = process.userland.hostname
-        name = self._name(process)
+        name, mistake = self._name(process), self.case.mistake
+        self._starts += 1
+        if self._starts > 1 and mistake == "never restarts":
+            self.shown = "the server cannot start again"
+            process.stderr.write("FATAL: the log is corrupt\n")
+            return 1
+        if self._starts > 1 and mistake == "stays stuck":
+            self.shown = "the server answers nobody after its restart"
+            await asyncio.Event().wait()
+        if self._starts > 1 and mistake == "restarts slowly":
+            await process.clock.sleep(RESTART_S)
         if name not in self._servers:
             self._servers.add(name)
             await process.clock.sleep(self.case.start_s)
@@ -76,17 +90,52 @@ class Simulation:
         self._started.add(name)
         port = process.sandbox.udp_socket()
         port.bind("0.0.0.0", PORT)
+        process.start(self._listen, process, port, name)
+        if mistake == "exits by design":
+            return await self._exit_without_peer(process)
+        if mistake in ("panics", "segfaults") and not self.shown:
+            await process.clock.sleep(CRASH_S)
+            self.shown = f"the server {mistake}"
+            process.stderr.write("panic: index out of range\n")
+            return 2 if mistake == "panics" else 139
+        return await asyncio.Event().wait()
+
+    async def _exit_without_peer(self, process):
+        """Exit once c2 has been silent, as a server does that has lost a dependency."""
+        while True:
+            self._has_heard_peer = False
+            await process.clock.sleep(0.4)
+            if not self._has_heard_peer and (await self._testbed.snapshot()).faults:
+                process.stderr.write("stepping down\n")
+                return 1
+
+    def _of_replica(self, reply, now, request):
+        """Return the replica's reply to a read."""
+        mistake = self.case.mistake
+        if mistake == "slow replica":
+            state = next(state for at, state in reversed(self._states) if at <= now - REPLICA_LAG_S)
+            return right(self.case.model, state, *request)[1]
+        if "replica" not in mistake or len(reply) < 2:
+            return reply
+        self.shown = f"the {mistake}"
+        return reply[1:] if mistake == "replica has a hole" else reply[::-1]
+
+    async def _listen(self, process, port, name):
         while True:
             process.start(self._answer, process, port, self.stores, name, *await port.receive())
 
     async def _answer(self, process, port, stores, name, request, client):
         await process.clock.sleep(self.case.answer_s / 2)
-        now, (function, *arguments) = asyncio.get_running_loop().time(), json.loads(request)
+        now, (sender, function, *arguments) = asyncio.get_running_loop().time(), json.loads(request)
         reply = stores[name].handle(function, *arguments)
         self._states.append((now, stores[name].state))
         if self.case.lag_s and function == "read":
             state = next(state for at, state in reversed(self._states) if at <= now - self.case.lag_s)
             reply = right(self.case.model, state, function)[1]
+        if sender.startswith("c2"):
+            self._has_heard_peer = True
+            if function == "read":
+                reply = self._of_replica(reply, now, (function, *arguments))
         if self.case.has_two and "db2" not in stores and len(self._states) > SPLIT_AT:
             stores["db2"] = Store(self.case.model, "none")
             stores["db2"].state = stores["db"].state
@@ -122,12 +171,13 @@ class Simulation:
     async def _call(self, process, client, *request):
         now = asyncio.get_running_loop().time
         self.calls.append(call := Call(client, request, now()))
+        self.origin = now() - self._testbed.now()
         is_split = self.case.mistake == "two leaders" and "db2" in self.stores and client.startswith("c2")
         port, reply = process.sandbox.udp_socket(), "error"
         try:
             async with asyncio.timeout(PATIENCE_S):
                 port.connect(await address_of(process, "db2" if is_split else "db"), PORT)
-                port.send(json.dumps(request).encode())
+                port.send(json.dumps([client, *request]).encode())
                 reply = json.loads((await port.receive())[0])
         except OSError:
             pass  # also a timeout

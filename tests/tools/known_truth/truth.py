@@ -18,6 +18,8 @@ def must_not_pass(simulation, result):
     case = simulation.case
     if case.is_right:
         return ""
+    if simulation.shown:
+        return simulation.shown
     if case.has_two and "db2" in simulation.stores:
         return "two servers lead at the end"
     # A read that lags can still show what the store has forgotten.
@@ -36,7 +38,11 @@ def _seen(simulation, result):
     is_exact = not result.troubles and not any(one.kind == "pause" for one in result.faults)
     operations = [one for one in result.workloads[0].operations if one.outcome != "unknown"]
     slack_s = 0.0 if is_exact else max((one.ended - one.began for one in operations), default=0.0)
+    recorded = result.workloads[0].operations
     for call in calls:
+        # The writes that check whether the store works again come after the history.
+        if call.began - simulation.origin >= max(operation.ended for operation in recorded) - 1e-6:
+            continue
         is_final = "/" not in call.client
         is_read = call.request[0] == "read"
         is_late = not is_final and call.ended - call.began + slack_s > TIMEOUT_S - 2 * MARGIN_S
