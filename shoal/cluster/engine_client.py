@@ -222,7 +222,7 @@ class Engine:
         self, exec_timeout_s: float | None = None, received: bytearray | None = None
     ) -> engine_api.Send:
         async def send(method: str, path: str, body: object) -> tuple[int, bytes]:
-            if path.endswith("/start"):
+            if path.partition("?")[0].endswith("/start"):
                 return self.request(method, path, body, timeout_s=exec_timeout_s, received=received)
             return self.request(method, path, body)
 

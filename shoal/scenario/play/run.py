@@ -239,7 +239,7 @@ class Run:
         has_recovered = await self.recover()
         self.log.add(await self._automatic.finish())
         await self._project.end()
-        if has_recovered:
+        if has_recovered and not self._automatic.is_broken:
             self.log.say("Shoal's swarm has recovered")
 
     async def effects(self) -> tuple[FaultEffect, ...]:
