@@ -139,6 +139,31 @@ CASES = {
         "failed",
         "`may_stay_broken: true`",
     ),
+    "a command only mentions a crash": (
+        system(
+            FORGETS_PAGE,
+            KILL,
+            {"at": "5s", "do": "exec", "container": "probe", "command": ["echo", "crash"]},
+            traffic=[FETCH],
+        ),
+        "failed",
+        "still fail",
+    ),
+    "a stop cuts the recovery short": (
+        system(FORGETS_PAGE, KILL, STOP_DB | {"at": "8s"}, traffic=[FETCH], lasts="9s"),
+        "undecided",
+        "had not recovered",
+    ),
+    "a bug is no lost connection": (
+        system(restarts_as(SERVE, "sleep 20; echo KeyError: connection; exit 1"), KILL_DB, lasts="21s"),
+        "failed",
+        "has crashed",
+    ),
+    "a server leaves with 0 and an error": (
+        system(NEEDS_DB.replace("exit 1", "exit 0"), KILL_DB, restart="no", traffic=[FETCH]),
+        "failed",
+        "did not come back",
+    ),
     "it may be gone": (system(FORGETS_PAGE, KILL, traffic=[FETCH | {"may_stay_broken": True}]), "passed", ""),
     "requests may be lost": (system(FORGETS_PAGE, KILL, traffic=[FETCH | {"may_lose": 9}]), "passed", ""),
     "a slow start": (

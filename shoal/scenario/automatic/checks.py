@@ -138,6 +138,7 @@ class AutomaticChecks:
             *disturbances.of_steps(steps, printed.programs),
             *self._by_script,
         ]
+        disturbed = [change for change in disturbed if disturbances.has_acted(change, printed.programs)]
         timeline = tuple(structs.replace(step, at=Seconds(done.began)) for step, done in steps)
         return Facts(
             scenario=structs.replace(self.scenario(), timeline=timeline),

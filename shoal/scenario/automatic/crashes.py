@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.automatic.disturbances import fault_before
+from shoal.scenario.automatic.disturbances import STOPPING_S, fault_before
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.observers.parties import Parties
 from shoal.scenario.results.fault_effects import counted
@@ -26,7 +26,8 @@ STARTING_S = 30.0
 """For so long after its first start, a program may find that its dependencies are not ready."""
 AT_START = "while the system was starting"
 DEPENDENCY_ERROR = re.compile(
-    r"connect|refused|reset|broken ?pipe|unreachable|\breach|no route|timed? ?out|deadline|resolv|bad address"
+    r"connect|refused|(\b|CONN)reset|broken ?pipe"
+    r"|unreachable|\breach|no route|timed? ?out|deadline|resolv|bad address"
     r"|not known|no such host|host not found|ENOTFOUND|EAI_AGAIN|unavailable|not ready|starting up|\bEOF"
     r"|\b(away|gone|lease|quorum|heartbeat|leadership|no leader|no answer|giving up|session expired)\b",
     re.IGNORECASE,
@@ -60,7 +61,7 @@ def is_ordered(facts: Facts, program: Program, end: Exit) -> bool:
     """Return whether a command of the scenario has ended this run of a program."""
     names = facts.names_of(program)
     return any(
-        end.started <= command.began <= end.at <= command.ended + NOTICE_S
+        end.started <= command.began <= end.at <= command.ended + STOPPING_S
         for command in facts.disturbances
         if names.intersection(command.stops)
     )
@@ -68,6 +69,8 @@ def is_ordered(facts: Facts, program: Program, end: Exit) -> bool:
 
 def blames_dependency(facts: Facts, program: Program, end: Exit) -> bool:
     """Return whether the message of an exit is about a connection, or about another container."""
+    if end.shows_bug:
+        return False
     others = facts.names - facts.names_of(program)
     return bool(
         DEPENDENCY_ERROR.search(end.message) or others.intersection(re.findall(r"[\w-]+", end.message))

@@ -21,6 +21,9 @@ STOPS_PROGRAM = re.compile(
     r"(?<![\w.-])(p?kill|killall|shutdown|stop|quit|halt|segfault|crash)(?![\w.-])", re.IGNORECASE
 )
 """Matches a command that ends a server on purpose, such as `kill 1` or `redis-cli shutdown`."""
+KILLS_PROCESS = re.compile(r"(^|-c |[;&|] *)(p?kill|killall) ")
+STOPPING_S = 10.0
+"""How long a program may need to obey such a command."""
 
 
 @dataclass(slots=True)
@@ -35,6 +38,8 @@ class Disturbance:
     """The run has not undone it."""
     stops: tuple[str, ...] = ()
     """For a command that can end programs: its container, and the names among its arguments."""
+    needs_exit: bool = False
+    """It counts only if one of them has ended: a test's name can have a word such as "crash", too."""
 
     def __str__(self) -> str:
         return f'"{self.what}" at {self.began:z.1f} s'
@@ -56,7 +61,22 @@ def of_command(step: model.ExecStep, began: float, ended: float) -> Disturbance 
     """Return a disturbance if the command of a step is meant to end a program."""
     if not STOPS_PROGRAM.search(" ".join(step.command)):
         return None
-    return Disturbance(describe(step), began, ended, is_lasting=True, stops=_named(step))
+    needs_exit = not KILLS_PROCESS.search(" ".join(step.command))
+    return Disturbance(
+        describe(step), began, ended, is_lasting=True, stops=_named(step), needs_exit=needs_exit
+    )
+
+
+def has_acted(disturbance: Disturbance, programs: Sequence[Program]) -> bool:
+    """Return False for a command that only looks as if it stopped a program."""
+    if not disturbance.needs_exit:
+        return True
+    exits = (end for program in programs if program.container in disturbance.stops for end in program.exits)
+    return any(
+        disturbance.began <= end.at <= disturbance.ended + STOPPING_S
+        and not (end.is_stopped or end.shows_bug)
+        for end in exits
+    )
 
 
 def of_steps(

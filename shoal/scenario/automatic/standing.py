@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 from shoal.scenario.automatic.crashes import AT_START, blames_dependency, error_exits, is_ordered, is_repeated
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.worlds.exits import Exit
+from shoal.scenario.worlds.last_error import last_error
 from shoal.scenario.worlds.transcript import Program
 
 STEADY_S = 5.0
@@ -70,7 +71,8 @@ def _is_job(facts: Facts, program: Program) -> bool:
         return False
     first = program.exits[0]
     was_cut_short = first.is_stopped and last.ran_s < first.ran_s / 2
-    return not (was_cut_short and facts.is_server(program))
+    has_given_up = last_error([last.message]) and any(fault.began <= last.at for fault in facts.disturbances)
+    return not ((was_cut_short or has_given_up) and facts.is_server(program))
 
 
 def _has_never_been_up(facts: Facts, program: Program) -> bool:

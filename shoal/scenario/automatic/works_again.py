@@ -55,7 +55,7 @@ class WorksAgain:
         facts, target = self.facts, host_of(spec.to)
         samples = [sample for sample in traffic.samples if sample.traffic == number]
         attempts = sorted(Attempt(sample.at, sample.ok, sample.said) for sample in samples)
-        if spec.may_lose is not None or spec.may_stay_broken or not self._has_worked(attempts):
+        if spec.may_lose is not None or spec.may_stay_broken:
             return Verdict()
         if (
             target in facts.expected_down
@@ -63,6 +63,8 @@ class WorksAgain:
             or self._is_allowed_to_end(target)
         ):
             return Verdict()
+        if not self._has_worked(attempts):
+            return self._of_cut_recovery(spec.name, attempts)
         before = [
             attempt.ok for attempt in attempts if attempt.began < facts.passing[0].began - spec.timeout_s
         ]
@@ -110,6 +112,16 @@ class WorksAgain:
                 return self._failure(recording.name, text, [name], reads)
         return Verdict()
 
+    def _of_cut_recovery(self, name: str, attempts: Sequence[Attempt]) -> Verdict:
+        """Return undecided if traffic was still broken by a fault when the scenario made a lasting change."""
+        facts, after = self.facts, self._after_faults(attempts)
+        if not (facts.passing and facts.lasting and after) or any(attempt.ok for attempt in after):
+            return Verdict()
+        if after[0].began >= facts.lasting[0].began or not any(attempt.ok for attempt in attempts):
+            return Verdict()
+        reason = f"{name} had not recovered before {facts.lasting[0]}, and never did"
+        return Verdict(undecided=(f"{reason}: make that step later, or write `may_stay_broken: true`",))
+
     def _broken_reads(self, operations: Sequence[OperationResult], name: str) -> list[Attempt]:
         """Return a container's reads, or else all its operations, if they worked and have not since."""
         own = [
@@ -150,9 +162,7 @@ class WorksAgain:
         after = self._after_faults(earlier)
         for step in self.facts.scenario.timeline:
             # Once it has worked again, a command of the scenario may break it on purpose.
-            if isinstance(step, model.ExecStep) and _in_a_row(
-                [tried for tried in after if tried.began < step.at]
-            ):
+            if isinstance(step, model.ExecStep) and _breaks_at(after, step.at):
                 return ""
         settle_s = spec.settle_s
         deadline, has_said = timeouts.Deadline(settle_s), False
@@ -218,6 +228,13 @@ def logged_errors(facts: Facts, suspects: Sequence[str]) -> list[str]:
         if error:
             return [f'The last error of {program.container}: "{error}"']
     return []
+
+
+def _breaks_at(attempts: Sequence[Attempt], at: float) -> bool:
+    """Return whether the attempts succeeded until a time, and no longer did a moment later."""
+    before = [attempt for attempt in attempts if attempt.began < at]
+    later = [attempt for attempt in attempts if attempt.began > at + PAUSE_S]
+    return _in_a_row(before) > 0 and not any(attempt.ok for attempt in later)
 
 
 def _in_a_row(attempts: Sequence[Attempt]) -> int:

@@ -10,6 +10,10 @@ STOPPED = (0, 128 + Signals.SIGKILL, 128 + Signals.SIGTERM)
 """The exit codes that are not errors: success, SIGKILL and SIGTERM."""
 FATAL_SIGNALS = {128 + Signals[name]: name for name in ("SIGSEGV", "SIGABRT", "SIGBUS", "SIGILL", "SIGFPE")}
 """By exit code."""
+_BUG = re.compile(
+    r"\b(Key|Attribute|Type|Assertion|Index|Name|ZeroDivision)Error\b"
+    r"|NullPointerException|panic: runtime error"
+)
 _NUMBER = re.compile(r"\w*\d\w*")
 
 
@@ -35,6 +39,11 @@ class Exit(NamedTuple):
         """Whether the program has failed by itself."""
         is_killed_for_memory = self.is_out_of_memory and self.code != 0
         return not self.is_stopped and (self.code not in STOPPED or is_killed_for_memory)
+
+    @property
+    def shows_bug(self) -> bool:
+        """Whether its message is that of a programming error."""
+        return bool(_BUG.search(self.message))
 
     @property
     def signature(self) -> tuple[int, str]:
