@@ -79,6 +79,7 @@ class Session:
         self.runner = runner
         self.has_wrong_history = False
         """Whether a workload has failed. No delay excuses the `assert` that follows."""
+        self.at_end_of_block: list[Callable[[], None]] = []
         self._steps, self._calls = itertools.count(1), itertools.count(-1, -1)
         self._left_at = 0.0
         """When the last call returned. Until the next one, a live run sees nothing."""

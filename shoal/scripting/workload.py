@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from functools import partial
+import warnings
+import weakref
+from collections.abc import Callable
 from typing import Any
 
 from msgspec import structs
@@ -20,7 +22,7 @@ EVIDENCE = ("lost", "doubled", "anomalies")
 """The fields that show a failure unless they are empty. `assert not result.lost` misses a stale read."""
 
 
-class _FailedResult(WorkloadResult, frozen=True, dict=True):
+class _FailedResult(WorkloadResult, frozen=True, dict=True, weakref=True):
     """A result that calls ``on_read`` in its dictionary when the script looks at the failure."""
 
     def __getattribute__(self, name: str) -> Any:
@@ -41,6 +43,8 @@ class Workload:
         self._session, self._clients = session, clients
         self._result: WorkloadResult | None = None
         self._to_raise = Verdict()
+        self._handed_out: Callable[[], _FailedResult | None] = lambda: None
+        self._is_read = False
 
     def __repr__(self) -> str:
         return f"<Workload {self._clients.spec.name}>"
@@ -55,7 +59,28 @@ class Workload:
         if self._result is None:
             self._result = self._judge()
         self._to_raise.require()
-        return self._result
+        if not self._result.verdict.findings:
+            return self._result
+        failed = self._handed_out()
+        if failed is None:
+            failed = _FailedResult(**structs.asdict(self._result))
+            vars(failed)["on_read"] = self._read
+            self._handed_out = weakref.ref(failed)
+        return failed
+
+    def _read(self) -> None:
+        self._is_read = True
+        self._session.run.script.reads_findings(self._clients)
+
+    def _end_block(self) -> None:
+        """Leave a failure to a script that keeps the result, since it may look at it after its `with`."""
+        if (failed := self._handed_out()) is not None:
+            self._session.run.script.reads_findings(self._clients)
+            weakref.finalize(failed, self._warn_if_unread, repr(failed))
+
+    def _warn_if_unread(self, failure: str) -> None:
+        if not self._is_read:
+            warnings.warn(f"the script has ignored {failure}: assert its verdict", stacklevel=1)
 
     def _judge(self) -> WorkloadResult:
         session, script = self._session, self._session.run.script
@@ -67,6 +92,5 @@ class Workload:
                 self._to_raise = works_again + result.verdict
             return result
         session.has_wrong_history = True
-        failed = _FailedResult(**structs.asdict(result))
-        vars(failed)["on_read"] = partial(script.reads_findings, self._clients)
-        return failed
+        session.at_end_of_block.append(self._end_block)
+        return result

@@ -131,6 +131,8 @@ def _script(session: Session, tolerated: Verdict | None = None) -> Iterator[Swar
             if (blamed := session.blamed(error)) is error:
                 raise
             raise blamed from error
+        for callback in session.at_end_of_block:
+            callback()
         whole = swarm.finish()
         needed = session.verdict(leave_out=idle_faults) if whole.undecided else whole
     finally:

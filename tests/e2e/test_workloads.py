@@ -57,5 +57,6 @@ def test_a_demoted_master_loses_what_it_confirmed_meanwhile(lab_home, tmp_path):
         result = load.finish()
 
     assert {str(one.argument) for one in result.operations if one.is_lost} == doomed
+    assert result.lost == len(doomed)
     assert result.sentence.startswith(f"{len(doomed)} of {result.confirmed} confirmed writes were lost")
     assert {one.outcome for one in result.operations if one.said.startswith("READONLY")} == {"unknown"}

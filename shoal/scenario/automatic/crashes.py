@@ -103,8 +103,8 @@ def _is_starting(facts: Facts, program: Program, end: Exit, has_lost_dependency:
         return True
     if any(facts.first_served.get(name, end.at) < end.at for name in facts.names_of(program)):
         return False
-    is_undisturbed = not facts.disturbances or end.at < facts.disturbances[0].began
-    if has_lost_dependency and is_undisturbed and end.at - program.exits[0].started < STARTING_S:
+    is_before_faults = not facts.disturbances or end.at < facts.disturbances[0].began
+    if has_lost_dependency and is_before_faults and end.at - program.exits[0].started < STARTING_S:
         return True
     return end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
 
