@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import glob
 import os
 import signal
 from collections.abc import Iterator
@@ -115,7 +116,7 @@ signal.setitimer(signal.ITIMER_REAL, 0)
 
 
 def holders_of(path: Path) -> Iterator[int]:
-    for link in Path("/proc").glob("[0-9]*/fd/*"):
+    for link in map(Path, glob.glob("/proc/[0-9]*/fd/*")):
         with suppress(OSError):
             if link.readlink() == path:
                 yield int(link.parts[2])
