@@ -50,7 +50,10 @@ def error_exits(facts: Facts, program: Program) -> list[ErrorExit]:
         if program.aborted and end.code not in FATAL_SIGNALS:
             continue  # a limit of the simulation leaves the run undecided
         cause = ""
-        if end.is_error and not is_ordered(facts, program, end) and not facts.expects(program, end):
+        # A fatal signal during a graceful restart is a crash, too. What stays stopped is the scenario's.
+        is_restarted = program.is_running or end is not program.exits[-1]
+        has_failed = end.is_error or (is_restarted and end.code in FATAL_SIGNALS)
+        if has_failed and not is_ordered(facts, program, end) and not facts.expects(program, end):
             cause = _cause(facts, program, end, earlier_cause)
             found.append(ErrorExit(end, cause))
         earlier_cause = cause
