@@ -47,6 +47,10 @@ def standing_of(facts: Facts, program: Program, status: str, now: float, overdue
     if not failures:
         if is_final:
             return Standing("excused")
+        # A job can be a loop that never waits, beside which no virtual time passes.
+        may_be_job = facts.is_simulated and not (facts.is_server(program) or facts.scenario.judge)
+        if may_be_job and program.is_running:
+            return Standing("up")
         return Standing("pending", f"it is {status}", last.at)
     if _has_never_been_up(facts, program) or (is_final and is_ordered(facts, program, last)):
         return Standing("excused")
