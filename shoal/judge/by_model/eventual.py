@@ -111,7 +111,7 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
         gone = sorted((expected[key] for key in everywhere), key=lambda one: one.end)
         reason = (
             f"{len(gone):,} accepted values are on no node any more: "
-            f"{_listed([one.argument for one in gone])}; {gone[0].server} had accepted "
+            f"{_listed([add.argument for add in gone])}; {gone[0].server} had accepted "
             f"{short(gone[0].argument)} at {moment(gone[0].end)}"
         )
         yield Finding("lost value", reason, end, tuple(gone[:1]))
@@ -121,7 +121,7 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
     others = sum(bool(keys) for keys in missing.values()) - 1
     reason = (
         f"{node} has never got {len(gone):,} of {len(expected):,} values: "
-        f"{_listed([one.argument for one in gone])}; {gone[0].server} got {short(gone[0].argument)} "
+        f"{_listed([add.argument for add in gone])}; {gone[0].server} got {short(gone[0].argument)} "
         f"from a client at {moment(gone[0].begin)}" + (f"; {others} more nodes lack values" if others else "")
     )
     yield Finding("missing value", reason, end, tuple(gone[:1]))

@@ -55,7 +55,7 @@ class Isolation:
 
     def breaking(self, level: str) -> list[Anomaly]:
         """Return the anomalies that a level forbids."""
-        return [one for one in self.shown(level) if one.name in LEVELS[level]]
+        return [anomaly for anomaly in self.shown(level) if anomaly.name in LEVELS[level]]
 
     def shown(self, *levels: str) -> list[Anomaly]:
         """Return the anomalies to report. Only a session level gets both forms of a cycle with time."""

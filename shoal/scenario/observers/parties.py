@@ -104,7 +104,8 @@ class Parties:
         )
         self._first_bug = min((self._first_bug, *bugs))
         excuses = [
-            (one, self._excuse(one, is_history=is_history, is_certain=is_certain)) for one in verdict.findings
+            (finding, self._excuse(finding, is_history=is_history, is_certain=is_certain))
+            for finding in verdict.findings
         ]
         kept = Verdict(tuple(one for one, excuse in excuses if not excuse))
         return kept + Verdict(undecided=(*(excuse for _, excuse in excuses if excuse), *verdict.undecided))

@@ -78,7 +78,7 @@ class WatchRecorder:
     async def unsettled(self) -> str:
         """Return a message while several containers say that they lead; else "". It asks them now."""
         names = dict.fromkeys(role.partition("=")[0] for role in leading(self.answers, self.sole_roles))
-        asked = (self.ask(name, one) for name in names for one in self.specs[name].containers)
+        asked = (self.ask(name, container) for name in names for container in self.specs[name].containers)
         return two_leaders(self.answers, self.sole_roles) or two_leaders(
             [*self.answers, *await asyncio.gather(*asked)], self.sole_roles
         )
