@@ -1,0 +1,118 @@
+"""Defines the result of `shoal try`: the call graph, and a row for each experiment. Times are in seconds."""
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias
+
+import msgspec
+
+from shoal.judge.verdict import Finding, Line, Verdict
+
+TESTS = "(tests)"
+"""The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
+
+Effect: TypeAlias = Literal[
+    "unaffected", "fails meanwhile", "hangs meanwhile", "stays broken", "crashes", "undecided"
+]
+"""What a fault does to the application. With "crashes", it recovers, but a program has crashed."""
+
+
+class Link(msgspec.Struct, frozen=True, kw_only=True):
+    """An edge of the call graph: one service has opened connections to another."""
+
+    caller: str
+    callee: str
+    ports: tuple[int, ...] = ()
+    """The callee's TCP ports."""
+    udp_ports: tuple[int, ...] = ()
+    connections: int = 0
+    is_used: bool = True
+    """Whether it carried data while the tests ran, and not only while the project started."""
+    is_kept_open: bool = False
+    """Whether a connection outlasted a run of the tests, as those of a pool do."""
+    writes: tuple[str, ...] = ()
+    """The words, such as POST or COMMIT, of those requests that may not be safe to repeat."""
+
+
+class CallGraph(msgspec.Struct, frozen=True, kw_only=True):
+    """Who calls whom in a Compose project."""
+
+    services: dict[str, tuple[str, ...]] = {}
+    """The host of each replica of each service."""
+    links: tuple[Link, ...] = ()
+
+
+class Row(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one experiment."""
+
+    service: str
+    """The service that has the fault, or the callee of the link that has it."""
+    caller: str = ""
+    """The caller of that link; "" for a fault of a service."""
+    fault: str
+    """A few words, such as "freeze" or "lose replies"."""
+    effect: Effect
+    recovered_s: float | None = None
+    """From the end of the fault to the start of the run from which on the tests passed."""
+    is_bad: bool = False
+    """Whether it fails the run. Then it was confirmed from a fresh start."""
+    reasons: tuple[str, ...] = ()
+    """What was seen, in sentences."""
+    failed_tests: tuple[str, ...] = ()
+    """The names of the tests that failed: after the fault if it stays broken, else during it."""
+    output: str = ""
+    """The end of the output of that run."""
+    new_lines: tuple[Line, ...] = ()
+    """Log lines of a form that the runs without faults did not have. Times count from the fault's start."""
+    scenario: str = ""
+    """The scenario file of a bad row."""
+    again: str = ""
+    """The command that plays that file."""
+    took_s: float = 0.0
+    own_s: float = 0.0
+    """The part of ``took_s`` in which Shoal made the fault, ended it, and checked its own hosts."""
+
+    @property
+    def target(self) -> str:
+        """The service or the link: "db", or "web -> db"."""
+        return f"{self.caller} -> {self.service}" if self.caller else self.service
+
+    @property
+    def name(self) -> str:
+        """The name of the experiment: "db: freeze"."""
+        return f"{self.target}: {self.fault}"
+
+
+class TryResult(msgspec.Struct, frozen=True, kw_only=True):
+    """All that `shoal try` has found."""
+
+    title: str
+    """The name of the project."""
+    command: tuple[str, ...] = ()
+    """The user's tests; empty if health checks and HTTP ports took their place."""
+    graph: CallGraph = CallGraph()
+    rows: tuple[Row, ...] = ()
+    left_out: tuple[str, ...] = ()
+    """The names of the experiments that were planned, but not made."""
+    stopped: str = ""
+    """Why it ended early: the tests fail without a fault, the time budget is spent, or Ctrl-C."""
+    output: str = ""
+    """The end of the tests' output, if they failed without a fault."""
+    notes: tuple[str, ...] = ()
+    """What it could not try, or checked less."""
+    lasted_s: float = 0.0
+
+    @property
+    def verdict(self) -> Verdict:
+        """Failed with a bad row; else undecided if an experiment is undecided or was left out."""
+        findings = [
+            Finding("recovery", f"{row.name}: {row.effect}", 0.0, subject=row.name)
+            for row in self.rows
+            if row.is_bad
+        ]
+        undecided = [
+            f"{row.name}: {'; '.join(row.reasons)}" for row in self.rows if row.effect == "undecided"
+        ]
+        if self.stopped:
+            undecided.append(self.stopped)
+        return Verdict(tuple(findings), tuple(undecided))
