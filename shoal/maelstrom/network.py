@@ -28,7 +28,7 @@ REPEATED_MESSAGES_MAX = 1_000
 
 Distribution = Literal["constant", "uniform", "exponential"]
 Fate = Literal["loss", "duplicate", "due"]
-"""A message is lost by chance, is doubled, or is due at its destination, where a cut may still drop it."""
+"""A message is lost at random, is doubled, or is due at its destination, where a cut may still drop it."""
 Link = tuple[str, str]
 """A directed link: (source, destination)."""
 

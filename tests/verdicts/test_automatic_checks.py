@@ -154,6 +154,11 @@ CASES = {
         "undecided",
         "had not recovered",
     ),
+    "a stop during the fault": (
+        system(FORGETS_PAGE, KILL, STOP_DB, traffic=[FETCH]),
+        "passed",
+        "was not checked: it fails at the end",
+    ),
     "a bug is no lost connection": (
         system(restarts_as(SERVE, "sleep 20; echo KeyError: connection; exit 1"), KILL_DB, lasts="21s"),
         "failed",
@@ -243,6 +248,25 @@ def test_a_live_cluster(name, tmp_path, monkeypatch):
     assert result.verdict.word == word or (result.troubles and result.verdict.word == "undecided"), (
         result.verdict
     )
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("crun", "docker_cli")
+@pytest.mark.parametrize(("later", "word"), [("rm /tmp/ok", "failed"), ("true", "passed")])
+def test_a_healthy_service_must_be_healthy_again(later, word, tmp_path, monkeypatch):
+    monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
+    web = {
+        "image": "alpine",
+        "init": True,
+        "command": ["sh", "-c", f"{restarts_as(later, 'touch /tmp/ok')}; sleep 999"],
+        "healthcheck": {"test": "cat /tmp/ok", "interval": "1s"},
+    }
+    project = tmp_path / "compose.yaml"
+    project.write_text(json.dumps({"services": {"web": web}}))
+    fields = {"title": "Health", "nodes": 1, "compose": str(project), "timeline": [KILL], "settle": "3s"}
+    result = play_live(parse(json.dumps(fields)))
+    assert ("its health check now fails" in str(result.verdict)) == (word == "failed"), result.verdict
+    assert result.verdict.word == word or result.troubles
 
 
 @pytest.mark.parametrize(

@@ -41,9 +41,8 @@ class Database(Model):
     knows_clients = False
 
     def __init__(self, operations: Sequence[Operation]) -> None:
-        self._last_reads = {
-            key: one.end for one, key, _ in _reads(sorted(operations, key=lambda one: one.end))
-        }
+        by_end = sorted(operations, key=lambda transaction: transaction.end)
+        self._last_reads = {key: transaction.end for transaction, key, _ in _reads(by_end)}
 
     def step(self, state: Any, operation: Operation) -> Hashable:
         """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
@@ -69,18 +68,20 @@ class Database(Model):
             for value in (read if isinstance(read, tuple) else (read,))
         }
         return [
-            one
-            for one in unanswered
-            if any(kind != "r" and (key, value) in seen for kind, key, value in one.argument)
+            transaction
+            for transaction in unanswered
+            if any(kind != "r" and (key, value) in seen for kind, key, value in transaction.argument)
         ]
 
 
 def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, Any]]:
     """Yield (transaction, key, value) for each read in the successful transactions."""
-    for one in operations:
-        for kind, key, value in one.result if one.outcome is Outcome.OK else ():
+    for transaction in operations:
+        if transaction.outcome is not Outcome.OK:
+            continue
+        for kind, key, value in transaction.result:
             if kind == "r":
-                yield one, key, value
+                yield transaction, key, value
 
 
 def _explained(found: Finding) -> Finding:

@@ -86,6 +86,7 @@ class AutomaticChecks:
         )
         self._of_traffic = sum(verdicts, self._of_traffic)
         self._of_end, self._notes = await comeback.verdict(self.parties)
+        self._notes += again.notes
         for name, watch in self.watches.specs.items():
             if watch.same_at_end:
                 verdict = await watch_rules.same_at_end(again.facts, name, self.watches, self.testbed)
@@ -97,7 +98,7 @@ class AutomaticChecks:
         if not self.parties.tests_programs:
             return Verdict(), ()
         facts = self._facts(printed)
-        verdict, notes = crashes(facts, self.parties)
+        verdict, notes_by_name = crashes(facts, self.parties)
         unseen = [str(gap) for gap in printed.gaps if not gap.container]
         unseen += [
             f"{program.container} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
@@ -110,7 +111,7 @@ class AutomaticChecks:
                 verdict += self.parties.attributed(fallen, is_history=True)
         verdict += self._of_end + self._of_traffic + Verdict(undecided=tuple(unseen))
         failed = {finding.subject for finding in self._of_end.findings}
-        notes = [note for note in notes if note.partition(" ")[0] not in failed]
+        notes = [note for name, note in notes_by_name if name not in failed]
         return verdict, (*self._notes, *notes)[:NOTES_MAX]
 
     def with_context(self, finding: Finding, printed: Printed) -> Finding:

@@ -125,8 +125,8 @@ def is_repeated(facts: Facts, exits: Sequence[Exit]) -> bool:
     return len(set(signatures)) < len(signatures)
 
 
-def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[str]]:
-    """Return a finding for each container or service that has crashed, and a note on each allowed exit."""
+def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[tuple[str, str]]]:
+    """Return a finding for each program that has crashed, and (name, note) for each allowed exit."""
     verdict, notes = Verdict(), []
     for name, program, exits in _by_name(facts):
         crashed = [end for end, cause in exits if not cause]
@@ -137,7 +137,7 @@ def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[str]]:
             if facts.allows(facts.scenario.may_crash, program) or (
                 _is_retried_job(program) and not is_signal
             ):
-                notes.append(sentence)
+                notes.append((name, sentence))
             else:
                 before = fault_before(facts.disturbances, crashed[0].at)
                 failed = _failure(
@@ -148,7 +148,7 @@ def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[str]]:
             end, cause = explained[0]
             sentence = f"{name} has ended{_times(len(explained))} {cause}: it {end}"
             if facts.allows(facts.scenario.may_exit, program):
-                notes.append(sentence)
+                notes.append((name, sentence))
             else:
                 verdict += parties.attributed(
                     _failure(name, f"{sentence}. `may_exit: [{name}]` allows this", end)

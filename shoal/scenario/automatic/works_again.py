@@ -10,7 +10,7 @@ import asyncio
 import itertools
 import math
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from shoal import timeouts
@@ -49,6 +49,8 @@ class WorksAgain:
     facts: Facts
     parties: Parties
     say: Callable[[str], None]
+    notes: list[str] = field(default_factory=list)
+    """A sentence on each traffic that stays broken, and that a lasting change of the scenario excuses."""
 
     async def of_requests(self, traffic: Traffic, number: int, spec: ScenarioTraffic) -> Verdict:
         """Return whether the pings, queries or HTTP requests of an entry of `traffic` succeed again."""
@@ -64,7 +66,10 @@ class WorksAgain:
         ):
             return Verdict()
         if not self._has_worked(attempts):
-            return self._of_cut_recovery(spec.name, attempts)
+            verdict = self._of_cut_recovery(spec.name, attempts)
+            if not verdict.undecided:
+                self._note_excuse(spec.name, attempts, attempts[-1:])
+            return verdict
         before = [
             attempt.ok for attempt in attempts if attempt.began < facts.passing[0].began - spec.timeout_s
         ]
@@ -99,6 +104,8 @@ class WorksAgain:
         # Followers refuse writes, so it is enough if the last round of the clients has a success.
         latest = writes[-2 * spec.client_count :]
         works = any(attempt.ok and attempt.began >= self.facts.calm_since for attempt in latest)
+        if not self._has_worked(writes):
+            self._note_excuse(recording.name, writes, latest)
         must_try = not works and spec.recovery is None and self._has_worked(writes)
         if must_try and (failed := await self._failed_attempts(spec, writes, write, 1)):
             return self._failure(recording.name, f"its writes {failed}", containers, writes)
@@ -111,6 +118,15 @@ class WorksAgain:
                 )
                 return self._failure(recording.name, text, [name], reads)
         return Verdict()
+
+    def _note_excuse(self, name: str, attempts: Sequence[Attempt], latest: Sequence[Attempt]) -> None:
+        """Note that traffic has stopped working, if a fault or a lasting change can be the cause."""
+        has_broken = any(attempt.ok for attempt in attempts) and not any(attempt.ok for attempt in latest)
+        if has_broken and self.facts.passing and self.facts.lasting:
+            self.notes.append(
+                f"the recovery of {name} was not checked: it fails at the end, "
+                f"but the scenario has not undone {self.facts.lasting[-1]}"
+            )
 
     def _of_cut_recovery(self, name: str, attempts: Sequence[Attempt]) -> Verdict:
         """Return undecided if traffic was still broken by a fault when the scenario made a lasting change."""
