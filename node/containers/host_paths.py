@@ -12,6 +12,11 @@ _OWN = ("/", "/etc/hostname", "/etc/machine-id", RUN, SOCKET, SHARED_MEMORY)
 _ALSO_CALLED = {"/var/run": RUN, "/var/run/docker.sock": SOCKET}
 
 
+def own_path(source: str) -> str:
+    """Return the usual name of the emulated host's file that a normalized path means; else ""."""
+    return _ALSO_CALLED.get(source, source) if is_own_path(source) else ""
+
+
 def is_own_path(source: str) -> bool:
     """Return whether a normalized path means a file of every emulated host."""
     return _ALSO_CALLED.get(source, source) in _OWN or is_below(source, DOCKER_ROOT)

@@ -167,7 +167,7 @@ class GuestKernel(Engine):
         self._experiment = Experiment(scenario, progress, options["name"] or "", kept=options["keep"])
         if options["replay"]:
             self._experiment.follow(guest_run.ReplayId.parse(options["replay"]), scenario, self._without)
-        self._variables = variables_of(Path(scenario.compose)) if scenario.compose else []
+        self._variables = variables_of(scenario.compose_files) if scenario.compose else []
 
     def command(self, file: Path) -> str:
         cluster = ["--name", shlex.quote(self.options["name"])] if self.options["name"] else []

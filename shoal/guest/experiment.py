@@ -65,7 +65,7 @@ class Experiment:
         self._progress = progress = progress or Progress()
         downloads = has_internet()
         if scenario.compose and model is None:
-            model = read_model(Path(scenario.compose), progress.log)
+            model = read_model(scenario.compose_files, progress.log)
         self.model, self._cluster = model, cluster
         project = Project.of(model, scenario) if model else None
         self._prepared = Preparation(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, read_model
@@ -25,6 +24,8 @@ from shoal.scripting.workload import Workload
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
 
+File = str | os.PathLike[str]
+
 
 class SystemCalls:
     """A part of Swarm."""
@@ -33,9 +34,10 @@ class SystemCalls:
         self._session = session
         self.seed = seed
 
-    def compose(self, file: str | os.PathLike[str], **options: Any) -> Mapping[str, Container]:
+    def compose(self, file: File | Sequence[File], **options: Any) -> Mapping[str, Container]:
         """Start a Compose project on a live swarm, and wait until its services are healthy.
 
+        ``file`` can be a list of files, which Compose merges.
         ``options`` are the keys of a scenario file that belong to its project, such as
         ``place={"db": "node-2"}``. Returns the project's containers by name, with `client`. They are removed
         when the swarm ends. Raises Refused, and ValueError if an option is wrong.
@@ -46,12 +48,11 @@ class SystemCalls:
         if testbed.project:
             raise Refused("this swarm has a Compose project already: join the two with `include`")
         _check("compose", (f'it has no option "{key}"' for key in options if key not in ("place", "data")))
-        scenario = scenario_part(
-            "compose", {"compose": os.fspath(file), "nodes": len(testbed.nodes()), **options}
-        )
+        files = os.fspath(file) if isinstance(file, str | os.PathLike) else [*map(os.fspath, file)]
+        scenario = scenario_part("compose", {"compose": files, "nodes": len(testbed.nodes()), **options})
         output = ComposeOutput(None)
         try:
-            project = Project.of(read_model(Path(file).absolute(), output.warn), scenario)
+            project = Project.of(read_model(scenario.compose_files, output.warn), scenario)
             _check("compose", (reason for _, reason in project.problems(scenario)))
             running = RunningProject(project, testbed, session.note, output.warn)
         except Unsupported as error:

@@ -67,7 +67,7 @@ def command(
     def again() -> str:
         given = {"--name": name, "--seed": is_random(written) and str(seed), "--python": python.get("python")}
         words = [word for option, value in given.items() if value for word in (option, value)]
-        variables = variables_of(Path(written.compose)) if written.compose else ()
+        variables = variables_of(written.compose_files) if written.compose else ()
         return " ".join([*variables, suggested(f"play {shlex.join([str(file), *words])}")])
 
     interrupted: list[Result] = []

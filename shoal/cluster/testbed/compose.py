@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import json
 import os
 import re
 import shlex
 import subprocess
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from shoal import timeouts
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed.env_file import env_file_options
+from shoal.cluster.testbed.compose_files import compose_command, config, run
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
@@ -69,19 +68,6 @@ class ComposeOutput:
                 warnings.warn(text, ComposeWarning, stacklevel=1)
 
 
-@functools.cache
-def _compose() -> tuple[str, ...]:
-    """Return the command that runs Docker Compose. Raises Unsupported if it is missing or too old."""
-    try:
-        return compose_binary.find()[0]
-    except compose_binary.NoCompose as error:
-        raise Unsupported(str(error)) from None
-
-
-def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, capture_output=True, errors="replace", check=False, **options)  # noqa: S603 - no shell
-
-
 def warnings_in(output: str) -> list[str]:
     """Return the warnings in the output of Compose."""
     matches = (WARNING.search(line) for line in ESCAPE.sub("", output).splitlines())
@@ -97,37 +83,39 @@ def _model(done: subprocess.CompletedProcess[str]) -> Mapping[str, Any] | None:
     return model if isinstance(model, dict) and isinstance(model.get("services"), dict) else None
 
 
-def _config(file: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    """Run `docker compose config`. Raises Unsupported."""
-    with env_file_options(file) as env_file:
-        return _run(*_compose(), *env_file, "--file", str(file), "config", *options, "--format", "json")
+def _listed(files: Path | Sequence[Path]) -> tuple[Path, ...]:
+    return (files,) if isinstance(files, Path) else tuple(files)
 
 
-def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
+def read_model(
+    file: Path | Sequence[Path], warn: Callable[[str], None] = lambda _: None
+) -> Mapping[str, Any]:
     """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
-    done = _config(file)
+    done, named = config(_listed(file)), ", ".join(map(str, _listed(file)))
     if done.returncode:
-        raise Unsupported(f"Compose cannot read {file}: {last_line(done.stderr)}")
+        raise Unsupported(f"Compose cannot read {named}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
             warn(warning)
     if (model := _model(done)) is None:
         raise Unsupported(
-            f"{' '.join(_compose())} config prints no project in JSON for {file}. "
+            f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.remedy()}"
         )
     return model
 
 
-def variables_of(file: Path) -> list[str]:
+def variables_of(file: Path | Sequence[Path]) -> list[str]:
     """Return a shell assignment for each variable that the project takes from our environment.
 
     Reports and CI logs show them, so a value that looks secret is left as a reference.
     """
-    done = _config(file, "--no-interpolate")
+    done = config(_listed(file), "--no-interpolate")
     model = _model(done)  # older ones fail with --no-interpolate
-    text = done.stdout if model else decode_text(file.read_bytes(), strict=False)
-    names = {"COMPOSE_PROFILES", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}
+    text = done.stdout
+    if not model:
+        text = "\n".join(decode_text(path.read_bytes(), strict=False) for path in _listed(file))
+    names = {"COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}
     for service in model["services"].values() if model else ():
         for given in (service.get("environment", ()), service.get("build", {}).get("args", ())):
             names.update(name for name in given if isinstance(given, list) or given[name] is None)
@@ -144,7 +132,7 @@ def _dockerfiles(project: Project) -> dict[str, str]:
 
 def _command() -> tuple[str, ...]:
     """Return the command for a project on standard input: it can hold passwords, so it is no file."""
-    return *_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain"
+    return *compose_command(), "--project-name", NAME, "--file", "-", "--progress", "plain"
 
 
 def _environment(socket: Path) -> dict[str, str]:
@@ -162,7 +150,7 @@ def build_images(project: Project, socket: Path, log: Log) -> None:
     dockerfiles, file = _dockerfiles(project), json.dumps(project.file())
     for name in dict.fromkeys(one for node in project.nodes for one in project.builds_on(node, dockerfiles)):
         log(f"Building {name}")
-        done = _run(*_command(), "build", name, input=file, env=_environment(socket))
+        done = run(*_command(), "build", name, input=file, env=_environment(socket))
         if done.returncode:
             _log_end(output := ESCAPE.sub("", done.stdout + done.stderr), log)
             raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
@@ -170,7 +158,7 @@ def build_images(project: Project, socket: Path, log: Log) -> None:
 
 def pull_image(name: str, socket: Path) -> str:
     """Run `docker pull`, which knows the user's logins, and return its output. Raises Unsupported."""
-    done = _run("docker", "pull", "--", name, env=_environment(socket))
+    done = run("docker", "pull", "--", name, env=_environment(socket))
     if done.returncode:
         raise Unsupported(last_line(done.stderr).removeprefix("Error response from daemon: "))
     return done.stdout
@@ -344,7 +332,7 @@ class RunningProject:
         problems = []
         for node in self._used:
             command = (*_command(), "down", "--volumes", "--timeout", "0")
-            done = await asyncio.to_thread(_run, *command, input=self._file, env=self._environment(node))
+            done = await asyncio.to_thread(run, *command, input=self._file, env=self._environment(node))
             if done.returncode:
                 problems.append(f"the project stays on {node}: {last_line(done.stderr)}")
         return problems

@@ -13,9 +13,9 @@ from shoal.scenario.worlds.testbed import Unsupported
 
 
 @contextmanager
-def env_file_options(project: Path) -> Iterator[tuple[str, ...]]:
+def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
     """Yield the options that make Compose read a converted copy, if one is needed. Raises Unsupported."""
-    file, content = project.with_name(".env"), b""
+    file, content = folder / ".env", b""
     is_off = os.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")
     with suppress(OSError):  # Compose reports that itself
         if file.is_file() and not is_off and not os.environ.get("COMPOSE_ENV_FILES"):

@@ -6,7 +6,6 @@ import asyncio
 import signal
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
-from pathlib import Path
 from typing import Any
 
 from shoal.cluster import lifecycle
@@ -117,7 +116,7 @@ async def play_on(
     start = None
     if scenario.compose:
         output = ComposeOutput(log)
-        project = Project.of(model or read_model(Path(scenario.compose), output.warn), scenario)
+        project = Project.of(model or read_model(scenario.compose_files, output.warn), scenario)
         running = RunningProject(project, testbed, output.log, output.warn)
         testbed.undo_first.append(running.down)
         scenario, start = project.completed(scenario), running.up

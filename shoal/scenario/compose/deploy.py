@@ -56,11 +56,23 @@ def is_global(service: Service) -> bool:
 
 def homes(service: Service, placed: Sequence[str], hosts: Sequence[str]) -> list[str]:
     """Return the host of each replica. ``placed`` has the service's hosts in `place`, if it has any."""
-    placement, count = _placement(service), replicas(service)
-    permitted = [host for host in hosts if _meets(host, _known_constraints(service))]
-    spreads = placement.get("preferences") or 0 < placement.get("max_replicas_per_node", 0) < count
-    among = placed or (permitted if spreads or is_global(service) else ()) or [first_host(service)]
-    return [*among] if is_global(service) else [*itertools.islice(itertools.cycle(among), count)]
+    among = placed
+    if not among and spreads(service):
+        among = permitted_hosts(service, hosts)
+    among = among or [first_host(service)]
+    return [*among] if is_global(service) else [*itertools.islice(itertools.cycle(among), replicas(service))]
+
+
+def spreads(service: Service) -> bool:
+    """Return whether `deploy` asks for the containers of a service to be on several hosts."""
+    placement = _placement(service)
+    is_limited = 0 < placement.get("max_replicas_per_node", 0) < replicas(service)
+    return bool(is_global(service) or is_limited or placement.get("preferences"))
+
+
+def permitted_hosts(service: Service, hosts: Sequence[str]) -> list[str]:
+    """Return the hosts that meet a service's constraints on the hostname and the platform."""
+    return [host for host in hosts if _meets(host, _known_constraints(service))]
 
 
 def foreign_constraints(service: Service) -> list[str]:
@@ -100,9 +112,8 @@ def problems(
             parse(text)
         except ValueError as error:
             yield f'{name} has "{text}" in deploy.placement: {error}'
-    known = _known_constraints(service)
     written = ", ".join(text for text in placement.get("constraints", ()) if _known(text) is not None)
-    permitted = [host for host in hosts if _meets(host, known)]
+    permitted = permitted_hosts(service, hosts)
     if not permitted:
         yield f"no node of this scenario meets deploy.placement of {name} ({written}): change it, or nodes"
     elif wrong := next((host for host in (*placed, *chosen) if host not in permitted), ""):

@@ -59,13 +59,15 @@ Position: TypeAlias = tuple[int, int]
 Key: TypeAlias = tuple[str | int | None, ...]
 """The path to a value. A part is None where msgspec does not name the key of a mapping."""
 Positions: TypeAlias = dict[Key, Position]
+ReadModel: TypeAlias = Callable[[tuple[Path, ...]], Any]
+"""Returns the project that some Compose files describe."""
 
 
 class ScenarioError(Exception):
     """A scenario file has an error. The text has the file, line, column and reason."""
 
 
-def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], Any] | None = None) -> Scenario:
+def load(path: Path, *, simulated: bool = False, read_model: ReadModel | None = None) -> Scenario:
     """Read a scenario file. Raises ScenarioError.
 
     With ``simulated``, reject what only a live cluster can play. ``read_model`` parses its Compose file.
@@ -106,7 +108,7 @@ def resolved(
     path: Path,
     *,
     simulated: bool = False,
-    read_model: Callable[[Path], Any] | None = None,
+    read_model: ReadModel | None = None,
 ) -> Scenario:
     """Check and resolve the folders and the project that a scenario file names. Raises ScenarioError."""
     for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):
@@ -114,13 +116,12 @@ def resolved(
     for key, reason in (*wrong_names(scenario), *unreadable_programs(scenario, path.parent)):
         raise _error(str(path), _position(positions, key), reason)
     if scenario.compose:
-        compose = (path.parent / scenario.compose).absolute()
+        scenario = _with_moved_project(scenario, lambda file: str((path.parent / file).absolute()))
         if read_model is not None:
-            project = Project.of(read_model(compose), scenario)
+            project = Project.of(read_model(scenario.compose_files), scenario)
             for key, reason in project.problems(scenario):
                 raise _error(str(path), _position(positions, key), reason)
             scenario = with_replicas(scenario, replica_names(project))
-        scenario = msgspec.structs.replace(scenario, compose=str(compose))
     return with_folders(scenario, path.parent)
 
 
@@ -315,8 +316,15 @@ def with_folders(scenario: Scenario, beside: Path) -> Scenario:
 
 def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
     """Return the scenario with folder paths relative to ``beside``, for writing it there."""
-    scenario = replace(scenario, compose=scenario.compose and os.path.relpath(scenario.compose, beside))
+    scenario = _with_moved_project(scenario, lambda file: os.path.relpath(file, beside))
     return with_moved_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
+
+
+def _with_moved_project(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
+    """Return the scenario with another path for each of its Compose files."""
+    if isinstance(scenario.compose, str):
+        return replace(scenario, compose=scenario.compose and changed(scenario.compose))
+    return replace(scenario, compose=tuple(map(changed, scenario.compose)))
 
 
 def with_moved_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:

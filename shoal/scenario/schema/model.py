@@ -13,6 +13,7 @@ The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "25
 from __future__ import annotations
 
 import errno
+from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeAlias, Union
 
 import msgspec
@@ -331,8 +332,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """A longer description, for the report."""
     nodes: int = 3
     """The number of hosts: node-1, node-2 and so on."""
-    compose: str = ""
-    """A Compose file. Its services are containers of this scenario, and so is one called `client`."""
+    compose: str | tuple[str, ...] = ""
+    """A Compose file, or a list of files that Compose merges. Its services are containers of this scenario,
+    and so is one called `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
     """The node of each service or replica of `compose`; by default node-1. Replicas share a list in turns."""
     data: dict[str, Folders] = {}
@@ -375,6 +377,13 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Those that need not be up and healthy after the faults; true for all."""
     settings: dict[str, str] = {}
     """Settings for every node, such as `lease_s`, as text. `python -m shoal.node --help` lists them."""
+
+    @property
+    def compose_files(self) -> tuple[Path, ...]:
+        """The files that `compose` names."""
+        if self.compose and isinstance(self.compose, str):
+            return (Path(self.compose),)
+        return tuple(map(Path, self.compose))
 
     @property
     def settle_s(self) -> float:

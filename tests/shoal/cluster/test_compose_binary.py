@@ -32,9 +32,9 @@ def machine(tmp_path, monkeypatch):
     monkeypatch.setattr(lifecycle, "start", lambda *_: pytest.fail("a cluster starts"))
     Path("compose.yaml").write_text(MODEL)
     Path("box.yaml").write_text("title: One box\ncompose: ./compose.yaml\nlasts: 1s\n")
-    compose._compose.cache_clear()
+    compose.compose_command.cache_clear()
     yield tmp_path
-    compose._compose.cache_clear()
+    compose.compose_command.cache_clear()
 
 
 def install(name: str, version: str, config: str = "Usage: config [options]") -> None:

@@ -1,0 +1,76 @@
+"""Says what the containers and networks of a Compose project are called.
+
+Each has two names. Steps and reports use the short one of the run: `web-2`, `play_default`. Programs also
+find it by the name that `docker compose up` would give it: `shop-web-2`, `shop_default`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypeAlias, TypeVar, cast
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from shoal.scenario.compose import deploy
+
+Model: TypeAlias = Mapping[str, Any]
+"""A project as `docker compose config` prints it."""
+
+NAME = "play"
+"""The Compose project name of a run. It is not the user's, because its volumes are removed at the end."""
+CLIENT = "client"
+CONTAINER_FIELDS = ("container", "containers", "to", "source", "addresses", "runs_in")
+NETWORK_FIELDS = ("network", "networks")
+
+Part = TypeVar("Part")
+
+
+def run_name(key: str) -> str:
+    """Return the run's name for a network or a volume."""
+    return f"{NAME}_{key}"
+
+
+def short_name(service: str, number: int) -> str:
+    """Return the run's name for a replica, counted from 1. Docker refuses names of one character."""
+    return service if number == 1 and len(service) > 1 else f"{service}-{number}"
+
+
+def container_name(model: Model, service: str, number: int) -> str:
+    """Return Compose's name for a replica, counted from 1."""
+    return str(model["services"][service].get("container_name") or f"{model['name']}-{service}-{number}")
+
+
+def network_name(model: Model, key: str) -> str:
+    """Return Compose's name for a network."""
+    return str(model["networks"][key].get("name") or f"{model['name']}_{key}")
+
+
+def replica_called(model: Model, name: str) -> tuple[str, int] | None:
+    """Return the service and the number of the container that has this name, of either kind."""
+    replicas = [
+        (service, number)
+        for service, settings in model["services"].items()
+        for number in range(1, deploy.replicas(settings) + 1)
+    ]
+    by_name = {short_name(*replica): replica for replica in replicas}
+    by_name |= {container_name(model, *replica): replica for replica in replicas}
+    return by_name.get(name)
+
+
+def renamed(part: Part, names: Mapping[str, str], fields: tuple[str, ...], field: str = "") -> Part:
+    """Return a part of a scenario with other names in ``fields``. ``field`` is its key in its parent."""
+    changed: Any = part
+    match part:
+        case Struct():
+            values = {key: renamed(getattr(part, key), names, fields, key) for key in part.__struct_fields__}
+            changed = replace(part, **values)
+        case dict():
+            changed = {key: renamed(value, names, fields) for key, value in part.items()}
+        case tuple() if field in fields:
+            changed = tuple(names.get(name, name) for name in part)
+        case tuple():
+            changed = tuple(renamed(item, names, fields) for item in part)
+        case str() if field in fields and field != "to":  # a single `to` is a name for DNS
+            changed = names.get(part, part)
+    return cast(Part, changed)

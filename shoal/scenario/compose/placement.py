@@ -1,0 +1,58 @@
+"""Chooses hosts for the services of a Compose project, and keeps together what must be together."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.names import Model
+from shoal.scenario.compose.ties import ties
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """Services that belong on one host, with a sentence for each reason."""
+
+    services: tuple[str, ...]
+    reasons: tuple[str, ...] = ()
+
+
+def groups(model: Model) -> list[Group]:
+    """Divide the services into as many groups as their keys allow, sorted by name."""
+    group_of = {name: Group((name,)) for name in sorted(model["services"])}
+    for tie in ties(model):
+        joined = list(dict.fromkeys(group_of[name] for name in tie.services))
+        if len(joined) > 1:
+            services = tuple(sorted(name for group in joined for name in group.services))
+            reasons = [reason for group in joined for reason in group.reasons]
+            group_of |= dict.fromkeys(services, Group(services, (*reasons, tie.cause)))
+    return list(dict.fromkeys(group_of.values()))
+
+
+def spread(model: Model, nodes: Sequence[str]) -> dict[str, str | tuple[str, ...]]:
+    """Return a `place` that gives each group the emptiest of the hosts that its constraints permit.
+
+    A service that `deploy` itself spreads, or pins to a host outside ``nodes``, is left to `deploy`.
+    """
+    services = model["services"]
+
+    def permitted(group: Group) -> list[str]:
+        hosts = list(nodes)
+        for name in group.services:
+            hosts = deploy.permitted_hosts(services[name], hosts) or [deploy.first_host(services[name])]
+        return hosts
+
+    place: dict[str, str | tuple[str, ...]] = {}
+    load: Counter[str] = Counter()
+    for group in sorted(groups(model), key=lambda group: len(permitted(group))):
+        host = min(permitted(group), key=load.__getitem__)
+        for name in group.services:
+            service = services[name]
+            if not deploy.spreads(service):
+                place[name] = next(iter(deploy.permitted_hosts(service, [host])), deploy.first_host(service))
+                load[host] += deploy.replicas(service)
+            elif deploy.foreign_constraints(service):  # only `place` can stand for those
+                place[name] = tuple(dict.fromkeys(deploy.homes(service, (), nodes))) or host
+    return place

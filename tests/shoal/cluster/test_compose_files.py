@@ -1,0 +1,64 @@
+"""Shoal finds the files of a project as Docker Compose does, which is the reference here."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.testbed.compose import read_model
+from shoal.cluster.testbed.compose_files import compose_command, find_files, is_named_after_folder, run
+from shoal.scenario.files.load import load, with_relative_folders
+from shoal.scenario.worlds.testbed import Unsupported
+
+pytestmark = pytest.mark.slow
+
+
+def write(folder: Path, names: str, env: str = "") -> None:
+    (folder / "sub").mkdir()
+    (folder / ".env").write_text(env)
+    for number, name in enumerate(names.split()):
+        services = {f"s{number}": {"image": "a:${TAG:-none}"}, "last": {"image": f"b:{number}"}}
+        (folder / name).write_text(json.dumps({"services": services}))
+
+
+@pytest.mark.parametrize(
+    ("names", "env", "start"),
+    [
+        ("compose.yaml compose.yml compose.override.yaml compose.override.yml", "TAG=1", "."),
+        ("docker-compose.yaml docker-compose.yml compose.override.yaml", "TAG=1", "sub"),
+        ("compose.yaml compose.override.yaml b.yml", 'B=b\nexport COMPOSE_FILE="${B}.yml:compose.yaml"', "."),
+        ("a.yml b.yml", "COMPOSE_FILE=a.yml,b.yml\nCOMPOSE_PATH_SEPARATOR=,", "."),
+        ("sub/a.yml", "COMPOSE_FILE=sub/a.yml\nTAG=2", "."),
+        ("compose.yaml", "# COMPOSE_FILE=a.yml", "."),
+    ],
+)
+def test_the_project_is_the_one_that_compose_finds(tmp_path: Path, names: str, env: str, start: str) -> None:
+    write(tmp_path, names, env)
+    reference = run(*compose_command(), "config", "--format", "json", cwd=tmp_path / start)
+    assert read_model(find_files(folder=tmp_path / start)) == json.loads(reference.stdout)
+
+
+def test_only_a_default_name_gets_its_override(tmp_path: Path) -> None:
+    write(tmp_path, "compose.yaml compose.override.yaml other.yaml")
+    assert find_files([Path("compose.yaml")], tmp_path)[1:] == (tmp_path / "compose.override.yaml",)
+    assert find_files([Path("other.yaml")], tmp_path) == (tmp_path / "other.yaml",)
+    with pytest.raises(Unsupported, match=r"there is no Compose file .*typo.yaml"):
+        find_files([Path("typo.yaml")], tmp_path)
+
+
+def test_a_scenario_names_several_files(tmp_path: Path) -> None:
+    write(tmp_path, "a.yml b.yml")
+    (tmp_path / "s.yaml").write_text("{title: t, compose: [a.yml, b.yml], place: {s0: node-2, s1: node-3}}")
+    scenario = load(tmp_path / "s.yaml", read_model=read_model)
+    assert with_relative_folders(scenario, tmp_path / "sub").compose == ("../a.yml", "../b.yml")
+
+
+def test_a_name_comes_from_the_file_a_variable_or_the_folder(tmp_path: Path) -> None:
+    write(tmp_path, "a.yml", "# COMPOSE_PROJECT_NAME=shop")
+    (tmp_path / "b.yml").write_text("name: shop")
+    assert is_named_after_folder([tmp_path / "a.yml"])
+    assert not is_named_after_folder([tmp_path / "a.yml", tmp_path / "b.yml"])
+    (tmp_path / ".env").write_text("COMPOSE_PROJECT_NAME=shop")
+    assert not is_named_after_folder([tmp_path / "a.yml"])
