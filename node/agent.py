@@ -151,6 +151,7 @@ class Agent:
 
     def _build_datapath(self) -> None:
         config, deps, counters = self.config, self.deps, self.counters
+        encryption = Encryption(config.underlay_address, deps.key_rng)
         self.underlay = FaultyUnderlay(
             deps.underlay,
             self.faults,
@@ -158,8 +159,8 @@ class Agent:
             self.address_book,
             counters.count_fault_drop,
             counters.lose,
+            encryption,
         )
-        encryption = Encryption(config.underlay_address, deps.key_rng)
         self.swarm_cache.listeners.append(lambda _: encryption.use(self.swarm_cache.view.key_ring))
         self.switchboard = Switchboard(self.underlay.send, self.counters, encryption)
         self.host = self._sandbox(config.name)

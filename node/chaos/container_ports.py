@@ -27,6 +27,7 @@ from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire import discovery, ethernet, ip, ipv4
 from ..wire.super_frame import segments
+from .connections import Tracked
 from .delay_line import DelayLine
 from .faults import Direction, Fault, IpProtocol, Scope, Traffic
 from .impairments import DELIVER, Treatment
@@ -114,31 +115,47 @@ class ContainerFaults:
             place = self._leaves_router(port, frame) if is_outgoing else self._enters_router(port, frame)
         if not place.names:
             return False
+        tracked = self._tracked(frame)
         if is_outgoing:
             sent = self._senders.current = self._sent(place, port, frame)
+            if tracked is not None:
+                sent = replace(sent, tracked=tracked)
             treated = self._table.apply_to_frame(frame, sent, self._clock.now())
         else:
-            treated = self._treat_arrival(place, port, frame)
+            treated = self._treat_arrival(place, port, frame, tracked)
+        if tracked is not None and treated[0][1].mode is None:
+            self._table.connections.confirm(tracked, self._clock.now())
         if len(treated) == 1 and treated[0][1] is DELIVER:
             return False
         for part, treatment in treated:
             self._apply(treatment, port, part, is_outgoing=is_outgoing)
         return True
 
+    def _tracked(self, frame: bytes) -> Tracked | None:
+        """Look up a TCP segment's connection. Ports do not see other flows before a fault begins."""
+        connections = self._table.connections
+        if connections.are_selected and read_ends(frame)[2] is IpProtocol.TCP:
+            return connections.of_frame(frame, self._clock.now())
+        return None
+
     def _sent(self, place: Place, port: Port, frame: bytes) -> Traffic:
         """Describe a frame as the port of its sender sees it."""
         other = self._places.at_address(read_ends(frame)[1], place)
         return _traffic(Direction.OUTGOING, place, other, port, frame)
 
-    def _treat_arrival(self, place: Place, port: Port, frame: bytes) -> Treated:
+    def _treat_arrival(self, place: Place, port: Port, frame: bytes, tracked: Tracked | None) -> Treated:
         source = read_ends(frame)[0]
-        arrival = _traffic(Direction.INCOMING, place, NO_PLACE, port, frame)
+        arrival = replace(_traffic(Direction.INCOMING, place, NO_PLACE, port, frame), tracked=tracked)
         applied_by, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
         views = []
         for sent in senders:
             both = sent.ports + arrival.ports  # a published port has another number at each end
             views.append(replace(arrival, peer=sent.node, to=sent.names, ports=both))
-            views.append(replace(sent, peer=place.node, to=place.names, bytes=arrival.bytes, ports=both))
+            views.append(
+                replace(
+                    sent, peer=place.node, to=place.names, bytes=arrival.bytes, ports=both, tracked=tracked
+                )
+            )
 
         def met_as(scope: Scope) -> Traffic | None:
             if not scope.is_between:

@@ -13,8 +13,10 @@ from collections.abc import Callable
 from ..interfaces import Clock
 from ..model.address import format_ip
 from ..model.failpoint import OPEN, Disruption
+from ..wire.ipv4 import Packet
+from .connections import Tracked
 from .faults import Direction, Traffic
-from .impairments import DELIVER, Treatment
+from .impairments import Treatment
 from .kinds import Mode, Plane
 from .table import FaultTable
 
@@ -38,13 +40,15 @@ def at_name_server(table: FaultTable, clock: Clock, lost: Callable[[], None]) ->
 
 
 def at_published_port(
-    table: FaultTable, clock: Clock, node_on_lan: Callable[[str], str], source: bytes, is_established: bool
+    table: FaultTable, clock: Clock, node_on_lan: Callable[[str], str], packet: Packet
 ) -> Disruption:
-    """Apply faults to a packet from ``source``. ``node_on_lan`` finds a node by LAN address, or ""."""
+    """Apply faults to a packet for a published port. ``node_on_lan`` finds a node by LAN address, or ""."""
+    now = clock.now()
+    tracked = table.connections.of_packet(packet, now)
     if table.empty:
+        table.connections.confirm(tracked, now)
         return OPEN
-    peer = node_on_lan(format_ip(source))
-    treatment = apply_to_port(table, clock.now(), peer, is_established=is_established)
+    treatment = apply_to_port(table, now, tracked, node_on_lan(format_ip(packet.source)))
     if treatment.mode is Mode.DROP:
         return LOST
     return REFUSED if treatment.mode is Mode.REJECT else OPEN
@@ -60,11 +64,7 @@ def at_update(table: FaultTable, clock: Clock, plane: Plane) -> Disruption:
     return OPEN if table.apply(Traffic(plane, Direction.OUTGOING), clock.now()).mode is None else LOST
 
 
-def apply_to_port(
-    table: FaultTable, now: float, peer: str = "", *, is_established: bool = False
-) -> Treatment:
+def apply_to_port(table: FaultTable, now: float, tracked: Tracked | None, peer: str = "") -> Treatment:
     """Return what happens to a packet or connection for a published port."""
-    if table.empty:
-        return DELIVER
-    traffic = Traffic(Plane.PORTS, Direction.INCOMING, peer, established=is_established)
+    traffic = Traffic(Plane.PORTS, Direction.INCOMING, peer, tracked=tracked)
     return table.apply(traffic, now)

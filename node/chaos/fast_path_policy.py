@@ -29,6 +29,7 @@ from ..datapath.switchboard import Switchboard
 from ..interfaces import Channel, Clock, Timer
 from ..stack.balancing_sandbox import INTERFACE, BalancingSandbox
 from ..stack.translation.balancer import TrackedConnection
+from .connections import Connections, FlowId
 from .container_ports import ContainerFaults
 from .faults import Direction, IpProtocol, Traffic, is_plain_loss
 from .impairments import Impairment
@@ -121,6 +122,15 @@ class FastPathPolicy:
         self._faults.add_counts(number, matched, hits)
         if hits:
             self._board.counters.count(Drop.UNDERLAY_FAULT, "", hits)
+
+    @property
+    def connections(self) -> Connections:
+        """The connections that the node's faults know."""
+        return self._faults.connections
+
+    def add_flows(self, flows: Iterable[tuple[FlowId, float]], before_fault: int) -> None:
+        """Track the flows that the kernel has carried before a fault, each with its idle time in seconds."""
+        self.connections.add_bypassed(flows, before_fault, self._clock.now())
 
     def clock_rate(self) -> float:
         """Return how many seconds pass for the node's balancers in one of the kernel's."""

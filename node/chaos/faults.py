@@ -12,7 +12,8 @@ from enum import StrEnum
 import msgspec
 
 from ..errors import InvalidParameter
-from .kinds import BETWEEN_NODES, Flows, Kind, Loss, Plane
+from .connections import Tracked
+from .kinds import BETWEEN_NODES, Kind, Loss, Plane, selects_flows
 
 FAULT_S_MAX = 3600.0
 """The longest duration, so that a forgotten fault ends within an hour."""
@@ -59,8 +60,8 @@ class Traffic(msgspec.Struct, frozen=True, gc=False):
     network: str = ""
     """The name of its network, if that is known."""
     vni: int = 0
-    established: bool | None = None
-    """Whether its connection has carried traffic before; None if unknown."""
+    tracked: Tracked | None = None
+    """What it is to its connection; None if it has none, or if no fault asks."""
     node: str = ""
     """The node that sends or receives it."""
     names: tuple[str, ...] = ()
@@ -206,9 +207,10 @@ class Injection:
                 f"{type(self.kind).__name__} makes no sense on the {unsupported[0]} plane: "
                 f"it applies to {', '.join(self.kind.planes)}"
             )
-        if Plane.CONTAINERS in self.scope.planes and getattr(self.kind, "flows", Flows.ALL) is not Flows.ALL:
+        is_tcp = self.scope.protocols == (IpProtocol.TCP,)
+        if Plane.CONTAINERS in self.scope.planes and selects_flows(self.kind) and not is_tcp:
             raise InvalidParameter(
-                "a partition of containers cuts all their connections: leave out the flows"
+                "a partition of containers tracks only TCP: add the protocol tcp, or leave out the flows"
             )
 
 

@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from . import kinds
-from .faults import Fault, Traffic
+from .faults import Direction, Fault, Traffic
 from .kinds import OWN_PLANES, Flows, Mode
 
 ORDER = get_args(kinds.Kind)
@@ -120,8 +120,7 @@ class Impairment:
             return treatment.until(due, now)
         match kind:
             case kinds.Partition(mode, flows):
-                wanted = flows is Flows.ESTABLISHED  # if it is unknown, it is neither
-                if (flows is Flows.ALL or traffic.established is wanted) and self.next_cut(now) <= now:
+                if self._selects(flows, traffic) and self.next_cut(now) <= now:
                     return replace(treatment, mode=mode)
             case kinds.MtuLimit(mtu):
                 if (run.longest if run else traffic.bytes) > mtu:
@@ -151,6 +150,18 @@ class Impairment:
             case unknown:
                 assert_never(unknown)
         return treatment
+
+    def _selects(self, flows: Flows, traffic: Traffic) -> bool:
+        tracked = traffic.tracked
+        if flows is Flows.ALL or tracked is None:
+            return flows is Flows.ALL
+        if flows is Flows.PAYLOAD:
+            return tracked.has_payload
+        if flows is Flows.ESTABLISHED:
+            return tracked.after_fault < self.number
+        # A firewall that blocks calls in one direction lets the replies to the other side's calls pass.
+        is_spared = tracked.is_reply and self.fault.scope.direction is not Direction.BOTH
+        return tracked.after_fault >= self.number and not is_spared
 
     def _loses(self, rate: float, burst: float, traffic: Traffic, rng: random.Random) -> bool:
         if burst == 1:

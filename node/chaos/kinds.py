@@ -75,13 +75,15 @@ class Mode(StrEnum):
 
 
 class Flows(StrEnum):
-    """Which of the connections that this node sends on are cut by a partition."""
+    """Which connections a partition cuts (connections.py)."""
 
     ALL = "all"
     ESTABLISHED = "established"
     """Those that carried traffic before the fault began. New ones work, as with a stale table."""
     NEW = "new"
     """New connections. Established ones continue, as behind a stateful firewall."""
+    PAYLOAD = "payload"
+    """The data of all TCP connections. Handshakes and acknowledgments pass."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +105,8 @@ class Partition:
 
     def describe(self, cut: str = "no traffic") -> str:
         """Describe the effect."""
+        if self.flows is Flows.PAYLOAD:
+            return f"{cut} for the payload of TCP"
         return cut if self.flows is Flows.ALL else f"{cut} for {self.flows} connections"
 
     def manner(self) -> str:
@@ -283,6 +287,11 @@ Kind = (
     Partition | MtuLimit | Loss | Corrupt | Duplicate | Bandwidth | Delay | Reorder | StalledWatch | ClockSkew
 )
 """Faults apply in this order: what is lost is not delayed, and a delay follows the wait for bandwidth."""
+
+
+def selects_flows(kind: Kind) -> bool:
+    """Return whether this is a partition that needs connection tracking."""
+    return isinstance(kind, Partition) and kind.flows is not Flows.ALL
 
 
 def default_planes(kind: Kind | type[Kind], *, selects_packets: bool = False) -> tuple[Plane, ...]:

@@ -15,9 +15,10 @@ from ..interfaces import Clock, Conversation
 from ..swarm.address_book import LAN
 from ..tasks import start_task
 from ..wire.super_frame import SuperFrame
+from .connections import Tracked
 from .delay_line import DelayLine
 from .faults import Direction, Traffic
-from .impairments import DELIVER, Treatment
+from .impairments import Treatment
 from .kinds import Plane
 from .table import FaultTable
 from .underlay import HELD_MAX
@@ -43,11 +44,9 @@ class LanLink:
         self.line = DelayLine(clock)
         self._held = 0
 
-    def apply(self, direction: Direction, size: int) -> Treatment:
+    def apply(self, direction: Direction, size: int, tracked: Tracked | None) -> Treatment:
         """Return what happens to a packet of ``size`` bytes with headers; incoming is towards the host."""
-        if self._table.empty:
-            return DELIVER
-        traffic = Traffic(Plane.CABLE, direction, bytes=size, network=LAN, vni=LAN_VNI)
+        traffic = Traffic(Plane.CABLE, direction, bytes=size, network=LAN, vni=LAN_VNI, tracked=tracked)
         return self._table.apply(traffic, self.clock.now())
 
     def carry(
@@ -58,7 +57,8 @@ class LanLink:
             for one in frame.cut():
                 self.carry(direction, one, deliver, lost)
             return
-        treatment = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES)
+        tracked = self._table.connections.of_frame(frame, self.clock.now())
+        treatment = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES, tracked)
         if treatment.mode is not None or self._held >= HELD_MAX:
             lost()
             return
@@ -74,7 +74,7 @@ class LanLink:
         else:
             release()
 
-    async def cross(self, direction: Direction, count: int) -> None:
+    async def cross(self, direction: Direction, count: int, tracked: Tracked) -> None:
         """Sleep for as long as ``count`` stream bytes take, with retransmissions; 0 is an empty segment."""
         if self._table.empty:
             return
@@ -82,7 +82,7 @@ class LanLink:
         segments = [SEGMENT_BYTES] * full + [rest] * (rest > 0 or not full)
         again_s = AGAIN_S
         while True:
-            treatments = [self.apply(direction, size + STREAM_HEADERS_BYTES) for size in segments]
+            treatments = [self.apply(direction, size + STREAM_HEADERS_BYTES, tracked) for size in segments]
             await self.clock.sleep(max(treatment.delay_s for treatment in treatments))
             lost = [size for size, treatment in zip(segments, treatments, strict=True) if _is_lost(treatment)]
             if not lost:
@@ -97,26 +97,27 @@ def _is_lost(treatment: Treatment) -> bool:
     return treatment.mode is not None or treatment.flipped_bit is not None
 
 
-PassPort = Callable[[], Awaitable[None]]
+PassPort = Callable[[Tracked], Awaitable[None]]
 """Waits until the host's port lets traffic of a connection pass. Raises OSError ECONNREFUSED."""
 
 
 class FaultyStream:
     """A Conversation that applies LAN faults to a stream. Delayed data blocks the data behind it."""
 
-    def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort) -> None:
+    def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort, request: Tracked) -> None:
         self._inner = inner
         self._link = link
         self._pass_port = pass_port
+        self._request, self._reply = request, request._replace(is_reply=True)
 
     async def read(self) -> bytes:
         if data := await self._inner.read():
-            await self._link.cross(Direction.OUTGOING, len(data))
+            await self._link.cross(Direction.OUTGOING, len(data), self._reply)
         return data
 
     async def write(self, data: bytes) -> None:
-        await self._link.cross(Direction.INCOMING, len(data))
-        await self._pass_port()
+        await self._link.cross(Direction.INCOMING, len(data), self._request)
+        await self._pass_port(self._request)
         await self._inner.write(data)
 
     def finish(self) -> None:
@@ -129,10 +130,11 @@ class FaultyStream:
 class FaultyDatagrams:
     """A Conversation that applies LAN faults to datagrams. A delayed datagram blocks no other."""
 
-    def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort) -> None:
+    def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort, request: Tracked) -> None:
         self._inner = inner
         self._link = link
         self._pass_port = pass_port
+        self._request, self._reply = request, request._replace(is_reply=True)
         self._arriving: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
         self._leaving: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
         self._work = [
@@ -144,7 +146,7 @@ class FaultyDatagrams:
         while True:
             data = await self._arriving.get()
             with contextlib.suppress(OSError):  # it is refused, and lost; the next one may get through
-                await self._pass_port()
+                await self._pass_port(self._request)
                 await self._inner.write(data)
 
     async def _take_out(self) -> None:
@@ -153,7 +155,8 @@ class FaultyDatagrams:
                 self._send(Direction.OUTGOING, await self._inner.read(), self._leaving)
 
     def _send(self, direction: Direction, data: bytes, to: asyncio.Queue[bytes]) -> None:
-        treatment = self._link.apply(direction, len(data) + DATAGRAM_HEADERS_BYTES)
+        tracked = self._request if direction is Direction.INCOMING else self._reply
+        treatment = self._link.apply(direction, len(data) + DATAGRAM_HEADERS_BYTES, tracked)
         if _is_lost(treatment):
             return
 

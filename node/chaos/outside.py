@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable
 
 from ..interfaces import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
 from .changes import wait_for_change
+from .connections import Tracked
 from .delay_line import DelayLine
 from .failpoints import apply_to_port
 from .faults import Direction, Traffic
@@ -38,19 +39,21 @@ class FaultyOutside:
 
     def open(self, port: HostPort, connect: Callable[[], Awaitable[Conversation]]) -> RealPort:
 
-        async def pass_port(*, is_established: bool) -> None:
+        async def pass_port(tracked: Tracked) -> None:
             if port.is_published:
-                await self.pass_through(is_established=is_established)
+                await self.pass_through(tracked)
 
         async def connect_stream() -> Conversation:
-            await self._link.cross(Direction.INCOMING, 0)
-            await self._link.cross(Direction.OUTGOING, 0)
-            await pass_port(is_established=False)
-            return FaultyStream(await connect(), self._link, lambda: pass_port(is_established=True))
+            opening = Tracked(self._table.connections.newest_fault)
+            await self._link.cross(Direction.INCOMING, 0, opening)
+            await self._link.cross(Direction.OUTGOING, 0, opening._replace(is_reply=True))
+            await pass_port(opening)
+            return FaultyStream(await connect(), self._link, pass_port, opening._replace(has_payload=True))
 
         async def connect_datagrams() -> Conversation:
-            await pass_port(is_established=False)
-            return FaultyDatagrams(await connect(), self._link, lambda: pass_port(is_established=True))
+            opening = Tracked(self._table.connections.newest_fault)
+            await pass_port(opening)
+            return FaultyDatagrams(await connect(), self._link, pass_port, opening)
 
         return self._inner.open(port, connect_stream if port.protocol == "tcp" else connect_datagrams)
 
@@ -60,10 +63,10 @@ class FaultyOutside:
     def listing(self) -> tuple[HostPort, ...]:
         return self._inner.listing()
 
-    async def pass_through(self, *, is_established: bool) -> None:
+    async def pass_through(self, tracked: Tracked) -> None:
         """Wait until no fault drops traffic to the port. Raises OSError ECONNREFUSED if one rejects it."""
         while True:
-            treatment = apply_to_port(self._table, self._clock.now(), is_established=is_established)
+            treatment = apply_to_port(self._table, self._clock.now(), tracked)
             if treatment.mode is Mode.REJECT:
                 raise OSError(errno.ECONNREFUSED, "a fault closes this port")
             if treatment.mode is None:

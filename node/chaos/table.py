@@ -16,9 +16,10 @@ from itertools import product
 from ..errors import Conflict, Unavailable
 from ..model.choices import keep, numbered
 from ..wire.super_frame import SuperFrame
+from .connections import Connections
 from .faults import Direction, Fault, Injection, Scope, Traffic
 from .impairments import DELIVER, Impairment, Treatment, apply_all
-from .kinds import BETWEEN_NODES, ClockSkew, Flows, Plane, StalledWatch
+from .kinds import BETWEEN_NODES, ClockSkew, Flows, Plane, StalledWatch, selects_flows
 from .runs import Treated, apply_to_runs
 
 FAULTS_MAX = 64
@@ -101,6 +102,7 @@ class FaultTable:
         """Fetches the counts of the losses that the kernel applies, which otherwise lag by a second."""
         self.ways: set[tuple[Plane, Direction]] = set()
         """The planes and directions that a fault may apply to. Other frames need not be described."""
+        self.connections = Connections()
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
         self._injected = 0
@@ -126,6 +128,8 @@ class FaultTable:
         self._active[identity] = Impairment(fault, self._injected)
         self._next_end = min(self._next_end, fault.end)
         self.ways.update(_ways(fault.scope))
+        if selects_flows(fault.kind):
+            self.connections.begin_fault(self._injected)
         self._notify()
         return fault
 
@@ -177,6 +181,7 @@ class FaultTable:
         ``can_wait`` is False if the caller cannot delay the traffic; Delay faults then do not count it.
         """
         if not self._active:
+            self.connections.confirm(traffic.tracked, now)
             return DELIVER
         self._expire(now)
         applying = [
@@ -184,7 +189,10 @@ class FaultTable:
             for active in self._active.values()
             if active.fault.scope.covers(traffic) and traffic.plane in active.fault.kind.planes
         ]
-        return apply_all(applying, now, self._rng, can_wait=can_wait)
+        treatment = apply_all(applying, now, self._rng, can_wait=can_wait)
+        if treatment.mode is None:
+            self.connections.confirm(traffic.tracked, now)
+        return treatment
 
     def apply_to_frame(
         self, frame: bytes, traffic: Traffic | Callable[[Scope], Traffic | None], now: float
@@ -246,6 +254,8 @@ class FaultTable:
             self._ended.append(_count(self._active.pop(identity), is_over=True))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
         self.ways = {way for active in self._active.values() for way in _ways(active.fault.scope)}
+        kinds = (active.fault.kind for active in self._active.values())
+        self.connections.are_selected = any(map(selects_flows, kinds))
 
     def _notify(self) -> None:
         for listener in tuple(self.listeners):

@@ -11,14 +11,17 @@ A super-frame counts as its segments. A partition that rejects answers TCP with 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Protocol
 
 from ..config import DATA_PORT
+from ..datapath.drops import Drop
+from ..datapath.encryption import Encryption
 from ..interfaces import Channel, Clock, Underlay
 from ..wire import esp, ethernet, ipv4
 from ..wire.super_frame import segments, strip
+from .connections import Tracked
 from .delay_line import DelayLine
 from .faults import SWARM_PORT, Direction, IpProtocol, Traffic
 from .impairments import Treatment
@@ -30,8 +33,6 @@ from .table import FaultTable
 
 HELD_MAX = 20_000
 """Datagrams that can be delayed at one time; more are lost, as in a full queue."""
-FLOWS_MAX = 16_384
-"""The most flows remembered as established. A full table is cleared."""
 ENCAPSULATION_BYTES = 8
 """The VXLAN header in front of every carried frame."""
 HEADERS_BYTES = 28
@@ -68,10 +69,12 @@ class FaultyUnderlay:
     _names: Names
     _lost: Callable[[], None]
     _lost_arriving: LostArriving
+    _encryption: Encryption = field(default_factory=Encryption)
 
     def __post_init__(self) -> None:
         self.refusal = _refusal
-        self._established: dict[tuple[Channel, str, int], None] = {}
+        self._connections = self._table.connections
+        self._encryption.accepted = lambda datagram: self._connections.note(datagram, self._clock.now())
         self._line = DelayLine(self._clock)
         self.senders = Senders()
         self._receive: Callable[[Channel, str, bytes], None] | None = None
@@ -87,14 +90,11 @@ class FaultyUnderlay:
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
         """Send a datagram. Return False if it is refused or rejected; a silent drop returns True."""
-        flow = channel, destination, flow_hash
         if self._table.empty:
-            if flow not in self._established:
-                self._establish(flow)
+            self._note_sent(datagram)
             return self._inner.send(channel, destination, flow_hash, datagram)
-        treated = self._treat(
-            channel, Direction.OUTGOING, destination, datagram, established=flow in self._established
-        )
+        flow = channel, destination, flow_hash
+        treated = self._treat(channel, Direction.OUTGOING, destination, datagram)
         if len(treated) == 1:
             return self._send_treated(flow, *treated[0])
         refused = [part for part, treatment in treated if not self._send_treated(flow, part, treatment)]
@@ -116,6 +116,7 @@ class FaultyUnderlay:
         if treatment.mode is Mode.DROP:
             self._lose(datagram)
             return True
+        self._note_sent(datagram)
         carried = treatment.corrupt(datagram, ENCAPSULATION_BYTES)
         if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
             carried = with_trailer(carried, self.senders.trailer())
@@ -125,10 +126,13 @@ class FaultyUnderlay:
             self.copied += self._inner.send(channel, destination, flow_hash, carried)
         return self._inner.send(channel, destination, flow_hash, carried)
 
-    def _establish(self, flow: tuple[Channel, str, int]) -> None:
-        if len(self._established) >= FLOWS_MAX:
-            self._established.clear()
-        self._established[flow] = None
+    def _note_sent(self, datagram: bytes) -> None:
+        clear = self._encryption.last_sealed if datagram[:2] == esp.LABEL else datagram
+        self._connections.note(clear, self._clock.now())
+
+    def _note_arrived(self, datagram: bytes) -> None:
+        if datagram[:2] != esp.LABEL:  # ESP is noted when the switchboard has opened it
+            self._connections.note(datagram, self._clock.now())
 
     def _send_late(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> None:
         if not self._inner.send(channel, destination, flow_hash, datagram):
@@ -140,6 +144,7 @@ class FaultyUnderlay:
 
     def _hand_on(self, channel: Channel, source: str, trailer: bytes, datagram: bytes) -> None:
         self.senders.take(trailer)
+        self._note_arrived(datagram)
         if self._receive is not None:
             self._receive(channel, source, datagram)
 
@@ -152,14 +157,13 @@ class FaultyUnderlay:
             if datagram[7:8] == MARK:
                 datagram, trailer = split_trailer(datagram)
             if self._table.empty:
+                self._note_arrived(datagram)
                 receive(channel, source, datagram)
                 return
             if (PLANE_OF[channel], Direction.INCOMING) not in self._table.ways:
                 self._hand_on(channel, source, trailer, datagram)
                 return
-            for part, treatment in self._treat(
-                channel, Direction.INCOMING, source, datagram, established=None
-            ):
+            for part, treatment in self._treat(channel, Direction.INCOMING, source, datagram):
                 if treatment.mode is not None:
                     network = self._names.network_of(channel, int.from_bytes(part[4:7], "big"))
                     self._lost_arriving(channel, network, source, part, self._clock.now())
@@ -193,15 +197,17 @@ class FaultyUnderlay:
         self._line.add(treatment.due, release)
         return True
 
-    def _treat(
-        self,
-        channel: Channel,
-        direction: Direction,
-        address: str,
-        datagram: bytes,
-        *,
-        established: bool | None,
-    ) -> Treated:
+    def _tracked(self, direction: Direction, address: str, datagram: bytes) -> Tracked | None:
+        """Look up the connection of the frame in a datagram, also inside ESP."""
+        clear: bytes | Drop = datagram
+        if datagram.startswith(esp.LABEL):
+            is_sent = direction is Direction.OUTGOING
+            clear = self._encryption.last_sealed if is_sent else self._encryption.open(address, datagram)
+        if isinstance(clear, Drop):
+            return None
+        return self._connections.of_frame(clear[ENCAPSULATION_BYTES:], self._clock.now())
+
+    def _treat(self, channel: Channel, direction: Direction, address: str, datagram: bytes) -> Treated:
         vni = int.from_bytes(datagram[4:7], "big")
         protocol, ports, headers_bytes = _outer(channel, datagram, self._data_port)
         traffic = Traffic(
@@ -211,7 +217,7 @@ class FaultyUnderlay:
             len(datagram) + headers_bytes,
             self._names.network_of(channel, vni),
             vni,
-            established,
+            self._tracked(direction, address, datagram) if self._connections.are_selected else None,
             self._table.node,
             protocol=protocol,
             ports=ports,

@@ -43,6 +43,10 @@ class Encryption:
         self.ring: KeyRing | None = None
         self.listeners: list[Callable[[], None]] = []
         """Called when the ring has changed."""
+        self.last_sealed = b""
+        """The VXLAN datagram in the newest ESP packet. Faults track its connection."""
+        self.accepted: Callable[[bytes], None] = lambda datagram: None
+        """Called with each VXLAN datagram that has arrived in ESP, for the same purpose."""
         self._address = parse_ipv4(address)
         self._key_rng = key_rng or random.SystemRandom()
         self._sending: dict[str, esp.Association] = {}
@@ -65,6 +69,7 @@ class Encryption:
             return Drop.NO_KEY
         if len(datagram) > _LONGEST_DATAGRAM:
             return Drop.FRAME_TOO_BIG
+        self.last_sealed = datagram
         # The checksum is 0, as RFC 7348 prefers: the ICV covers the datagram.
         header = _UDP_HEADER(
             SOURCE_PORT_MIN + flow_hash % SOURCE_PORTS, udp_port, _UDP_BYTES + len(datagram), 0

@@ -65,6 +65,7 @@ class SealedTunnel:
         if isinstance(opened, Drop):  # the label's VNI only names the network of the drop
             refusal, frame, vni = opened, b"", int.from_bytes(labelled[4:7], "big")
         else:
+            self._encryption.accepted(opened)
             refusal, frame, vni = None, opened[vxlan.HEADER_BYTES :], int.from_bytes(opened[4:7], "big")
         segment = self._tunnels.by_vni[Channel.DATA].get(vni)
         if self._observers.emit is not None:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address
 
 from ..datapath.drops import Drop
-from ..model.failpoint import Failpoint, PortFailpoint
+from ..model.failpoint import Disruption, Failpoint
 from ..stack.forward import ForwardedPacket, Rejection
 from ..stack.interface import LOOPBACK
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
@@ -27,7 +27,6 @@ from ..stack.translation.flow import End, Flow
 from ..stack.translation.translator import Translator
 from ..wire import icmp, ipv4
 from ..wire.ipv4 import Packet
-from ..wire.tcp import ACK, SYN
 
 NAT, NAT_UNPROTECTED, ROUTED, ISOLATED = "nat", "nat-unprotected", "routed", "isolated"
 PROTOCOLS = {"tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
@@ -54,7 +53,11 @@ class Firewall:
     """
 
     def __init__(
-        self, host: Sandbox, lan: str, port_failpoint: PortFailpoint, tracking_failpoint: Failpoint
+        self,
+        host: Sandbox,
+        lan: str,
+        port_failpoint: Callable[[Packet], Disruption],
+        tracking_failpoint: Failpoint,
     ) -> None:
         self.bridges: dict[str, BridgeRules] = {}
         """For IPv4, by name of the host's interface."""
@@ -150,10 +153,10 @@ class Firewall:
                 )
         if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
             return None
-        passage = self._port_failpoint(packet.source, _is_established(packet))
+        passage = self._port_failpoint(packet)
         if passage.lost or passage.refused:
             for _ in range(packet.segments - 1):  # each segment of a super-frame is a hit
-                self._port_failpoint(packet.source, _is_established(packet))
+                self._port_failpoint(packet)
             return Rejection(Drop.PORT_CLOSED, sends_icmp=passage.refused)
         return None
 
@@ -234,9 +237,3 @@ def _is_far(host: Sandbox, address: bytes) -> bool:
 @functools.lru_cache(4096)
 def _is_global(address: bytes) -> bool:
     return IPv4Address(address).is_global
-
-
-def _is_established(packet: Packet) -> bool:
-    """Whether a packet belongs to an established TCP connection; False for UDP."""
-    flags = packet.payload[13] if len(packet.payload) > 13 else 0
-    return packet.protocol == ipv4.PROTOCOL_TCP and flags & (SYN | ACK) != SYN

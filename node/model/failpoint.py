@@ -23,8 +23,6 @@ OPEN = Disruption()
 
 Failpoint = Callable[[], Disruption]
 """A failpoint that does not look at the sender."""
-PortFailpoint = Callable[[bytes, bool], Disruption]
-"""A failpoint that takes the sender's IPv4 address, and whether the packet's connection is established."""
 
 
 def no_fault() -> Disruption:

@@ -351,6 +351,6 @@ def _inject_on_all(
         if unreached and not may_miss:
             raise ClusterError(f"this fault cannot act on {unreached[0]}")
     except ClusterError:
-        call_nodes(placed, lambda client: client.heal([identity]))
+        call_nodes(placed, lambda client: client.withdraw(identity))
         raise
     return identity, unreached

@@ -56,6 +56,8 @@ class FastPathConnection:
         self.remedy: str = greeting["lacking"]
         self.has_ways: bool = greeting.get("has_ways", False)
         """Whether it can apply loss and NAT. That of an earlier release cannot."""
+        self.has_flows: bool = greeting.get("has_flows", False)
+        """Whether it remembers the flows that it forwards. That of an earlier release does not."""
         self.limit: str = greeting.get("limit", "")
         """Why it cannot carry connections to services; "" if it can."""
         self.user, self.network, self._totals = opened
@@ -119,7 +121,8 @@ class DirectTraffic:
     def __post_init__(self) -> None:
         """Needs the running event loop."""
         self._statements = Statements(self._fast_path_policy, self._wires, self._fast_path.number)
-        self._permitted = NONE
+        self._permitted = self._applied = NONE
+        """The permission of the last statement, and that of the last one that was answered."""
         self._stated = Statement(0)
         self._asked = self._answered = self._awaited = 0
         self._urgent = 0
@@ -137,6 +140,7 @@ class DirectTraffic:
         self._poll.register(self._fast_path.socket, select.POLLIN)
         self._loop.add_reader(self._fast_path.socket.fileno(), self._receive)
         self._fast_path_policy.listeners.append(self.state_now)
+        self._fast_path_policy.connections.set_fast_path(is_present=self._fast_path.has_flows)
         self._wires.noticed = self._state_soon
 
     def _state_soon(self) -> None:
@@ -167,8 +171,9 @@ class DirectTraffic:
 
     def state_now(self) -> None:
         """Send a statement. If the permission has changed, block up to BLOCK_S for the kernel to apply it."""
-        before, number = self._permitted, self._state()
-        if before == (self._fast_path_policy.permission() if self._is_due else self._permitted):
+        number = self._state()
+        wanted = self._fast_path_policy.permission() if self._is_due else self._permitted
+        if wanted == self._permitted == self._applied and self._fast_path_policy.connections.are_complete:
             return
         self._awaited = number
         if self._giving_up is None and not self._wait(number):  # a fast path that is late blocks only once
@@ -213,6 +218,7 @@ class DirectTraffic:
         elif "number" in message:  # the fast path of an earlier release also reports its direct interfaces
             self._answered, now = message["number"], time.monotonic()
             self._rests_until = now + min(REST_FACTOR * (now - self._asked_at), REST_S_MAX)
+            self._applied = self._permitted
             self._statements.take_response(message)
             if self._answered >= self._awaited:
                 self._end_waiting()
@@ -266,6 +272,7 @@ class DirectTraffic:
         if self._gathering is not None:
             self._gathering.cancel()
         self._wires.noticed = None
+        self._fast_path_policy.connections.set_fast_path(is_present=False)
         self._fast_path_policy.attach(self._catch_up, None)
         with suppress(ValueError):
             self._fast_path_policy.listeners.remove(self.state_now)

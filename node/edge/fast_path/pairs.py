@@ -95,6 +95,8 @@ class Statement(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_de
     connections: tuple[Connection, ...] = ()
     asks_idle_times: bool = False
     """Whether the response shall say for how long each connection has been idle."""
+    asks_flows: bool = False
+    """Whether the response shall list the recent flows. The greeting must say ``has_flows``."""
 
     @property
     def losses(self) -> set[int]:

@@ -62,7 +62,8 @@ class FastPath:
                 self._frozen.discard(node)
                 totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # one per node: it has a file offset
                 greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
-                messages.send(connection, greeting | {"limit": self._rules.limit}, [*self._given, totals])
+                greeting |= {"limit": self._rules.limit, "has_flows": True}
+                messages.send(connection, greeting, [*self._given, totals])
                 os.close(totals)
             case {"freeze": str(node), "on": bool(is_frozen)}:
                 (self._frozen.add if is_frozen else self._frozen.discard)(node)
@@ -75,7 +76,8 @@ class FastPath:
     def _take(self, node: str, statement: Statement) -> dict[str, Any]:
         """Apply a node's statement, and return the response."""
         before, self._statements[node] = self._statements.get(node, Statement(0)), statement
-        if replace(before, number=statement.number, asks_idle_times=statement.asks_idle_times) != statement:
+        questions = {"asks_idle_times": statement.asks_idle_times, "asks_flows": statement.asks_flows}
+        if replace(before, number=statement.number, **questions) != statement:
             self._settle()
         response: dict[str, Any] = {"number": statement.number}
         if losses := before.losses | statement.losses:
@@ -85,6 +87,8 @@ class FastPath:
             idle = self._rules.idle_times()
             flows = (flow for one in statement.connections for flow in one.flows)
             response["idle"] = {flow: idle[flow] for flow in flows if flow in idle}
+        if statement.asks_flows:
+            response["flows"] = list(self._rules.recent_flows.read())
         return response
 
     def leave(self, connection: socket.socket) -> None:

@@ -22,6 +22,7 @@ from ..keeper.nftables import Nftables
 from .commands import elements, exists, run
 from .nat import MARKS, Nat, nat_commands
 from .pairs import Loss, Pairs
+from .recent_flows import REMEMBER, RecentFlows
 from .ways import WAYS_MAX, Flow, Pair, Way, Ways
 
 USED_S = 30
@@ -36,7 +37,12 @@ _DRAWS = 1 << 31
 _ENDS = "ipv4_addr . ipv4_addr . inet_service . inet_service"
 _ENDS_OF_FRAME = "ip saddr . ip daddr . tcp sport . tcp dport"
 _TIMED = f"flags dynamic, timeout; size {8 * WAYS_MAX}; timeout"
-_DIRECT = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
+_DIRECT = f"""
+add table {_TABLE}
+add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}
+add set {_TABLE} paired {{ type iface_index . ether_addr; }}
+"""
+"""`paired` has the keys of `direct`: older kernels cannot only test whether a map has a key."""
 _SETS = f"""
 add map {_TABLE} lossy {{ type iface_index . ether_addr : verdict; }}
 add map {_TABLE} connections {{ type iface_index . {_ENDS} : verdict; }}
@@ -44,7 +50,10 @@ add map {_TABLE} marks {{ type iface_index . {_ENDS} : mark; }}
 add set {_TABLE} used {{ type {_ENDS}; {_TIMED} {USED_S}s; }}
 add set {_TABLE} bulk {{ type iface_index . inet_service . inet_service; {_TIMED} {BULK_MS}ms; }}
 """
-_FORWARD = "fwd to iif . ether daddr map @direct"
+_FORWARD = (
+    f"meta l4proto != tcp iif . ether daddr @paired {REMEMBER}",
+    "fwd to iif . ether daddr map @direct",
+)
 _NAT = 0
 """In the place of an interface: the frames of this chain go to nat.py."""
 _TO_NAT = (
@@ -80,7 +89,9 @@ class Rules:
         """By loss that has counters in the kernel: what was read from them, and not taken yet."""
         loopback = socket.if_nametoindex("lo")
         unhook = f"delete chain {_TABLE} p{loopback}"
-        self._run([_DIRECT, *_hook(loopback, [_FORWARD])])
+        self._run([_DIRECT])
+        self.recent_flows = RecentFlows(self._filter, _TABLE)
+        self._run(_hook(loopback, _FORWARD))
         self._run([unhook])
         self.has_ways = True
         """False if the kernel lacks what all ways need."""
@@ -119,6 +130,7 @@ class Rules:
         self._run(
             [
                 *elements("delete", f"{_TABLE} direct", map(_key, self._pairs.keys() - kept_pairs.keys())),
+                *elements("delete", f"{_TABLE} paired", map(_key, self._pairs.keys() - kept_pairs.keys())),
                 *_way_elements("delete", dict.fromkeys(ended, "")),
                 *elements("delete", f"{_TABLE} marks", (_key(key) for key in ended if len(key) == 5)),
                 *(f"delete chain {_TABLE} w{number}" for number in chains),
@@ -134,7 +146,7 @@ class Rules:
                 self._run([f"delete chain {_TABLE} p{interface}"])
         for interface in interfaces - self._hooked:
             with suppress(OSError):  # it has just gone; its node will send a new statement
-                self._run(_hook(interface, [_FORWARD, *(_FIND_WAY if self.has_ways else ())]))
+                self._run(_hook(interface, [*_FORWARD, *(_FIND_WAY if self.has_ways else ())]))
                 self._hooked.add(interface)
 
     def _add(self, pairs: Pairs, ways: Ways) -> None:
@@ -157,6 +169,7 @@ class Rules:
                 *nat_commands("add", marks),
                 *(line for way, number in chains.items() for line in _chain(number, way)),
                 *elements("add", f"{_TABLE} marks", new_marks),
+                *elements("add", f"{_TABLE} paired", map(_key, pairs.keys() - self._pairs.keys())),
                 *elements("add", f"{_TABLE} direct", new_pairs),
                 *_way_elements("add", new_ways),
             ]
@@ -224,7 +237,10 @@ def _hook(interface: int, rules: Iterable[str]) -> list[str]:
 
 
 def _chain(number: int, way: Way) -> list[str]:
-    rules = [*_lose(way), *(_TO_NAT if way.to == _NAT else [f"fwd to {way.to}"])]
+    if way.to == _NAT:
+        rules = [*_lose(way), *_TO_NAT]
+    else:  # a frame that is left to the switchboard must not meet the losses here, too
+        rules = [f"meta l4proto != tcp {REMEMBER}", *_lose(way), f"fwd to {way.to}"]
     return [f"add chain {_TABLE} w{number}", *(f"add rule {_TABLE} w{number} {rule}" for rule in rules)]
 
 

@@ -11,7 +11,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ...chaos.connections import FlowId
 from ...chaos.fast_path_policy import FastPathPolicy, Offload, Permission
+from ...model.address import parse_ip
 from ..veth.wire import Wires
 from .pairs import Connection, Loss, LossyLink, Peer, Port, Statement, Wanted
 
@@ -31,6 +33,8 @@ class Statements:
     _wires: Wires
     _node: int
     _idle_times_asked = -math.inf
+    _flows_asked_for = 0
+    """The sequence number of the fault for which the last statement has asked for flows."""
 
     @property
     def are_idle_times_due(self) -> bool:
@@ -53,11 +57,13 @@ class Statements:
                 wanted.append(Wanted(interface, mac.hex(":"), node))
             else:  # unknown destination: a program that invents addresses must not fill the table
                 del destinations[interface, mac]
+        self._flows_asked_for = self._policy.connections.newest_fault
         return Statement(
             number=number,
             ports={interface: Port(segment, mac.hex(":")) for interface, (segment, mac) in ports.items()},
             nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
             wanted=tuple(wanted),
+            asks_flows=not self._policy.connections.are_complete,
         )
 
     def with_ways(self, statement: Statement, permission: Permission) -> Statement:
@@ -76,9 +82,15 @@ class Statements:
         return tuple(Loss(self._node << _FAULT_BITS | number, rate) for number, rate in losses)
 
     def take_response(self, response: dict[str, Any]) -> None:
-        """Give the faults their counts, and the balancers the idle times of their connections."""
+        """Give the faults their counts and flows, and the balancers the idle times of their connections."""
         for loss, matched, hits in response.get("losses", ()):
             self._policy.count_losses(loss % (1 << _FAULT_BITS), matched, hits)
+        if "flows" in response:
+            flows = (
+                (FlowId(protocol, parse_ip(source), parse_ip(destination), *ports), idle_s)
+                for protocol, source, destination, *ports, idle_s in response["flows"]
+            )
+            self._policy.add_flows(flows, self._flows_asked_for)
         if "idle" in response:
             rate = self._policy.clock_rate()
             for one in list(self._policy.offloads()):

@@ -63,6 +63,7 @@ class ChaosService:
             fault = self._table.inject(injection(request), self._clock.now())
             response.fault_id = fault.id
             if fault.is_hidden:
+                response.warning = await self._bypassed(fault)
                 return response
             self._telemetry.emit(
                 "fault.injected",
@@ -76,7 +77,7 @@ class ChaosService:
             )
             self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._ended, fault.id))
             warning = unreached(fault, self._containers(), can_skew=can_skew())
-            response.warning = warning or await self._bypassed(fault)
+            response.warning = await self._bypassed(fault) or warning
         return response
 
     async def _bypassed(self, fault: Fault) -> str:
@@ -110,9 +111,8 @@ class ChaosService:
             if fault_id in self._ends:
                 self._ends.pop(fault_id).cancel()
             self._telemetry.emit("fault.healed", fault=fault_id)
-        if healed:  # until then, the kernel still applies a loss, and has not sent its last counts
-            await self._wait_for_fast_path()
-        return chaos_pb2.HealResponse(fault_ids=healed)
+        # Also if nothing was healed: the kernel may still apply a loss that has expired or was healed before.
+        return chaos_pb2.HealResponse(fault_ids=healed, is_pending=not await self._wait_for_fast_path())
 
     def _shown(self) -> list[ActiveFault]:
         return [seen for seen in self._table.list(self._clock.now()) if not seen.fault.is_hidden]

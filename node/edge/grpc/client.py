@@ -14,6 +14,7 @@ from shoal import timeouts
 from ...chaos.changes import FaultChange
 from ...chaos.faults import Injection
 from ...chaos.table import ActiveFault, FaultCount
+from ...errors import TimedOut
 from ...interfaces import Unreachable
 from ...model.capture import CapturedFrames, CaptureFilter
 from ...model.overview import Overview
@@ -40,6 +41,8 @@ from .messages import (
 )
 
 TIMEOUT_S = 3.0
+HEAL_CALLS_MAX = 15
+"""Each waits for the kernel for IN_FORCE_S (chaos.py)."""
 
 
 class Injected(NamedTuple):
@@ -118,13 +121,26 @@ class NodeClient:
 
     async def heal(self, ids: Sequence[str]) -> tuple[str, ...]:
         """End these faults and return the ids of those that were active."""
-        response = await self._call(self._chaos.Heal, chaos_pb2.HealRequest(fault_ids=ids))
-        return tuple(response.fault_ids)
+        return await self._heal(chaos_pb2.HealRequest(fault_ids=ids))
 
     async def heal_all(self) -> tuple[str, ...]:
         """End all faults and return their ids."""
-        response = await self._call(self._chaos.Heal, chaos_pb2.HealRequest(all=True))
-        return tuple(response.fault_ids)
+        return await self._heal(chaos_pb2.HealRequest(all=True))
+
+    async def withdraw(self, fault_id: str) -> None:
+        """End a fault that could not be put in force, even if the kernel does not follow."""
+        await self._call(self._chaos.Heal, chaos_pb2.HealRequest(fault_ids=[fault_id]))
+
+    async def _heal(self, request: Any) -> tuple[str, ...]:
+        """End faults, and wait until the kernel has stopped applying them. Raises TimedOut."""
+        healed: list[str] = []
+        for _ in range(HEAL_CALLS_MAX):
+            response = await self._call(self._chaos.Heal, request)
+            healed += response.fault_ids
+            if not response.is_pending:
+                return tuple(healed)
+            request = chaos_pb2.HealRequest()
+        raise TimedOut("the kernel may still drop packets, because the fast path does not answer: heal again")
 
     # -- log --------------------------------------------------------------------------------------
 

@@ -113,10 +113,12 @@ class Partition(_message.Message):
         FLOWS_ALL: _ClassVar[Partition.Flows]
         FLOWS_ESTABLISHED: _ClassVar[Partition.Flows]
         FLOWS_NEW: _ClassVar[Partition.Flows]
+        FLOWS_PAYLOAD: _ClassVar[Partition.Flows]
     FLOWS_UNSPECIFIED: Partition.Flows
     FLOWS_ALL: Partition.Flows
     FLOWS_ESTABLISHED: Partition.Flows
     FLOWS_NEW: Partition.Flows
+    FLOWS_PAYLOAD: Partition.Flows
     MODE_FIELD_NUMBER: _ClassVar[int]
     FLOWS_FIELD_NUMBER: _ClassVar[int]
     PERIOD_S_FIELD_NUMBER: _ClassVar[int]
@@ -268,7 +270,9 @@ class HealRequest(_message.Message):
     def __init__(self, fault_ids: _Optional[_Iterable[str]] = ..., all: _Optional[bool] = ...) -> None: ...
 
 class HealResponse(_message.Message):
-    __slots__ = ("fault_ids",)
+    __slots__ = ("fault_ids", "is_pending")
     FAULT_IDS_FIELD_NUMBER: _ClassVar[int]
+    IS_PENDING_FIELD_NUMBER: _ClassVar[int]
     fault_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, fault_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    is_pending: bool
+    def __init__(self, fault_ids: _Optional[_Iterable[str]] = ..., is_pending: _Optional[bool] = ...) -> None: ...

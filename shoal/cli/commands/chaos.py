@@ -50,7 +50,7 @@ def command() -> None:
     type=click.Choice([flows.value for flows in Flows]),
     default="all",
     show_default=True,
-    help="Break all connections, only existing ones, or only new ones.",
+    help="Break all connections, only existing ones, only new ones, or only the data of TCP.",
 )
 @click.option(
     "--flap",

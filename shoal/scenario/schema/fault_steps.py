@@ -31,7 +31,8 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     mode: Mode = Mode.DROP
     """`drop` loses packets silently, and `reject` answers with an error."""
     flows: Flows = Flows.ALL
-    """Which connections are cut: all, those that carried traffic before the fault, or new ones."""
+    """Which connections are cut: all, those that carried traffic before the fault, or new ones.
+    `payload` cuts only the data of TCP, so handshakes succeed."""
     flap: Seconds = seconds(0.0)
     """The partition alternates between on and off, each for this duration; 0: it stays on."""
     shape: Literal["ring", "bridge"] | None = None

@@ -19,7 +19,6 @@ WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
 """The traffic of these planes goes to no other node."""
 _WITH_NETWORKS = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
 _WITH_FLOWS = {*_WITH_NETWORKS, Plane.PORTS}
-"""Injection itself refuses flows on the containers plane."""
 _ONE_WAY = {
     Plane.PORTS: Direction.INCOMING,
     Plane.TELEMETRY: Direction.OUTGOING,

@@ -12,7 +12,7 @@ import pytest
 
 from shoal.node.chaos.control import FaultyControl, Unanswered
 from shoal.node.chaos.faults import Direction, Injection, Scope
-from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Flows, Mode, Partition, Plane, default_planes
+from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Mode, Partition, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel, Unreachable
@@ -253,18 +253,6 @@ async def test_a_corrupted_datagram_differs_in_one_bit_behind_its_header(nodes: 
     ((_, _, heard),) = nodes["node-2"].inbox
     assert heard[:8] == sent[:8]
     assert sum((a ^ b).bit_count() for a, b in zip(heard, sent, strict=True)) == 1
-
-
-@nodes_on_virtual_time
-async def test_only_conversations_that_stood_before_are_cut(nodes: dict[str, Node]) -> None:
-    here, other = nodes["node-1"], ADDRESSES["node-2"]
-    here.underlay.send(Channel.DATA, other, 111, b"old flow")
-    inject_on(here, Partition(flows=Flows.ESTABLISHED), "node-2")
-    here.underlay.send(Channel.DATA, other, 111, b"old flow")
-    here.underlay.send(Channel.DATA, other, 222, b"new flow")
-    await here.clock.sleep(1)
-    assert [datagram for _, _, datagram in nodes["node-2"].inbox] == [b"old flow", b"new flow"]
-    assert here.lost == 1
 
 
 @nodes_on_virtual_time

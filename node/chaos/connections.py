@@ -1,0 +1,183 @@
+"""Tracks connections, so that a partition can tell those that began before it from later ones.
+
+    TCP           begins with its SYN. It is tracked only while such a partition lasts: all others are older.
+    other flows   begin with their first packet, and end after IDLE_S. They are tracked at all times, and
+                  the fast path adds those that the kernel has carried (edge/fast_path/recent_flows.py).
+
+As in Linux's conntrack, a packet opens a connection only if no fault drops it. Time is counted in the
+sequence numbers of faults, because on virtual time a packet and a fault can have the same instant.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from struct import Struct
+from typing import NamedTuple
+
+from ..wire import ethernet, icmp, ip, ipv4, tcp, vlan
+
+IDLE_S = 120
+"""Linux's nf_conntrack_udp_timeout_stream."""
+CONNECTIONS_MAX = 32_768
+"""The limit for TCP, and that for all other flows. A full table forgets the half that was idle longest."""
+
+_PORTS = Struct("!HH").pack
+_HEADERS_BYTES = 512
+_PLAIN_IPV4 = ethernet.IPV4 + b"\x45"
+"""The EtherType and the first byte of an IPv4 header without options."""
+
+
+class FlowId(NamedTuple):
+    """One direction of a connection. A ping has its identifier as both ports, other protocols have 0."""
+
+    protocol: int
+    source: bytes
+    destination: bytes
+    source_port: int = 0
+    destination_port: int = 0
+
+    def keys(self) -> tuple[bytes, bytes]:
+        """Return the table keys of this direction and of the other. That of UDP is a slice of its packets."""
+        protocol = b"" if self.protocol == ipv4.PROTOCOL_UDP else bytes([self.protocol])
+        return (
+            self.source + self.destination + _PORTS(self.source_port, self.destination_port) + protocol,
+            self.destination + self.source + _PORTS(self.destination_port, self.source_port) + protocol,
+        )
+
+
+class Tracked(NamedTuple):
+    """What a packet is to its connection."""
+
+    after_fault: int
+    """The connection is new for the faults up to this sequence number, and established for later ones."""
+    is_reply: bool = False
+    """Whether it goes to the end that has opened the connection."""
+    has_payload: bool = False
+    """Whether it is a TCP segment with data."""
+    opens: FlowId | None = None
+    """Its flow, if it is the first packet."""
+
+
+@dataclass(slots=True)
+class _Entry:
+    after_fault: int
+    opening_key: bytes
+    used_at: float
+
+
+class Connections:
+    """The connections of one node. ``now`` is in seconds of the true clock."""
+
+    def __init__(self) -> None:
+        self.are_selected = False
+        """Whether a fault in force selects flows."""
+        self.newest_fault = 0
+        """The sequence number of the last such fault."""
+        self._complete_until = 0
+        """The last such fault for which all earlier flows are known."""
+        self._has_fast_path = False
+        self._tcp: dict[bytes, _Entry] = {}
+        self._others: dict[bytes, _Entry] = {}
+
+    def begin_fault(self, number: int) -> None:
+        """Count connections from now on as new for the fault with this sequence number."""
+        self.are_selected, self.newest_fault = True, number
+        if not self._has_fast_path:
+            self._complete_until = number
+
+    # -- packets ----------------------------------------------------------------------------------
+
+    def note(self, datagram: bytes, now: float) -> None:
+        """Track a VXLAN datagram that no fault applies to. Nearly every packet passes here."""
+        if datagram[20:23] == _PLAIN_IPV4 and len(datagram) >= 46:
+            protocol = datagram[31]
+            if protocol == ipv4.PROTOCOL_UDP:
+                entry = self._others.get(datagram[34:46])
+                if entry is not None and now - entry.used_at < IDLE_S:
+                    entry.used_at = now
+                    return
+            elif protocol == ipv4.PROTOCOL_TCP and not self.are_selected:
+                return
+        self.confirm(self.of_frame(datagram[8:_HEADERS_BYTES], now), now)
+
+    def of_frame(self, frame: bytes, now: float) -> Tracked | None:
+        """Look a frame up. Return None if it is of no connection: ARP, an ICMP error, a later fragment."""
+        if frame[12:14] == vlan.TYPE:
+            frame = frame[4:_HEADERS_BYTES]
+        head = ip.peek_frame(frame)
+        if head is None or not head.is_first:
+            return None
+        begin = ethernet.HEADER_BYTES + head.payload_at
+        return self._look_up(head, frame[begin : begin + 20], head.total_bytes - head.payload_at, now)
+
+    def of_packet(self, packet: ipv4.Packet, now: float) -> Tracked | None:
+        """Like of_frame, for a whole packet or its first fragment."""
+        return self._look_up(packet, packet.payload[:20], len(packet.payload), now)
+
+    def _look_up(self, packet: ip.Head | ipv4.Packet, header: bytes, size: int, now: float) -> Tracked | None:
+        """``header`` is the beginning of the IP payload, and ``size`` its whole length in bytes."""
+        is_tcp = packet.protocol == ipv4.PROTOCOL_TCP
+        if is_tcp and (not self.are_selected or len(header) < 20):
+            return None
+        flow = _flow_id(packet, header)
+        if flow is None:
+            return None
+        key, _ = flow.keys()
+        has_payload = is_tcp and size > 4 * (header[12] >> 4)
+        if is_tcp and header[13] & (tcp.SYN | tcp.ACK) == tcp.SYN:
+            return Tracked(self.newest_fault, has_payload=has_payload, opens=flow)
+        entry = self._tcp.get(key) if is_tcp else self._unexpired(key, now)
+        if entry is not None:
+            entry.used_at = now
+            return Tracked(entry.after_fault, key != entry.opening_key, has_payload)
+        return Tracked(0, has_payload=has_payload) if is_tcp else Tracked(self._complete_until, opens=flow)
+
+    def _unexpired(self, key: bytes, now: float) -> _Entry | None:
+        entry = self._others.get(key)
+        return entry if entry is not None and now - entry.used_at < IDLE_S else None
+
+    def confirm(self, tracked: Tracked | None, now: float) -> None:
+        """Record the connection that a packet opens, if any, because no fault has dropped the packet."""
+        if tracked is None or tracked.opens is None:
+            return
+        table = self._tcp if tracked.opens.protocol == ipv4.PROTOCOL_TCP else self._others
+        if len(table) >= 2 * CONNECTIONS_MAX:  # each connection has two keys
+            for key in sorted(table, key=lambda key: table[key].used_at)[:CONNECTIONS_MAX]:
+                del table[key]
+        there, back = tracked.opens.keys()
+        table[there] = table[back] = _Entry(tracked.after_fault, there, now)
+
+    # -- the fast path ----------------------------------------------------------------------------
+
+    def set_fast_path(self, *, is_present: bool) -> None:
+        """Record whether the kernel carries flows. If so, none is new for a fault until add_bypassed()."""
+        self._has_fast_path = is_present
+        self._complete_until = self.newest_fault
+
+    @property
+    def are_complete(self) -> bool:
+        """Whether the fast path has reported its flows since the newest fault began."""
+        return self._complete_until == self.newest_fault
+
+    def add_bypassed(self, flows: Iterable[tuple[FlowId, float]], before_fault: int, now: float) -> None:
+        """Add the flows that the kernel has carried before a fault, each with its idle time in seconds."""
+        for flow, idle_s in flows:
+            entry = self._unexpired(flow.keys()[0], now)
+            if entry is None:
+                self.confirm(Tracked(self._complete_until, opens=flow), now - idle_s)
+            else:
+                entry.used_at = max(entry.used_at, now - idle_s)
+        self._complete_until = before_fault
+
+
+def _flow_id(packet: ip.Head | ipv4.Packet, header: bytes) -> FlowId | None:
+    ports = 0, 0
+    if packet.protocol in (ipv4.PROTOCOL_TCP, ipv4.PROTOCOL_UDP):
+        ports = int.from_bytes(header[0:2], "big"), int.from_bytes(header[2:4], "big")
+    elif packet.protocol == ipv4.PROTOCOL_ICMP:
+        if not icmp.is_echo(header, packet.source):
+            return None
+        identifier = int.from_bytes(header[4:6], "big")
+        ports = identifier, identifier
+    return FlowId(packet.protocol, packet.source, packet.destination, *ports)

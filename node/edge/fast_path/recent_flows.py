@@ -1,0 +1,68 @@
+"""Makes the kernel remember the flows that it forwards, for the nodes' node/chaos/connections.py.
+
+TCP needs none of this, because its SYN shows where a connection begins. A frame whose flow finds no room in
+its set, or whose protocol has no set, is left to the switchboard, which tracks the flow itself.
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ...chaos.connections import IDLE_S
+from ..keeper.nftables import Nftables
+
+FLOWS_MAX = 8192
+"""The size of each set. A fault waits until all are listed."""
+REMEMBER = "jump remember"
+"""The statement for a frame other than TCP that is about to be forwarded."""
+
+RecentFlow = tuple[int, str, str, int, int, float]
+"""Protocol, source and destination address, source and destination port, and the idle time in seconds."""
+
+_FAMILIES = (("ip", "ipv4_addr", "icmp"), ("ip6", "ipv6_addr", "icmpv6"))
+_TIMED = f"flags dynamic, timeout; size {FLOWS_MAX}; timeout {IDLE_S}s"
+_ELEMENT = re.compile(
+    r"([\w:.]+) \. ([\w:.]+) \. (\w+)(?: \. (\d+))?(?: timeout \w+)? expires (?:(\d+)m(?!s))?(?:(\d+)s)?"
+)
+
+
+class RecentFlows:
+    """Adds the sets and the chain `remember` to a table. Raises OSError."""
+
+    def __init__(self, packet_filter: Nftables, table: str) -> None:
+        self._filter, self._table = packet_filter, table
+        self._protocols: dict[str, int] = {}
+        """By the name of each set."""
+        packet_filter.run(f"add chain {table} remember")
+        for family, address, icmp in _FAMILIES:
+            ends = f"{family} saddr . {family} daddr"
+            udp_type = f"type {address} . {address} . inet_service . inet_service"
+            self._add(socket.IPPROTO_UDP, family, udp_type, "", f"{ends} . udp sport . udp dport")
+            sctp_type = f"type {address} . {address} . inet_proto"
+            self._add(socket.IPPROTO_SCTP, family, sctp_type, "meta l4proto 132", f"{ends} . meta l4proto")
+            ping, is_echo = f"{ends} . {icmp} id", f"{icmp} type {{ echo-request, echo-reply }}"
+            with suppress(OSError):  # an older nft has no type for the id, and pings take the switchboard
+                self._add(socket.IPPROTO_ICMP, family, f"typeof {ping}", is_echo, ping)
+        for later_fragment in ("ip frag-off & 0x1fff != 0", "frag frag-off != 0"):
+            packet_filter.run(f"insert rule {table} remember {later_fragment} return")
+        packet_filter.run(f"add rule {table} remember accept")
+
+    def _add(self, protocol: int, family: str, key_type: str, condition: str, key: str) -> None:
+        name = f"recent_{family}_{protocol}"
+        self._filter.run(
+            f"add set {self._table} {name} {{ {key_type}; {_TIMED}; }}\n"
+            f"add rule {self._table} remember {condition} update @{name} {{ {key} }} return"
+        )
+        self._protocols[name] = protocol
+
+    def read(self) -> Iterator[RecentFlow]:
+        """Yield the flows of the last IDLE_S. Raises OSError."""
+        for name, protocol in self._protocols.items():
+            listed = self._filter.run(f"list set {self._table} {name}")
+            for source, destination, third, fourth, minutes, seconds in _ELEMENT.findall(listed):
+                ports = (0, 0) if protocol == socket.IPPROTO_SCTP else (int(third), int(fourth or third))
+                idle_s = IDLE_S - 60 * int(minutes or 0) - int(seconds or 0)
+                yield protocol, source, destination, *ports, idle_s
