@@ -21,7 +21,7 @@ from ..datapath.segment import Port, Segment
 from ..datapath.switchboard import Switchboard
 from ..datapath.vtep import Vtep
 from ..interfaces import Channel
-from ..model.address import address_mac, format_mac, parse_ipv4, parse_mac, random_mac
+from ..model.address import address_mac, format_mac, host_mac, parse_ipv4, parse_mac, random_mac
 from ..model.network import lan_address6
 from ..stack.sandbox import Sandbox
 from .firewall import Firewall
@@ -57,7 +57,9 @@ class Machine:
         for neighbor in config.neighbors.values():
             self.add_to_lan(neighbor.underlay_address)
         addresses = config.lan_address, f"{lan_address6(config.lan_address)}/64"
-        self.lan_port = self.attach(self.lan, host, LAN_INTERFACE, self.new_mac(), addresses)
+        mac = format_mac(host_mac(parse_ipv4(config.lan_address.partition("/")[0])))
+        random_mac(rng)  # earlier releases drew this MAC, and their recordings have the draws that followed
+        self.lan_port = self.attach(self.lan, host, LAN_INTERFACE, mac, addresses)
         self.lan_port.macvlan = Role.PARENT
         host.set_default_route(config.lan_gateway, LAN_INTERFACE)
         host.stack.forwarding = True

@@ -107,6 +107,14 @@ def address_mac(address: bytes) -> bytes:
     return b"\x02\x42" + address
 
 
+def host_mac(lan_address: bytes) -> bytes:
+    """Return the MAC address of a host's network card: 52:54 followed by its IPv4 address on the LAN.
+
+    It is the same after a restart, so the neighbour tables of other hosts stay valid.
+    """
+    return b"\x52\x54" + lan_address
+
+
 def random_mac(rng: random.Random) -> bytes:
     """Return a random, locally administered MAC address, as bridges use since Docker Engine 28."""
     number = rng.getrandbits(48)
