@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from dataclasses import replace
 
 from ..model.address import with_port
 from ..stack.sockets import BOTH, UdpSocket
@@ -15,13 +16,19 @@ from ..stack.streams import TcpStream
 from .options import MissingArgument, Options, Refusal, read, whole
 from .process import Process
 from .resolve import address_of
+from .streams import Pipe, Writer
+from .table import look_up, perform
 
 PORT_MAX = 65_535
 
 
 async def netcat(process: Process) -> int:
-    """nc [-u] [-z] [-v] [-w SECONDS] [-p OWN_PORT] HOST PORT, or nc -l [-u] [-k] [-p] PORT"""
-    options = read(process, "uzvlkp:w:", most=2)
+    """nc [-u] [-z] [-v] [-w SECONDS] [-p OWN_PORT] HOST PORT [-e COMMAND], or nc -l [-u] [-k] [-p] PORT"""
+    words = process.arguments
+    end = words.index("-e") if "-e" in words[:-1] else len(words)
+    options, command = read(process.with_arguments(words[:end]), "uzvlkp:w:", most=2), words[end + 1 :]
+    if command and ("-l" in options or "-u" in options or len(options.words) != 2):
+        raise Refusal("-e")
     idle_s = options.number("-w", 0.0) or None
     own = options.whole("-p", 0, PORT_MAX)
     if "-l" in options:
@@ -37,10 +44,12 @@ async def netcat(process: Process) -> int:
                 socket.bind(BOTH, own)
             socket.connect(*to)
             return await _datagrams(process, socket, idle_s)
-    return await _call(process, to, options, idle_s)
+    return await _call(process, to, options, idle_s, command)
 
 
-async def _call(process: Process, to: tuple[str, int], options: Options, idle_s: float | None) -> int:
+async def _call(
+    process: Process, to: tuple[str, int], options: Options, idle_s: float | None, command: tuple[str, ...]
+) -> int:
     if "-p" in options:
         raise Refusal("-p without -l or -u")
     host = options.words[0]
@@ -56,7 +65,36 @@ async def _call(process: Process, to: tuple[str, int], options: Options, idle_s:
     if "-z" in options:
         stream.close()
         return 0
+    if command:
+        with contextlib.closing(stream):
+            return await _hand_over(process.with_arguments(command), stream)
     return await _relay(process, stream, idle_s)
+
+
+async def _hand_over(process: Process, stream: TcpStream) -> int:
+    """Run a program with the connection as its stdin and stdout."""
+    program = look_up(process.arguments[0], process)
+    if program is None:
+        return process.fail(f"nc: can't execute '{process.arguments[0]}': No such file or directory", 127)
+    received, to_send = Pipe(), Pipe()
+
+    async def receive() -> None:
+        with contextlib.suppress(OSError):  # the program sees a reset as the end of its input
+            while data := await stream.read():
+                received.feed(data)
+                await received.drain()
+        received.end()
+
+    receiving, sending = process.start(receive), process.start(_pump, replace(process, stdin=to_send), stream)
+    try:
+        stdout = Writer(to_send.feed, to_send.drain)
+        code = await perform(program, replace(process, stdin=received, stdout=stdout))
+        to_send.end()
+        await sending
+        return code
+    finally:
+        receiving.cancel()
+        sending.cancel()
 
 
 async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_for_all: bool) -> int:

@@ -30,7 +30,7 @@ REQUEST_S = 60.0
 LINGER_S = 5.0
 """How long the client may take to close the connection."""
 ROOT = "/usr/share/nginx/html"
-_REQUEST = re.compile(r"(GET|HEAD|POST) ([\x21-\x7e]+) HTTP/1\.[01]")
+_REQUEST = re.compile(r"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) ([\x21-\x7e]+) HTTP/1\.[01]")
 DOWNLOAD_S = 900.0
 _URL = re.compile(r"(?:http://)?(\[[0-9a-fA-F:.]+\]|[^/:?#\s]+)(?::(\d{1,5}))?([/?][^#\s]*)?")
 _INTERIM = re.compile(r"HTTP/1\.1 1\d\d")

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -113,19 +113,23 @@ def make_empty_folder(folder: Path | None) -> None:
         raise click.BadParameter(f"{folder} {problem}", param_hint="--keep")
 
 
-def print_result(scenario: Scenario, result: Result, again: str, *, as_json: bool) -> None:
-    """Print a result as text or JSON. ``again`` is the command that plays it again."""
+@contextmanager
+def printed_result(scenario: Scenario, result: Result, again: str, *, as_json: bool) -> Iterator[None]:
+    """Print a result as text or JSON. The verdict follows whatever the block prints.
+
+    ``again`` is the command that plays it again.
+    """
     import msgspec
 
-    from shoal.report.summary import failure, summary
+    from shoal.report.summary import summary
 
     if as_json:
         click.echo(msgspec.json.format(msgspec.json.encode(result.as_json()), indent=2).decode())
+        yield
         return
-    click.echo()
-    for line in summary(scenario, result):
-        click.echo(line)
-    if not result.passed:
-        click.echo()
-        for line in failure(result, again):
-            click.echo(line)
+    *lines, verdict = summary(scenario, result, "" if result.passed else again)
+    click.echo("\n".join(["", *lines]))
+    try:
+        yield
+    finally:
+        click.echo(verdict)

@@ -10,7 +10,7 @@ from urllib.parse import quote
 import msgspec
 
 from shoal.node.model.visible import visible
-from shoal.report.summary import failure, moment, summary
+from shoal.report.summary import moment, summary
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.model import Scenario
@@ -25,10 +25,7 @@ def keep(folder: Path, scenario: Scenario, result: Result, printed: Printed, aga
 
     ``again`` is the command that repeats the run.
     """
-    ending = [f"Play it again: {again}"] if result.passed else failure(result, again)
-    write_verdict(
-        folder, [*summary(scenario, result), *map(str, printed.gaps), "", *ending], result.as_json()
-    )
+    write_verdict(folder, [*map(str, printed.gaps), *summary(scenario, result, again)], result.as_json())
     write_lines(folder / "events.log", (moment(one.at, f"{one.who}: {one.what}") for one in result.story))
     if result.workloads:
         write_history(folder, ((each.name, one) for each in result.workloads for one in each.operations))

@@ -10,11 +10,12 @@ from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
+from shoal.report.traffic_table import table_lines
 from shoal.scenario.checks.started import has_programs
 from shoal.scenario.results.fault_effects import fault_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
-from shoal.scenario.results.result import Line, Result, Sample, ServiceResult
-from shoal.scenario.results.workload_result import KINDS, WorkloadResult
+from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, Sample, ServiceResult
+from shoal.scenario.results.workload_result import KINDS, WorkloadResult, with_silences
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
 
@@ -30,7 +31,9 @@ OUTAGES_SHOWN = 3
 OUTPUTS_SHOWN = 3
 OUTPUT_LINES = 30
 REASONS_SHOWN = 5
-"""Findings to show under the verdict, and as many reasons why it is undecided."""
+"""Findings to show above the verdict, and as many reasons why it is undecided."""
+EXCUSED = ". So this does not count: "
+"""Stands between a cause and the finding that it excuses (observers/parties.py)."""
 EXCHANGES_SHOWN = 10
 """Store operations and calls to show before a broken invariant."""
 
@@ -40,18 +43,35 @@ def moment(at: float, what: str) -> str:
     return f"{at:z9.3f}s  {what}"
 
 
-def summary(scenario: Scenario, result: Result) -> Iterator[str]:
-    """Yield lines about the user's system, then about Shoal's own swarm, and then the verdict."""
-    if result.headline:
-        yield result.headline
+def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str]:
+    """Yield what was measured, then each finding once, and the verdict as the last line.
+
+    With ``again``, the command that repeats the run, also yield what led to the first finding.
+    """
+    yield from _measurements(scenario, result)
+    if again and result.verdict.findings:
+        yield from _before_failure(result)
+    if not result.passed:
+        yield ""
+    yield from reason_lines(result.verdict)
+    if result.replay_differs:
+        yield result.replay_differs
+    if again:
+        yield f"Play it again: {again}"
+    if again and result.versions:
+        yield f"This needs the same versions: {result.versions}"
+    yield verdict_line(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
+
+
+def _measurements(scenario: Scenario, result: Result) -> Iterator[str]:
+    """Yield lines about the user's system, and then about Shoal's own swarm."""
     for workload in result.workloads:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
-    for number, traffic in enumerate(scenario.traffic):
-        samples = [sample for sample in result.samples if sample.traffic == number]
-        if not samples:
-            continue
-        what = f"{traffic.name} every {span(traffic.every_s)}"
-        yield f"{what}: {traffic_text(samples)}"
+    for traffic in result.traffic:
+        if samples := [sample for sample in result.samples if sample.traffic == traffic.traffic]:
+            every = span(scenario.traffic[traffic.traffic].every_s)
+            yield f"{traffic.name} every {every}: {traffic_text(samples)}"
+            yield from table_lines(traffic)
     yield from map(service_text, result.services)
     yield from _answers(result)
     for both in result.rivals[:OUTAGES_SHOWN]:
@@ -64,13 +84,14 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm(scenario, result)
-    yield from result.troubles[:OUTAGES_SHOWN]
-    if more := result.troubles[OUTAGES_SHOWN:]:
+    causes = "\n".join(result.undecided[:REASONS_SHOWN])
+    troubles = [trouble for trouble in result.troubles if trouble not in causes]
+    yield from troubles[:OUTAGES_SHOWN]
+    if more := troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
     yield from engine_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
         yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
-    yield from verdict_lines(result.verdict, f"{result.title} ({_played(result)}, {result.lasted_s:.1f} s)")
 
 
 def exit_lines(result: Result) -> list[str]:
@@ -88,20 +109,42 @@ def engine_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:
         yield f"built-in stubs stood in for {', '.join(stubs)}; --guest runs real programs"
 
 
-def verdict_lines(verdict: Verdict, title: str) -> Iterator[str]:
-    """Yield the verdict, and its first reasons."""
-    yield f"{verdict.word.upper()}: {title}"
-    reasons = [f"at {one.at:z.3f} s: {one.sentence}" for one in verdict.findings]
-    for some in (reasons, [f"not decided: {reason}" for reason in verdict.undecided]):
-        yield from (f"  {_first_line(reason)}" for reason in some[:REASONS_SHOWN])
-        if len(some) > REASONS_SHOWN:
-            yield f"  and {len(some) - REASONS_SHOWN} more: --json has all"
+def verdict_line(verdict: Verdict, title: str) -> str:
+    """Return the last line of a summary."""
+    return f"{verdict.word.upper()}: {title}"
+
+
+def reason_lines(verdict: Verdict) -> Iterator[str]:
+    """Yield the first reasons why a verdict is undecided, and its first findings: the very first in full."""
+    findings = [f"failed at {finding.at:z.3f} s: {finding.sentence}" for finding in verdict.findings]
+    findings[1:] = map(_first_line, findings[1:])
+    for reasons in ([f"not decided: {reason}" for reason in undecided_reasons(verdict)], findings):
+        for reason in reasons[:REASONS_SHOWN]:
+            yield from reason.split("\n")
+        if len(reasons) > REASONS_SHOWN:
+            yield f"and {len(reasons) - REASONS_SHOWN} more: --json has all"
+
+
+def undecided_reasons(verdict: Verdict) -> list[str]:
+    """Return each cause of an undecided verdict once, with a line for each finding that it excuses."""
+    excused: dict[str, list[str]] = {}
+    for reason in verdict.undecided:
+        cause, _, finding = _first_line(reason).partition(EXCUSED)
+        lines = excused.setdefault(cause, [])
+        if finding:
+            lines.append(f"  So this does not count: {finding}")
+    for lines in excused.values():
+        if more := lines[REASONS_SHOWN:]:
+            lines[REASONS_SHOWN:] = [f"  and {len(more)} more: --json has all"]
+    return ["\n".join([cause, *lines]) for cause, lines in excused.items()]
 
 
 def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]:
     """Yield the outcomes of a workload's operations, and the most frequent reason for an unknown one."""
-    if not is_alone:
-        yield f"{workload.name}: {workload.sentence}"
+    if workload.verdict.word == "passed":
+        yield workload.sentence if is_alone else f"{workload.name}: {workload.sentence}"
+    elif silences := with_silences("", workload.outages):  # the verdict has the rest of the sentence
+        yield f"{workload.name}: {silences.removeprefix('; ')}"
     for kind in KINDS:
         some = [one for one in workload.operations if one.kind == kind and one.phase == "run"]
         counts = Counter(one.outcome for one in some)
@@ -196,37 +239,39 @@ def _answers(result: Result) -> Iterator[str]:
         yield f"{what}: {' -> '.join([*answers[:ANSWERS_SHOWN], *more])}"
 
 
-def failure(result: Result, replay: str) -> Iterator[str]:
-    """Yield lines about the first failure, the events before it, and how to repeat it."""
-    if not result.verdict.findings:
-        yield f"Play it again: {replay}"
-        return
-    first = result.failures[0]
-    who = "it" if result.world == "live" else f"seed {result.seed}"
-    yield f"{who} failed at {first.at:z.3f} s: {first.text}"
+def _before_failure(result: Result) -> Iterator[str]:
+    """Yield the events and the containers' output before the first finding."""
+    first = result.verdict.findings[0]
     if result.messages:
-        yield "What containers said before:"
-        yield from messages.text(result)
-    since = -math.inf if first.kind in ("invariant", "crash") else -1e-6  # before 0, the swarm is formed
-    before = [line for line in result.story if since <= line.at <= first.at + 1e-6 and not result.messages]
-    if before:
-        yield "What happened before:"
-    for line in before[-STORY_LINES:]:
-        yield _line(line)
-    if first.printed and not result.messages:
-        yield "What containers printed before:"
-    for container in dict.fromkeys(line.who for line in first.printed if not result.messages):
-        for line in [line for line in first.printed if line.who == container][-PRINTED_SHOWN:]:
-            yield _line(line)
-    if first.kind == "invariant" and first.exchanges:
-        yield "The last changes of the store, updates from it, and failed calls:"
-        for line in first.exchanges[-EXCHANGES_SHOWN:]:
-            yield _line(line)
-    if result.replay_differs:
-        yield result.replay_differs
-    yield f"Play it again: {replay}"
-    if result.versions:
-        yield f"This needs the same versions: {result.versions}"
+        yield from ("", "What containers said before:", *messages.text(result))
+    else:
+        since = -math.inf if first.kind in ("invariant", "crash") else -1e-6  # before 0, the swarm is formed
+        events = [line for line in result.story if not line.what.startswith((FAILED, UNDECIDED))]
+        before = [line for line in events if since <= line.at <= first.at + 1e-6]
+        yield from _section("What happened before:", before[-STORY_LINES:])
+    if result.new_output:
+        yield from _section("New in the logs since the first fault:", result.new_output)
+    elif not result.messages:
+        yield from _section("What containers printed before:", _last_output(result))
+    if first.kind == "invariant":
+        title = "The last changes of the store, updates from it, and failed calls:"
+        yield from _section(title, first.exchanges[-EXCHANGES_SHOWN:])
+
+
+def _last_output(result: Result) -> list[Line]:
+    """Return each container's last lines before the first finding; after a fault, only those since then."""
+    first = result.verdict.findings[0]
+    since = min((fault.at for fault in result.faults if fault.at <= first.at), default=-math.inf)
+    stated = {line for step in result.steps if step.problem for line in step.said.splitlines()}
+    by_container: dict[str, list[Line]] = {}
+    for line in first.printed:
+        if line.at >= since and line.what not in stated:
+            by_container.setdefault(line.who, []).append(line)
+    return [line for lines in by_container.values() for line in lines[-PRINTED_SHOWN:]]
+
+
+def _section(title: str, lines: Sequence[Line]) -> list[str]:
+    return ["", title, *map(_line, lines)] if lines else []
 
 
 def _played(result: Result) -> str:

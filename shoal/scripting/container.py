@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from functools import partial
 from typing import Any
 
@@ -47,7 +48,7 @@ class Container:
         """
         session = self._session
         session.run.script.looks_at_containers()
-        session.note(f"docker exec {self.name} {' '.join(command)}")
+        session.note(f"docker exec {self.name} {shlex.join(command)}")
         began = session.testbed.now()
         outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
         session.run.script.has_executed(self.name, command, began)

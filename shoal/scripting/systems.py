@@ -88,7 +88,7 @@ class SystemCalls:
     def traffic(self, container: str | Container, to: str, **options: Any) -> None:
         """Send requests from a container in the background, as `traffic` does. Raises ValueError.
 
-        ``options``: kind, every, timeout, may_lose, settle and may_stay_broken.
+        ``options``: kind, method, body, status, every, timeout, may_lose, latency, settle, may_stay_broken.
         """
         self._start("traffic", {**options, "from": self._names([container])[0], "to": to})
 

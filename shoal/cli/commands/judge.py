@@ -57,7 +57,7 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool,
     import msgspec
 
     from shoal.judge.verdict import Verdict
-    from shoal.report.summary import verdict_lines, workload_lines
+    from shoal.report.summary import reason_lines, verdict_line, workload_lines
     from shoal.scenario.models.foreign import judged_file
     from shoal.scenario.workload.kept import judged_again
 
@@ -92,5 +92,5 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool,
         click.echo(msgspec.json.format(msgspec.json.encode(fields), indent=2).decode())
     else:
         lines = [line for one in results for line in workload_lines(one, is_alone=False)]
-        click.echo("\n".join([*lines, *verdict_lines(verdict, encodable(str(path)))]))
+        click.echo("\n".join([*lines, *reason_lines(verdict), verdict_line(verdict, encodable(str(path)))]))
     return verdict.exit_code

@@ -10,7 +10,7 @@ import click
 
 from shoal.cli.output import json_option, print_error, python_option
 from shoal.cli.parameter_types import CLUSTER
-from shoal.cli.scenario_results import Reports, print_result, report_options
+from shoal.cli.scenario_results import Reports, printed_result, report_options
 from shoal.cli.start_progress import StartProgress
 from shoal.suggestions import suggested
 
@@ -95,6 +95,6 @@ def command(
     except (ScenarioError, Unsupported) as error:
         print_error(str(error))
         return 2
-    print_result(scenario, result, again(), as_json=as_json)
-    reports.write(scenario, result, again())
+    with printed_result(scenario, result, again(), as_json=as_json):
+        reports.write(scenario, result, again())
     return result.verdict.exit_code

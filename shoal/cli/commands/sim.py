@@ -11,7 +11,7 @@ import click
 
 from shoal.cli.output import json_option, machines_options, print_error, python_option, seed_option
 from shoal.cli.parameter_types import CLUSTER, TIME
-from shoal.cli.scenario_results import FILE, Reports, print_result, report_options
+from shoal.cli.scenario_results import FILE, Reports, printed_result, report_options
 from shoal.cli.seed_ranges import is_count
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
 from shoal.cli.terminal import live_line
@@ -168,11 +168,20 @@ def _finish(
 
     result = engine.checked(scenario, result, has_pages=bool(reports.pages))
     result = replace(result, engine_reason=str(engine.choice))
-    again, exit_code = engine.again(engine.file, result), result.verdict.exit_code
+    again = engine.again(engine.file, result)
     if shows:
-        print_result(engine.as_played(scenario, result.seed), result, again, as_json=as_json)
+        with printed_result(engine.as_played(scenario, result.seed), result, again, as_json=as_json):
+            _shrink_and_report(engine, scenario, result, reports, as_json=as_json)
     else:
         _show_engine(engine, scenario)
+        _shrink_and_report(engine, scenario, result, reports, as_json=as_json)
+    return result.verdict.exit_code
+
+
+def _shrink_and_report(
+    engine: Engine, scenario: Scenario, result: Result, reports: Reports, *, as_json: bool
+) -> None:
+    again = engine.again(engine.file, result)
     if engine.options["shrink"] and result.replay_differs:
         click.echo("\nNothing is shrunk, because the run does not repeat.", err=True)
     elif engine.options["shrink"] and result.verdict.findings:
@@ -181,7 +190,6 @@ def _finish(
         click.echo("\nNothing is shrunk, because nothing has failed.", err=True)
     reports.recording = engine.recording(scenario, result) if reports.pages else None
     reports.write(engine.as_played(scenario, result.seed), result, again)
-    return exit_code
 
 
 def _check_options(options: dict[str, Any]) -> None:

@@ -11,6 +11,7 @@ from shoal.scenario.checks.evidence import Check, Checked, Evidence
 from shoal.scenario.checks.idle_faults import idle_faults, unreached_faults
 from shoal.scenario.checks.rules import rules
 from shoal.scenario.checks.started import never_started
+from shoal.scenario.checks.traffic_limits import traffic_limits
 from shoal.scenario.checks.workloads import workloads
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -22,6 +23,7 @@ CHECKS: tuple[Check, ...] = (
     idle_faults,
     never_started,
     lambda run: run.watches.verdict() if not run.is_cut else Verdict(),
+    traffic_limits,
     workloads,
     rules,
     lambda run: run.automatic,

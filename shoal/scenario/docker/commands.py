@@ -10,7 +10,9 @@ from dataclasses import dataclass, field, replace
 
 from shoal import timeouts
 from shoal.node.runtime.console import LOST
+from shoal.scenario.docker.http_exchange import WrongResponse, check_response, command_of
 from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.schema.http_request import HttpRequest
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 COMMAND_S = 60.0
@@ -30,6 +32,8 @@ TIMED_OUT = (124, 128 + signal.SIGTERM)
 """The exit codes of `timeout`, from coreutils and from BusyBox, if the command took too long."""
 NOT_EXECUTABLE = 126
 """Exit codes from here up mean that a command could not be started, or was killed by a signal."""
+NOT_FOUND = 127
+OVERHEAD_TRIES = 5
 NO_ANSWER = "no answer within"
 NO_RESULT = "so Shoal does not know its result"
 """An error message with these words makes a run undecided, and does not fail it (observers/parties.py)."""
@@ -136,15 +140,32 @@ class Commands:
         """Resolve a name with nslookup in container ``source``."""
         return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S, is_own=True)
 
-    async def fetch(self, source: str, address: str, timeout_s: float = 2.0) -> Outcome:
-        """Fetch a URL with wget in container ``source``. The scheme defaults to http."""
-        url = address if "://" in address else f"http://{address}"
+    async def fetch(self, source: str, request: HttpRequest, timeout_s: float = 2.0) -> Outcome:
+        """Send an HTTP request from container ``source``. The code is 0 if the response is as expected."""
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
-        command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
+        command = ("timeout", self._limit(timeout_s), *command_of(request))
         outcome = await self.execute(source, command, timeout_s + self._timeout_s, is_own=True)
         if outcome.code in TIMED_OUT:
             return Outcome(outcome.code, f"{NO_ANSWER} {self._limit(timeout_s)} s")
-        return outcome
+        if not request.given_keys:
+            return outcome
+        if outcome.code in (NOT_EXECUTABLE, NOT_FOUND):
+            return Outcome(
+                outcome.code, f"{source} lacks BusyBox, {NO_RESULT}: send it from an alpine container"
+            )
+        # A server that answers without reading the whole body resets the connection afterwards.
+        if outcome.code and not (outcome.code == 1 and outcome.streams[1].startswith("HTTP/")):
+            return outcome
+        try:
+            check_response(request, outcome.streams[1])
+        except WrongResponse as error:
+            return Outcome(1, str(error))
+        return replace(outcome, code=0)
+
+    async def overhead_s(self, source: str) -> float:
+        """Measure how long a command that does nothing takes in a container: the longest of a few tries."""
+        tries = [await self._timed(source, "timeout 1 true", self._timeout_s) for _ in range(OVERHEAD_TRIES)]
+        return max((took_s for outcome, took_s in tries if outcome.code >= 0), default=0.0)
 
     @property
     def _timeout_s(self) -> float:

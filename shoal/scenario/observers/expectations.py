@@ -59,7 +59,7 @@ class Expectations:
         if step.resolves and (problem := await self._names(step)):
             return problem
         if step.fetches:
-            page = await self._docker.fetch(step.source, step.fetches)
+            page = await self._docker.fetch(step.source, step.request)
             if page.code != 0:
                 return f"{step.source} could not read {step.fetches}: {last_line(page.text)}"
         if step.throughput:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.parties import Parties
-from shoal.scenario.results.result import StepResult
+from shoal.scenario.results.result import FAILED, UNDECIDED, StepResult
 from shoal.scenario.schema.model import AnyStep
 
 KEPT_MAX = 200_000
@@ -56,7 +56,10 @@ class RunLog:
 
     def add(self, verdict: Verdict, step: int | None = None) -> None:
         """Make something that has just happened part of the run's verdict."""
-        self._announce(self._parties.attributed(verdict))
+        attributed = self._parties.attributed(verdict)
+        self._note(attributed)
+        for finding in attributed.findings:
+            self._emit(self._now(), f"{finding.subject or finding.kind}: failed")
         self._found[step] = self._found.get(step, Verdict()) + verdict
 
     def fail(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
@@ -93,12 +96,12 @@ class RunLog:
     def verdict(self, checked: Verdict) -> Verdict:
         """Return all that was found so far, with the present verdict of the checks."""
         if checked != self._checked:
-            self._announce(checked)
+            self._note(checked)
         self._checked = checked
         return self._parties.attributed(sum(self._found.values(), Verdict())) + checked
 
-    def _announce(self, verdict: Verdict) -> None:
-        for finding in verdict.findings:
-            self.say(f"FAILED: {finding.sentence}")
-        for reason in verdict.undecided:
-            self.say(f"UNDECIDED: {reason}")
+    def _note(self, verdict: Verdict) -> None:
+        """Add a verdict to the story, without progress lines: the summary states it."""
+        texts = [f"{FAILED}{finding.sentence}" for finding in verdict.findings]
+        texts += [f"{UNDECIDED}{reason}" for reason in verdict.undecided]
+        self.story.extend(Line(at=self._now(), who="scenario", what=text) for text in texts)

@@ -39,8 +39,9 @@ from shoal.scenario.play.log import Emit, RunLog, ignore
 from shoal.scenario.play.script_hooks import ScriptHooks
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
-from shoal.scenario.results.output_excerpt import with_printed
+from shoal.scenario.results.output_excerpt import new_output, with_printed
 from shoal.scenario.results.result import Result, StepResult
+from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import NotAimed
@@ -239,7 +240,8 @@ class Run:
         has_recovered = await self.recover()
         self.log.add(await self._automatic.finish())
         await self._project.end()
-        if has_recovered and not self._automatic.is_broken:
+        # Beside a user's system, this line would read as if that had recovered.
+        if has_recovered and not self.parties.tests_programs:
             self.log.say("Shoal's swarm has recovered")
 
     async def effects(self) -> tuple[FaultEffect, ...]:
@@ -290,6 +292,10 @@ class Run:
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
+            traffic=traffic_results(
+                [spec.name for spec in self.scenario.traffic], self.traffic.samples, effects
+            ),
+            new_output=new_output(output.lines, effects, findings),
             allowed=allowed,
             story=tuple(log.story),
         )

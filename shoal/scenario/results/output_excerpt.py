@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 
 import msgspec
 
 from shoal.judge.verdict import Finding
+from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Line
 
 KEPT_MAX = 15
 """How many lines of each container are kept for one failure."""
 LENGTH_MAX = 500
 """How many characters of a line are kept for a failure."""
+COMPARED_MAX = 100_000
+"""How many lines before the first fault, and how many after it, are compared."""
+NEW_AT_EACH_END = 3
+"""Of a container's new lines, so many first and last ones are kept."""
+_VARYING = re.compile(r"""(HTTP/\d\.\d" \d{3})|\b[0-9a-f]{8,}(?:-[0-9a-f]+)*\b|\d+""")
+"""Matches ids and numbers. Its group is the status in an access log, which tells lines apart."""
 
 
 def with_printed(failure: Finding, lines: Sequence[Line]) -> Finding:
@@ -28,3 +36,27 @@ def with_printed(failure: Finding, lines: Sequence[Line]) -> Finding:
         for line in lines[-KEPT_MAX:]
     ]
     return replace(failure, printed=tuple(sorted(kept, key=lambda line: line.at)))
+
+
+def new_output(
+    lines: Sequence[Line], faults: Sequence[FaultEffect], findings: Sequence[Finding]
+) -> tuple[Line, ...]:
+    """Return lines between the first fault and the first finding whose like was not printed before."""
+    if not faults or not findings:
+        return ()
+    since, until = min(fault.at for fault in faults), min(finding.at for finding in findings) + 0.001
+    earlier = [line for line in lines if line.at < since][-COMPARED_MAX:]
+    seen = {(line.who, line_pattern(line.what)) for line in earlier}
+    new: dict[str, list[Line]] = {}
+    for line in [line for line in lines if since <= line.at <= until][:COMPARED_MAX]:
+        if line.what.strip() and (key := (line.who, line_pattern(line.what))) not in seen:
+            seen.add(key)
+            new.setdefault(line.who, []).append(msgspec.structs.replace(line, what=line.what[:LENGTH_MAX]))
+    for own in new.values():
+        del own[NEW_AT_EACH_END:-NEW_AT_EACH_END]
+    return tuple(sorted((line for own in new.values() for line in own), key=lambda line: line.at))
+
+
+def line_pattern(text: str) -> str:
+    """Return a log line without its times, ids and other numbers."""
+    return _VARYING.sub(lambda found: found[1] or "#", text[:LENGTH_MAX])

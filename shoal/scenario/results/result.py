@@ -10,10 +10,14 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.judge.verdict import Line as Line
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
+from shoal.scenario.results.traffic_figures import Sample as Sample
+from shoal.scenario.results.traffic_figures import TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
 
 SET_UP = "set-up"
 """The subject of a finding about the set-up phase, before the timeline."""
+FAILED, UNDECIDED = "FAILED: ", "UNDECIDED: "
+"""How the lines of a story begin that repeat a part of the verdict."""
 
 
 class StepResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,19 +41,6 @@ class StepResult(msgspec.Struct, frozen=True, kw_only=True):
     late_s: float = 0.0
     """How long after its `at` it began; 0 if it was on time."""
     why_late: str = ""
-
-
-class Sample(msgspec.Struct, frozen=True, kw_only=True):
-    """One request of the background traffic."""
-
-    traffic: int
-    """The position in `traffic`, from 0."""
-    at: float
-    took_s: float
-    ok: bool
-    said: str = ""
-    status: int = 0
-    """The HTTP status, if the answer was an error."""
 
 
 class Outage(msgspec.Struct, frozen=True, kw_only=True):
@@ -148,6 +139,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     lasted_s: float = 0.0
     steps: tuple[StepResult, ...] = ()
     samples: tuple[Sample, ...] = ()
+    traffic: tuple[TrafficResult, ...] = ()
+    """The error rate and the latency of ``samples``, before, during and after each fault."""
     workloads: tuple[WorkloadResult, ...] = ()
     """Those of `traffic`, and then the histories that rules of `judge` have read."""
     rivals: tuple[Rivals, ...] = ()
@@ -178,6 +171,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The last messages between containers, if they were recorded."""
     printed: tuple[Line, ...] = ()
     """What containers printed during the time that ``messages`` covers."""
+    new_output: tuple[Line, ...] = ()
+    """Lines that containers printed between the first fault and the first finding, and never before."""
     moments: int = 0
     """How many times the invariants were checked."""
     run_log: tuple[Line, ...] = ()

@@ -10,6 +10,7 @@ import msgspec
 from shoal.judge.isolation.levels import LEVELS
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import FUNCTIONS, MODELS
+from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.known_clients import KNOWN_CLIENTS, KnownClient
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
@@ -91,11 +92,20 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     5ms with `client`."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The request: a ping, a DNS query, or an HTTP request."""
+    method: Method | None = None
+    """The HTTP method of `fetch`; by default GET, and POST with a `body`."""
+    body: str | None = None
+    """The body of the HTTP request. It is sent as JSON if it begins with `{` or `[`, else as a form."""
+    status: Statuses | None = None
+    """The HTTP status that counts as a success, or a list of them. By default any below 400."""
     timeout: Seconds | None = None
     """After this time, a request has failed, or an operation is unknown. By default 1s; for a workload,
     2s."""
-    may_lose: int | None = None
-    """The run fails if more requests than this fail. By default there is no limit."""
+    may_lose: int | str | None = None
+    """The run fails if more requests than this fail: a number, or a percentage such as `5%`. By default
+    there is no limit."""
+    latency: dict[str, Seconds] = {}
+    """The run fails if a percentile of all its requests' latencies is above a limit: `{p95: 300ms}`."""
     model: ModelName = ""
     """Clients run the commands for the operations of this model, and their history is judged."""
     clients: int | None = None
@@ -131,7 +141,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         """A few words that stand for it in messages."""
         if self.model:
             return f"{self.model} from {', '.join(self.sources)}"
-        return f"{self.kind} {self.source} -> {self.to}"
+        return f"{self.kind} {self.source} -> {self.request}"
+
+    @property
+    def request(self) -> HttpRequest:
+        """The request of `kind: fetch`."""
+        return HttpRequest(self.to, self.method, self.body, self.status)
 
     @property
     def every_s(self) -> float:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
@@ -34,9 +36,8 @@ def describe(step: Step) -> str:
             )
             return f"{step.file} in {step.container} is damaged: {what}"
         case model.CommandStep():
-            return f"in {step.container}: {' '.join(step.command)}" + f" for {span(step.lasts)}" * bool(
-                step.lasts
-            )
+            what = f"in {step.container}: {shlex.join(step.command)}"
+            return f"{what} for {span(step.lasts)}" if step.lasts else what
         case model.KillStep():
             what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
             return f"{what} for {span(step.lasts)}" if step.lasts else what
@@ -74,7 +75,7 @@ def describe(step: Step) -> str:
         case model.ExecStep():
             within = f" within {span(step.within)}" if step.within else ""
             background = " in the background" if step.background else ""
-            return f"docker exec {step.container} {' '.join(step.command)}{within}{background}"
+            return f"docker exec {step.container} {shlex.join(step.command)}{within}{background}"
     raise AssertionError(f"{type(step).__name__} has no description")
 
 
@@ -99,7 +100,7 @@ def _swarm(step: swarm.SwarmStep) -> str:
 
 def _update(step: swarm.UpdateServiceStep) -> str:
     image = f" --image {step.image}" if step.image else ""
-    command = f' --args "{" ".join(step.command)}"' if step.command else ""
+    command = f' --args "{shlex.join(step.command)}"' if step.command else ""
     variables = "".join(f" --env-add {name}={value}" for name, value in step.environment.items())
     constraints = "".join(f" --constraint-add {one}" for one in step.constraints or ())
     health = f' --health-cmd "{step.healthcheck.test}"' if step.healthcheck is not None else ""
@@ -139,7 +140,10 @@ def _expectation(step: model.ExpectStep) -> str:
     if step.resolves:
         answers = "" if step.addresses is None else f" to {', '.join(step.addresses) or 'nothing'}"
         parts.append(f"{step.source} resolves {step.resolves}{answers}")
-    if step.fetches:
+    if step.request.given_keys:
+        answer = " or ".join(map(str, step.request.statuses)) or "an answer"
+        parts.append(f"{step.source} gets {answer} for {step.request}")
+    elif step.fetches:
         parts.append(f"{step.source} reads {step.fetches}")
     if step.throughput:
         parts.append(f"TCP carries {step.throughput / 1e6:g} Mbit/s from {step.source} to {step.to}")

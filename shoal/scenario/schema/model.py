@@ -22,6 +22,7 @@ from shoal.scenario.schema.background import SETTLE_S, ScenarioSetup, ScenarioTr
 from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
+from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.rules import ScenarioRule
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, Step
@@ -293,6 +294,12 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     a container stands for its addresses."""
     fetches: str = ""
     """`from` can download the page at this address or URL."""
+    method: Method | None = None
+    """The HTTP method of `fetches`; by default GET, and POST with a `body`."""
+    body: str | None = None
+    """The body of the HTTP request. It is sent as JSON if it begins with `{` or `[`, else as a form."""
+    status: Statuses | None = None
+    """The HTTP status that counts as a success, or a list of them. By default any below 400."""
     throughput: float = 0.0
     """The minimum TCP throughput between `from` and `to`, in bits per second."""
     service: str = ""
@@ -313,6 +320,11 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     """At least one frame was dropped for each of these reasons since the start."""
     within: Seconds = seconds(0.0)
     """The check is repeated until it holds, for at most this time."""
+
+    @property
+    def request(self) -> HttpRequest:
+        """The request of `fetches`."""
+        return HttpRequest(self.fetches, self.method, self.body, self.status)
 
 
 if TYPE_CHECKING:

@@ -197,6 +197,11 @@ def wrong_expectation(step: model.ExpectStep, key: Key = ()) -> Iterator[Problem
         yield key, "this expectation needs a container that it is checked from: add from"
     if (step.reachable is not None or step.throughput) and not step.to:
         yield key, "this expectation needs a target: add to"
+    if step.fetches:
+        yield from (((*key, name), message) for name, message in step.request.problems())
+    else:
+        for name in step.request.given_keys:
+            yield (*key, name), f'"{name}" belongs to an HTTP request: add fetches'
     about_service = (step.running is not None, step.on is not None, step.update is not None)
     if (any(about_service) or step.task_error) and not step.service:
         yield key, "this expectation needs the name of a service: add service"

@@ -15,6 +15,7 @@ from shoal.scenario.schema.background import ScenarioTraffic
 
 KEYS_MAX = 1000
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*"|--.*""")
+_PERCENT = r"(100|[0-9]{1,2}(\.[0-9]{1,6})?)"
 PLACEHOLDERS = ("{value}", "{old}", "{client}")
 
 
@@ -32,6 +33,25 @@ def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]
         yield (), '"to" is missing here'
     if not isinstance(spec.source, str):
         yield ("from",), "only a workload runs in several containers: name one"
+    if spec.kind == "fetch":
+        yield from (((key,), message) for key, message in spec.request.problems())
+    else:
+        for key in spec.request.given_keys:
+            yield (key,), f'"{key}" belongs to an HTTP request: add "kind: fetch"'
+    yield from _wrong_limits(spec)
+
+
+def _wrong_limits(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    if isinstance(spec.may_lose, str) and not re.fullmatch(f"{_PERCENT} ?%", spec.may_lose):
+        yield ("may_lose",), "write a number of requests, or a percentage up to 100, such as 5%"
+    for name, limit_s in spec.latency.items():
+        if not re.fullmatch(f"p{_PERCENT}", name) or not float(name[1:]):
+            yield ("latency", name), f'"{name}" is no percentile: write one such as p50, p95 or p99.9'
+        elif limit_s >= spec.timeout_s:
+            reason = (
+                f"a request ends at its timeout of {spec.timeout_s:g} s, so it cannot be slower than this"
+            )
+            yield ("latency", name), f"{reason}: choose a longer timeout"
 
 
 def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
@@ -40,6 +60,8 @@ def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], st
         ("to", spec.to),
         ("kind", spec.kind != "ping"),
         ("may_lose", spec.may_lose is not None),
+        ("latency", bool(spec.latency)),
+        *((key, True) for key in spec.request.given_keys),
     ):
         if is_set:
             yield (key,), f'"{key}" means nothing in a workload: its commands say what to ask, and whom'

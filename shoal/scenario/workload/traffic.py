@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
@@ -26,15 +27,35 @@ SAID_MAX = 200
 
 
 def http_status(said: str) -> int:
-    """Return the HTTP status in wget's error message; 0 if it has none."""
-    found = re.search(r"server returned error: HTTP/\S+ (\d{3})", said)
+    """Return the HTTP status in the error message of a fetch; 0 if it has none."""
+    found = re.search(r"server returned (?:error: )?HTTP/\S+ (\d{3})", said)
     return int(found[1]) if found else 0
+
+
+def not_sent(name: str, count: int) -> str:
+    """Return why a limit is undecided if requests were skipped."""
+    return (
+        f"{name}: {count:,} requests were not sent, because {OPEN_MAX} still waited "
+        "for their answers: choose a longer time for every"
+    )
+
+
+class FinishedTraffic(NamedTuple):
+    """An entry of `traffic` with a percentage or a percentile, for checks/traffic_limits.py."""
+
+    spec: ScenarioTraffic
+    samples: Sequence[Sample]
+    unsent: int = 0
+    is_cut: bool = False
+    """Whether requests may be missing in ``samples``."""
+    overhead_s: float = 0.0
+    """How much of a latency can be the start of the request's command."""
 
 
 class Traffic:
     """Sends each request at its interval, without waiting for the response to the previous one.
 
-    ``lost(traffic, text)`` is called once when more requests have failed than `may_lose` allows.
+    ``lost(traffic, text)`` is called once when more requests have failed than the number in `may_lose`.
     """
 
     def __init__(
@@ -47,6 +68,7 @@ class Traffic:
     ) -> None:
         self.samples: list[Sample] = []
         self.workloads: list[Workload] = []
+        self.finished: list[FinishedTraffic] = []
         self._report = lost
         self._lost: dict[int, int] = {}
         self._testbed = testbed
@@ -56,7 +78,7 @@ class Traffic:
         self._open: dict[int, dict[asyncio.Task[None], None]] = {}
         self._with_status: set[int] = set()
         self._limited: dict[int, ScenarioTraffic] = {}
-        """The traffic with `may_lose`."""
+        """The unfinished traffic with `may_lose` or `latency`."""
         self._left_out: dict[int, int] = {}
         self._sending: dict[int, ScenarioTraffic] = {}
 
@@ -90,7 +112,7 @@ class Traffic:
     async def _run(self, number: int, spec: ScenarioTraffic) -> None:
         begun, count = self._testbed.now(), 0
         waiting = self._open[number] = {}
-        if spec.may_lose is not None:
+        if spec.may_lose is not None or spec.latency:
             self._limited[number] = spec
         while number in self._sending:
             if len(waiting) >= OPEN_MAX:
@@ -103,22 +125,25 @@ class Traffic:
             await self._testbed.sleep_until(begun + count * spec.every_s)
 
     async def finish(self, unsettled: Unsettled, say: Callable[[str], None] = lambda _: None) -> Verdict:
-        """Stop sending, and await the requests that `may_lose` counts. Skipped ones may make it undecided.
+        """Stop sending, and await the requests that a limit counts. Skipped ones may make it undecided.
 
         Workloads do their final reads (see Workload.finish), and have verdicts of their own.
         """
         self.stop_requests()
         await asyncio.gather(*(workload.finish(unsettled, say) for workload in self.unfinished()))
         undecided = []
-        for number, spec in self._limited.items():
+        for number, spec in [*self._limited.items()]:
             while self._open[number]:
                 await asyncio.wait([next(iter(self._open[number]))])
             lost, left_out = self._lost.get(number, 0), self._left_out.get(number, 0)
-            if lost <= (spec.may_lose or 0) < lost + left_out:
-                undecided.append(
-                    f"{spec.name}: {left_out:,} requests were not sent, because {OPEN_MAX} still waited "
-                    "for their answers: choose a longer time for every"
-                )
+            if isinstance(spec.may_lose, int) and lost <= spec.may_lose < lost + left_out:
+                undecided.append(not_sent(spec.name, left_out))
+            if isinstance(spec.may_lose, str) or spec.latency:
+                samples = [sample for sample in self.samples if sample.traffic == number]
+                overhead_s = await self._docker.overhead_s(spec.sources[0]) if spec.latency else 0.0
+                is_cut = len(self.samples) >= SAMPLES_MAX
+                self.finished.append(FinishedTraffic(spec, samples, left_out, is_cut, overhead_s))
+            del self._limited[number]
         return Verdict(undecided=tuple(undecided))
 
     async def send(self, number: int, spec: ScenarioTraffic) -> Sample:
@@ -138,7 +163,7 @@ class Traffic:
             self._with_status.add(number)
         if not sample.ok:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
-            if spec.may_lose is not None and lost == spec.may_lose + 1:
+            if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:
                 how = "failed" if number in self._with_status else "got no answer"
                 what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
                 self._report(spec.name, f"{spec.name}: {what}: {sample.said}")
@@ -150,4 +175,4 @@ class Traffic:
             case "resolve":
                 return await self._docker.resolve(spec.sources[0], spec.to, spec.timeout_s)
             case "fetch":
-                return await self._docker.fetch(spec.sources[0], spec.to, spec.timeout_s)
+                return await self._docker.fetch(spec.sources[0], spec.request, spec.timeout_s)

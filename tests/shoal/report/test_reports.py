@@ -18,7 +18,7 @@ from shoal.report.junit import junit
 from shoal.report.markup import tag
 from shoal.report.reconvergence import measured
 from shoal.report.run_page import about_run
-from shoal.report.summary import failure, summary
+from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Answer, Line, Recovered, Result, Sample, StepResult
 from shoal.scenario.schema.model import Scenario
@@ -130,7 +130,7 @@ def test_a_broken_invariant_comes_with_what_was_done_to_the_store_before_it() ->
     culprit = re.compile(
         rf"swarm store: watch event of revision \d+: delete addresses/\w+/{re.escape(address)}"
     )
-    assert culprit.search("\n".join(failure(result, "again")))
+    assert culprit.search("\n".join(summary(planted(defect.scenario), result, "again")))
     assert culprit.search(shown(planted(defect.scenario), result))
 
 
@@ -138,7 +138,7 @@ def test_what_a_first_look_finds_comes_with_what_was_done_while_the_scenario_was
     defect = DEFECTS["address-without-compare"]
     with defect.plant():
         result = play(planted(defect.scenario), seed=1).result
-    told = "\n".join(failure(result, "again"))
+    told = "\n".join(summary(planted(defect.scenario), result, "again"))
     assert re.search(
         r" -0\.\d+s  node-\d +swarm store: watch event of revision \d+: put addresses/\w+/10\.0\.1\.2, ", told
     )

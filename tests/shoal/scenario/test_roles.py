@@ -131,7 +131,7 @@ def test_the_summary_leads_with_the_lost_writes():
         "lasts: 1.9s"
     )
     result = play(scenario).result
-    assert next(summary(scenario, result)) == "4 of 4 confirmed writes were lost"
+    assert "\n".join(summary(scenario, result, "again")).count("4 of 4 confirmed writes were lost") == 1
     shown = result.as_json()
     assert (shown["verdict"], shown["headline"]) == ("failed", "4 of 4 confirmed writes were lost")
     assert [one["is_lost"] for one in shown["workloads"][0]["operations"]].count(True) == 4

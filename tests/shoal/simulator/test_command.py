@@ -62,7 +62,7 @@ def test_a_mistyped_file_name_gets_a_suggestion(here: Path) -> None:
 def test_a_run_that_fails_says_why_and_how_to_see_it_again(here: Path) -> None:
     result = run("bad.yaml", "--seed", "5", "--shrink")
     assert result.return_value == 1
-    assert "seed 5 failed at" in result.output
+    assert result.output.splitlines()[-1].startswith("FAILED: a short story (simulated, seed 5")
     assert "What happened before:" in result.output
     assert "Play it again: shoal sim bad.yaml --seed 5" in result.output
     assert run("bad.smaller.yaml", "--seed", "5").return_value == 1

@@ -1,0 +1,84 @@
+"""Checks the limits of traffic that only its end can decide: a percentage in `may_lose`, and `latency`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from fractions import Fraction
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.observers.parties import Parties
+from shoal.scenario.results.traffic_figures import Sample, latency_text, percentile, share_text
+from shoal.scenario.workload.traffic import SAMPLES_MAX, FinishedTraffic, not_sent
+
+
+def traffic_limits(run: Evidence) -> Verdict:
+    """Return whether each finished entry of `traffic` has kept its limits."""
+    return sum((judge_limits(traffic, run.parties) for traffic in run.traffic.finished), Verdict())
+
+
+def judge_limits(traffic: FinishedTraffic, parties: Parties) -> Verdict:
+    """Return whether one entry has kept its limits."""
+    spec, verdict = traffic.spec, Verdict()
+    if traffic.is_cut:
+        return _undecided(traffic, f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every")
+    if not traffic.samples:
+        return _undecided(traffic, "no request was sent: let the run last longer")
+    if isinstance(spec.may_lose, str):
+        verdict += _error_rate(traffic, Fraction(spec.may_lose.removesuffix("%").strip()), parties)
+    for name, limit_s in spec.latency.items():
+        verdict += _latency(traffic, name, limit_s, parties)
+    return verdict
+
+
+def _error_rate(traffic: FinishedTraffic, percent: Fraction, parties: Parties) -> Verdict:
+    failed, sent = [sample for sample in traffic.samples if not sample.ok], len(traffic.samples)
+    text = (
+        f"{len(failed):,} of {sent:,} requests failed ({share_text(len(failed), sent)}), "
+        f"and only {traffic.spec.may_lose} may"
+    )
+    if failed:
+        text += f": {failed[-1].said}"
+    return _at_most(traffic, failed, percent, text, parties)
+
+
+def _latency(traffic: FinishedTraffic, name: str, limit_s: float, parties: Parties) -> Verdict:
+    samples, percent = traffic.samples, Fraction(name.removeprefix("p"))
+    measured_s = percentile(sorted(sample.took_s for sample in samples), percent)
+    text = (
+        f"{name} of {len(samples):,} requests is {latency_text(measured_s)}, "
+        f"and the limit is {latency_text(limit_s)}"
+    )
+    if limit_s < measured_s <= limit_s + traffic.overhead_s:
+        own = f"Shoal needs up to {latency_text(traffic.overhead_s)} of that to start a request"
+        return _undecided(traffic, f"{text}, but {own}: choose a higher limit")
+    if measured_s <= limit_s and not any(sample.ok for sample in samples):
+        return _undecided(traffic, f"no request succeeded, so its latency says nothing: {samples[-1].said}")
+    if measured_s > limit_s:
+        limit_s += traffic.overhead_s
+    slow = [sample for sample in samples if sample.took_s > limit_s]
+    return _at_most(traffic, slow, 100 - percent, text, parties)
+
+
+def _at_most(
+    traffic: FinishedTraffic, bad: Sequence[Sample], percent: Fraction, text: str, parties: Parties
+) -> Verdict:
+    """Fail with ``text`` if more than a percentage of the requests are bad, whatever the unsent ones were."""
+    name, allowed = traffic.spec.name, math.floor(percent * (len(traffic.samples) + traffic.unsent) / 100)
+    if len(bad) + traffic.unsent <= allowed:
+        return Verdict()
+    if len(bad) <= allowed:
+        return Verdict(undecided=(not_sent(name, traffic.unsent),))
+
+    def is_excused(sample: Sample) -> bool:
+        return any(trouble.explains(sample.ended, is_history=False) for trouble in parties.troubles)
+
+    # Excused requests come last, so the finding is excused only if the others keep the limit.
+    one_too_many = sorted(bad, key=is_excused)[allowed]
+    finding = Finding("traffic", f"{name}: {text}", one_too_many.ended, subject=name)
+    return parties.attributed(Verdict((finding,)))
+
+
+def _undecided(traffic: FinishedTraffic, reason: str) -> Verdict:
+    return Verdict(undecided=(f"{traffic.spec.name}: {reason}",))

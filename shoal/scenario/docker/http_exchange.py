@@ -1,0 +1,73 @@
+"""Builds the command that sends an HTTP request from a container, and checks the response (RFC 9112).
+
+BusyBox's wget knows only GET and POST, and follows redirects. So other requests go through its nc.
+"""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import quote, urlsplit
+
+from shoal.scenario.schema.http_request import HttpRequest
+
+SEND = 'echo -n "$1"; exec cat >&2'
+"""Runs with the socket as stdin and stdout. A pipe into nc would half-close the connection, which nginx
+takes for a client that has gone."""
+_HEAD = re.compile(
+    r"(?:HTTP/1\.1 1\d\d.*\n(?:[^\r\n]+\r?\n)*\r?\n)*"
+    r"(?P<line>HTTP/1\.[01] (?P<status>[2-5]\d\d).*)\n(?P<fields>(?:[^\r\n]+\r?\n)*)\r?\n"
+)
+_READ_ERROR = re.compile(r"(cat: read error|nc): [\w ]+\n\Z")
+_LAST_CHUNK = re.compile(r"^0+(;.*)?\r?\n([^\r\n]+\r?\n)*\r?\n\Z", re.MULTILINE)
+
+
+class WrongResponse(Exception):
+    """A response is missing, is cut short, or has an unexpected status."""
+
+
+def command_of(request: HttpRequest) -> tuple[str, ...]:
+    """Return the command for a request. Unless it is a download, it prints the response on stderr."""
+    if not request.given_keys:
+        return "wget", "-q", "-O", "-", request.url
+    url = urlsplit(request.url)
+    connect = "busybox", "nc", url.hostname or "", str(url.port or 80)
+    return *connect, "-e", "busybox", "sh", "-c", SEND, "sh", _message(request)
+
+
+def _message(request: HttpRequest) -> str:
+    url, body = urlsplit(request.url), request.body or ""
+    target = url.path or "/"
+    if url.query:
+        target += f"?{url.query}"
+    target = quote(target, safe="%/?:@!$&'()*+,;=")
+    lines = [f"{request.sent_method} {target} HTTP/1.1", f"Host: {url.netloc}", "Connection: close"]
+    if body:
+        is_json = body.lstrip().startswith(("{", "["))
+        lines.append(f"Content-Type: application/{'json' if is_json else 'x-www-form-urlencoded'}")
+    if body or request.sent_method in ("POST", "PUT", "PATCH"):
+        lines.append(f"Content-Length: {len(body.encode())}")
+    return "\r\n".join([*lines, "", body])
+
+
+def check_response(request: HttpRequest, response: str) -> None:
+    """Raise WrongResponse unless a response is whole, with an expected status: by default one below 400."""
+    response = _READ_ERROR.sub("", response)
+    head = _HEAD.match(response)
+    if head is None:
+        raise WrongResponse("the connection ended without an HTTP response")
+    status, line = int(head["status"]), head["line"].strip()
+    if request.statuses and status not in request.statuses:
+        raise WrongResponse(f"server returned {line}, not {' or '.join(map(str, request.statuses))}")
+    if not request.statuses and status >= 400:
+        raise WrongResponse(f"server returned error: {line}")
+    has_body = request.method != "HEAD" and status not in (204, 304)
+    if has_body and not _is_whole(head["fields"].lower(), response[head.end() :]):
+        raise WrongResponse("the connection ended in the middle of the response")
+
+
+def _is_whole(fields: str, body: str) -> bool:
+    if re.search(r"^transfer-encoding:.*chunked", fields, re.MULTILINE):
+        return bool(_LAST_CHUNK.search(body))
+    length = re.search(r"^content-length:\s*(\d{1,15})", fields, re.MULTILINE)
+    # Bytes that are not UTF-8 were replaced, which never makes a body shorter.
+    return length is None or len(body.encode()) >= int(length[1])

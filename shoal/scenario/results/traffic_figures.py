@@ -1,0 +1,146 @@
+"""Computes the error rate and the latency percentiles of traffic, before, during and after each fault."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections.abc import Sequence
+from fractions import Fraction
+
+import msgspec
+
+from shoal.scenario.results.fault_effects import FaultEffect
+
+
+class Sample(msgspec.Struct, frozen=True, kw_only=True):
+    """One request of the background traffic."""
+
+    traffic: int
+    """The position in `traffic`, from 0."""
+    at: float
+    took_s: float
+    ok: bool
+    said: str = ""
+    status: int = 0
+    """The HTTP status, if it was an error or not the expected one."""
+
+    @property
+    def ended(self) -> float:
+        """When the response arrived, or the request failed."""
+        return self.at + self.took_s
+
+
+class Figures(msgspec.Struct, frozen=True, kw_only=True):
+    """The figures of some requests. In the percentiles, a failed one counts with the time that it took."""
+
+    requests: int
+    failed: int
+    error_rate: float
+    """From 0 to 1."""
+    p50_s: float
+    p95_s: float
+    p99_s: float
+
+
+class AroundFault(msgspec.Struct, frozen=True, kw_only=True):
+    """The requests around one fault. A phase without requests is None."""
+
+    step: int
+    what: str
+    at: float
+    before: Figures | None
+    """Those since the end of the previous fault that met no fault."""
+    during: Figures | None
+    """Those that were open at any moment of the fault."""
+    after: Figures | None
+    """Those until the next fault that met no fault."""
+
+
+class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The figures of one entry of `traffic`."""
+
+    traffic: int
+    """Its position in `traffic`, from 0."""
+    name: str
+    total: Figures
+    faults: tuple[AroundFault, ...]
+
+
+def percentile(ordered: Sequence[float], percent: Fraction | int) -> float:
+    """Return a percentile of sorted values by the nearest rank, so it is a value that was measured."""
+    return ordered[math.ceil(Fraction(percent) * len(ordered) / 100) - 1]
+
+
+def figures_of(samples: Sequence[Sample]) -> Figures | None:
+    """Return the figures of some requests; None if there are none."""
+    if not samples:
+        return None
+    times, failed = sorted(sample.took_s for sample in samples), sum(not sample.ok for sample in samples)
+    return Figures(
+        requests=len(samples),
+        failed=failed,
+        error_rate=failed / len(samples),
+        p50_s=percentile(times, 50),
+        p95_s=percentile(times, 95),
+        p99_s=percentile(times, 99),
+    )
+
+
+def traffic_results(
+    names: Sequence[str], samples: Sequence[Sample], faults: Sequence[FaultEffect]
+) -> tuple[TrafficResult, ...]:
+    """Return the figures of each entry of `traffic` that has sent requests. ``names`` has all entries."""
+    done = [fault for fault in faults if fault.ended_by != "refusal"]
+    results = []
+    for number, name in enumerate(names):
+        own = sorted((sample for sample in samples if sample.traffic == number), key=_start)
+        if total := figures_of(own):
+            results.append(TrafficResult(traffic=number, name=name, total=total, faults=_around(own, done)))
+    return tuple(results)
+
+
+def _around(samples: Sequence[Sample], faults: Sequence[FaultEffect]) -> tuple[AroundFault, ...]:
+    longest_s = max(sample.took_s for sample in samples)
+    ends = [math.inf if fault.ended is None else fault.ended for fault in faults]
+    during, disturbed = [], set[Sample]()
+    for fault, end in zip(faults, ends, strict=True):
+        met = [sample for sample in _sent(samples, fault.at - longest_s, end) if sample.ended >= fault.at]
+        during.append(figures_of(met))
+        disturbed.update(met)
+    calm = [sample for sample in samples if sample not in disturbed]
+    all_ends, all_starts = sorted([-math.inf, *ends]), sorted([*(fault.at for fault in faults), math.inf])
+    results = []
+    for fault, end, figures in zip(faults, ends, during, strict=True):
+        previous_end = all_ends[bisect_left(all_ends, fault.at) - 1]
+        next_start = all_starts[bisect_left(all_starts, math.nextafter(end, math.inf))]
+        before, after = _sent(calm, previous_end, fault.at), _sent(calm, end, next_start)
+        results.append(
+            AroundFault(
+                step=fault.step,
+                what=fault.what,
+                at=fault.at,
+                before=figures_of(before),
+                during=figures,
+                after=figures_of(after),
+            )
+        )
+    return tuple(results)
+
+
+def _sent(samples: Sequence[Sample], since: float, until: float) -> Sequence[Sample]:
+    return samples[bisect_left(samples, since, key=_start) : bisect_left(samples, until, key=_start)]
+
+
+def _start(sample: Sample) -> float:
+    return sample.at
+
+
+def latency_text(seconds: float) -> str:
+    """Format a latency with three digits: "12.5 ms", "3.01 s"."""
+    return f"{1000 * seconds:.3g} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
+
+
+def share_text(part: int, whole: int) -> str:
+    """Format a share as a percentage, which is 0 or 100 only if that is exact."""
+    digits = 6 if 0.999 < part / whole < 1 else 3
+    return f"{100 * part / whole:.{digits}g}%"

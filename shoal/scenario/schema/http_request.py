@@ -1,0 +1,61 @@
+"""Defines the HTTP request of `kind: fetch` and of `fetches`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal, NamedTuple, TypeAlias
+from urllib.parse import urlsplit
+
+Method: TypeAlias = Literal["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
+Statuses: TypeAlias = int | tuple[int, ...]
+BODY_BYTES_MAX = 32_768
+"""The request is one argument of a command."""
+
+
+class HttpRequest(NamedTuple):
+    """A request as a scenario gives it. None stands for a key that it leaves out."""
+
+    address: str
+    method: Method | None = None
+    body: str | None = None
+    status: Statuses | None = None
+
+    @property
+    def url(self) -> str:
+        """The address with a scheme, by default http."""
+        return self.address if "://" in self.address else f"http://{self.address}"
+
+    @property
+    def given_keys(self) -> list[str]:
+        """The keys that make it more than a download."""
+        return [key for key in ("method", "body", "status") if getattr(self, key) is not None]
+
+    @property
+    def sent_method(self) -> Method:
+        """`method`, or its default."""
+        return self.method or ("GET" if self.body is None else "POST")
+
+    @property
+    def statuses(self) -> tuple[int, ...]:
+        """The expected statuses; empty if it names none."""
+        return (self.status,) if isinstance(self.status, int) else self.status or ()
+
+    def __str__(self) -> str:
+        return self.address if self.sent_method == "GET" else f"{self.sent_method} {self.address}"
+
+    def problems(self) -> Iterator[tuple[str, str]]:
+        """Yield (key, message) for each reason why it cannot be sent."""
+        if self.status == () or not all(200 <= status <= 599 for status in self.statuses):
+            yield "status", "write an HTTP status from 200 to 599, or a list of them"
+        if self.body and ("\0" in self.body or len(self.body.encode()) > BODY_BYTES_MAX):
+            yield "body", f"a body is text of at most {BODY_BYTES_MAX:,} bytes, without NUL"
+        if self.given_keys and not self._is_plain_http():
+            key = self.given_keys[0]
+            yield key, f'"{key}" needs an address such as web:8000/orders, without https or a user name'
+
+    def _is_plain_http(self) -> bool:
+        try:
+            url = urlsplit(self.url)
+            return url.scheme == "http" and bool(url.hostname) and url.port != 0 and url.username is None
+        except ValueError:
+            return False
