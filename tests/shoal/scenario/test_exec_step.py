@@ -157,7 +157,7 @@ def test_a_late_fault_names_the_step_that_held_it(between):
     result = play(scenario := parse(timeline(command("sleep 8"), *between, KILL) + watch)).result
     (note,) = result.notes
     assert note.startswith('"docker kill web for 3s" came late')
-    assert 'sleep 8" (add `background: true`' in note
+    assert "sleep 8'\" (add `background: true`" in note
     assert result.as_json()["steps"][-1]["late_s"] >= 6
     assert note in summary(scenario, result)
     assert note in about_run(scenario, result, "")["run"]["system"]["notes"]
