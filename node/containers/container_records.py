@@ -11,7 +11,7 @@ from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
 
 from ..errors import Conflict, InvalidParameter, NotFound
 from ..model.container import ContainerRecord
-from ..model.ids import NAME_PATTERN
+from ..model.ids import ALIAS_LABEL, NAME_PATTERN
 from ..model.link import names_by_target, renamed_link
 from ..model.mount import VolumeRecord
 from ..model.network import PublishedPort
@@ -45,7 +45,7 @@ class ContainerRecords:
         return self._cache.view.containers.get(identity)
 
     def find(self, term: str) -> ContainerRecord:
-        """Find a container by full id, by name or link ("web/store"), or by id prefix.
+        """Find a container by full id, by name, alias or link ("web/store"), or by id prefix.
 
         Raises NotFound, InvalidParameter.
         """
@@ -55,6 +55,9 @@ class ContainerRecords:
         name = term.removeprefix("/")
         for container in containers.values():
             if container.name == name:
+                return container
+        for container in containers.values():
+            if name and container.spec.labels.get(ALIAS_LABEL) == name:
                 return container
         if "/" in name and (linked := self._linked(name)) is not None:
             return linked

@@ -170,7 +170,7 @@ class Resolver:
             for by_alias in (True, False):
                 for zone_link in self.zone_links:
                     # As in the engine, network names and aliases are case-sensitive, other names are not.
-                    if network and zone_link.zone.network != network:
+                    if network not in ("", zone_link.zone.network, zone_link.zone.domain):
                         continue
                     if by_alias != (first in zone_link.aliases):
                         continue

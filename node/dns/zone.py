@@ -30,8 +30,10 @@ class _Entry:
 class Zone:
     """The names and addresses of the endpoints in the network called ``network``."""
 
-    def __init__(self, network: str) -> None:
+    def __init__(self, network: str, alias: str = "") -> None:
         self.network = network
+        self.domain = alias or network
+        """The name of the network in reverse lookups. Other lookups take either name."""
         self._table: dict[str, tuple[str, ...]] | None = None
         """The cached result of table(); None after a change."""
         self._names: dict[str, dict[str, str]] = {}
@@ -89,7 +91,7 @@ class Zone:
     def name_of(self, address: str) -> str | None:
         """Reverse lookup: return ``<first name>.<network>`` of the oldest endpoint with this address."""
         owners = self._reverse.get(address)
-        return f"{next(iter(owners.values()))}.{self.network}" if owners else None
+        return f"{next(iter(owners.values()))}.{self.domain}" if owners else None
 
 
 def _remove_from(table: dict[str, dict[str, str]], key: str, endpoint: str) -> None:

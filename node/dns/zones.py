@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ..model.ids import ALIAS_LABEL
 from ..model.network import EndpointRecord, NetworkRecord
 from .zone import Zone
 
@@ -20,7 +21,7 @@ class Zones:
     def open(self, network: NetworkRecord) -> None:
         """Create the zone of a network, if it has one: the default bridge does not."""
         if network.has_interfaces and not network.config_only and not network.is_default_bridge:
-            self.by_network[network.id] = Zone(network.name)
+            self.by_network[network.id] = Zone(network.name, network.labels.get(ALIAS_LABEL, ""))
 
     def close(self, network_id: str) -> None:
         """Remove the zone of a network; no error if it has none."""

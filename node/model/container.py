@@ -7,7 +7,7 @@ from typing import Any, Literal
 import msgspec
 
 from .access import MachineAccess
-from .ids import short
+from .ids import ALIAS_LABEL, short
 from .image import ImageFiles
 from .mount import MountPoint
 from .network import EndpointSpec, PublishedPort
@@ -143,7 +143,8 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
 def dns_names(container: ContainerRecord, spec: EndpointSpec) -> tuple[str, ...]:
     """Return a container's DNS names: name, aliases, short id, hostname (moby: buildEndpointDNSNames)."""
     hostname = container.spec.hostname or short(container.id)
-    return tuple(dict.fromkeys((container.name, *spec.aliases, short(container.id), hostname)))
+    first = container.spec.labels.get(ALIAS_LABEL) or container.name
+    return tuple(dict.fromkeys((first, container.name, *spec.aliases, short(container.id), hostname)))
 
 
 class Ended(msgspec.Struct, frozen=True):

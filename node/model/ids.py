@@ -16,6 +16,9 @@ _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 NAME_PATTERN = "[a-zA-Z0-9][a-zA-Z0-9_.-]"
 """The character classes for container and volume names: one for the first character, one for the rest."""
 
+ALIAS_LABEL = "shoal.alias"
+"""The label with a second name of a container or a network. Reverse lookups answer with that one."""
+
 MOODS = """
     able agile amber apt awake bold brave bright brisk calm candid clever cool cosy crisp curious daring
     deft eager earnest easy epic exact fair fond frank free fresh gentle glad golden grand happy hardy

@@ -17,7 +17,7 @@ from ..drivers.base import Driver
 from ..errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from ..interfaces import Clock
 from ..model.choices import new_id
-from ..model.ids import local_id, short, swarm_id
+from ..model.ids import ALIAS_LABEL, local_id, short, swarm_id
 from ..model.network import DEFAULT_IPAM, PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
 from ..model.times import rfc3339
 from ..state import transactions
@@ -80,7 +80,7 @@ class Controller:
         return any(endpoint.network == network.id for endpoint in own)
 
     def find(self, term: str, scope: str = "", *, hidden: bool = True) -> NetworkRecord:
-        """Find a network by full id, else by name, else by id prefix. Raises NotFound, InvalidParameter.
+        """Find a network by full id, name, alias, or else id prefix. Raises NotFound, InvalidParameter.
 
         With ``hidden``, a worker also finds the swarm's networks that it does not show, so it can join them.
         """
@@ -96,6 +96,9 @@ class Controller:
         if exact := chosen(view.networks.get(term) for view in views):
             return exact[0]
         named = chosen(view.index.named.get(term) for view in views)
+        if term and not named:
+            networks = (network for view in views for network in view.networks.values())
+            named = chosen(network for network in networks if network.labels.get(ALIAS_LABEL) == term)
         if len(named) == 1:
             return named[0]
         if len(named) > 1:

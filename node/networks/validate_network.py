@@ -15,6 +15,7 @@ from .. import errors
 from ..drivers.options import announcement_schedule
 from ..errors import Forbidden, InvalidParameter, combined
 from ..model.address import format_ip, parse_cidr, parse_ip
+from ..model.ids import ALIAS_LABEL
 from ..model.network import DEFAULT_IPAM, NULL_IPAM, NetworkSpec, Subnet
 from ..state import swarm_errors
 from ..state.pools import Block
@@ -67,7 +68,8 @@ def validate_swarm_network(spec: NetworkSpec) -> None:
         raise swarm_errors.unsupported("only overlay driver is currently supported for ingress network")
     if spec.ingress and spec.attachable:
         raise swarm_errors.invalid("ingress network cannot be attachable")
-    validate_swarm_name(spec.name)
+    if ALIAS_LABEL not in spec.labels:  # else it stands for a bridge network, which can have any name
+        validate_swarm_name(spec.name)
 
 
 def validate_swarm_name(name: str) -> None:

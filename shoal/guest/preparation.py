@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import mmap
 import re
 import sys
 import tempfile
@@ -13,6 +14,7 @@ from typing import Any
 from msgspec import structs
 
 from shoal.cluster.layout import FROM_ENVIRONMENT
+from shoal.cluster.testbed.compose_files import is_named_after_folder
 from shoal.guest.archives import images, system
 from shoal.guest.archives.built_in import built_in
 from shoal.guest.archives.cpio import path_of
@@ -25,7 +27,8 @@ from shoal.guest.machine import MEMORY, Boot, GuestEnded
 from shoal.guest.messages import Play
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import interpreter
-from shoal.scenario.compose.project import Project, portable
+from shoal.scenario.compose.portable import derived_names, portable
+from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import with_moved_folders, written
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
@@ -72,12 +75,12 @@ class Preparation:
             own_images.shared = [folder for folder in own_images.shared if not environment.has(Path(folder))]
             if not any(map(environment.folder.is_relative_to, paths)):
                 left_out.append(environment.folder.resolve())
-        self._model = project and self._mounts.moved(portable(project))
         self._files = tempfile.TemporaryFile(dir=CACHE)  # noqa: SIM115 - it has no name, and goes with this object
         self._contents = self._mounts.write(
             self._files.write, left_out, keeps_modes=self._images.needs_group_0
         )
         self._files.flush()
+        self._model = project and self._portable(project, scenario)
 
         tools = system.system(progress)
         if project:
@@ -100,6 +103,22 @@ class Preparation:
             Input("machine", "the processor", hash_of(_processor())),
             Input("machine", MEMORY, str(self.boot.memory_mb)),
         ]
+
+    def _portable(self, project: Project, scenario: Scenario) -> dict[str, Any]:
+        """Return the project for the guest.
+
+        A name that comes from the folder would give each clone another run. It stays only if it is used.
+        """
+        unnamed = self._mounts.moved(portable(project, keeps_name=False))
+        pathless = with_moved_folders(structs.replace(scenario, compose=""), self._mounts.place_of)
+        texts = [json.dumps(unnamed).encode(), written(pathless).encode()]
+        texts += [image.document for image in self._images.stored]
+        archives = [path_of(self._files), *(self._images.layers[layer].path for layer in self._images.built)]
+        names = derived_names(project)
+        is_used = any(map(names.search, texts)) or any(_has_match(path, names) for path in archives)
+        if is_used or not is_named_after_folder(scenario.compose_files):
+            return self._mounts.moved(portable(project, keeps_name=True))
+        return unnamed
 
     def close(self) -> None:
         """Free the copy of the project's files."""
@@ -132,6 +151,11 @@ class Preparation:
             text, model = text.replace(name, tag), model.replace(name, tag)
         stored, shared = tuple(self._images.stored), tuple(self.boot.shared)
         return Play(text, json.loads(model), stored, shared, tuple(without), seed)
+
+
+def _has_match(path: Path, pattern: re.Pattern[bytes]) -> bool:
+    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return pattern.search(content) is not None
 
 
 def _parts_of(model: Mapping[str, Any]) -> Iterator[Input]:

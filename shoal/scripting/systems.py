@@ -57,6 +57,8 @@ class SystemCalls:
             running = RunningProject(project, testbed, session.note, output.warn)
         except Unsupported as error:
             raise Refused(str(error)) from None
+        for note in project.notes(scenario):
+            output.warn(note)
         testbed.undo_first.append(running.down)
         before = set(session.docker.containers)
         scenario = project.completed(scenario)

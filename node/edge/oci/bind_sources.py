@@ -65,8 +65,13 @@ class BindSources:
                 )
 
     def _is_volume(self, path: Path) -> bool:
-        """Whether it is the folder of a volume of this node."""
-        return path.parent.parent.resolve() == self._directory / "volumes" and not path.is_symlink()
+        """Whether it is the folder of a volume of this node, or of another node of its cluster."""
+        if path.parent.parent.resolve() == self._directory / "volumes":
+            return not path.is_symlink()
+        is_direct = os.path.realpath(path) == str(path)
+        return (
+            is_direct and path.match("*/volumes/*/_data") and path.parents[3:4] == (self._directory.parent,)
+        )
 
     def _refusal(self, path: Path, real: Path, *, read_only: bool) -> str:
         """Return why no container may mount a path, or "". ``real`` is the path with symlinks resolved."""

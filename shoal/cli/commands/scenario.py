@@ -27,7 +27,7 @@ def command() -> None:
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 def check(files: tuple[Path, ...]) -> int:
     """Check scenario files. Errors have a line and column."""
-    from shoal.cluster.testbed.compose import read_model
+    from shoal.cluster.testbed.compose import InvalidProject, read_model
     from shoal.scenario.files.load import ScenarioError, load
     from shoal.scenario.worlds.testbed import Unsupported
 
@@ -36,7 +36,9 @@ def check(files: tuple[Path, ...]) -> int:
         try:
             try:
                 scenario = load(file, read_model=read_model)
-            except Unsupported as error:  # Compose is missing or fails, for example on an unset variable
+            except InvalidProject as error:
+                raise ScenarioError(f"{file}: {error}") from None
+            except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
                 scenario = load(file)
                 click.echo(f"{file}: its project is not checked: {error}", err=True)
         except ScenarioError as error:

@@ -12,15 +12,19 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from shoal import timeouts
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.compose_files import compose_command, config, run
+from shoal.cluster.testbed.compose_refusals import refused_keys
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text
-from shoal.scenario.compose.project import NAME, Project
+from shoal.scenario.compose import volumes
+from shoal.scenario.compose.names import NAME
+from shoal.scenario.compose.project import Project
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -36,6 +40,8 @@ OUTPUT_LINES = 30
 ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
 """Compose writes the first form into a pipe, and the others on a terminal and for warnings of the engine."""
+HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
+"""Matches a service's name and a sentence. Progress has only one word there, such as "Pulling"."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
 SECRET = re.compile(r"^[^=]*(PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL|AUTH)|://[^/]*@", re.IGNORECASE)
 """Matches NAME=VALUE if the name suggests a secret, or the value is a URL with credentials."""
@@ -44,6 +50,10 @@ COMPLETED = "service_completed_successfully"
 
 
 Log = Callable[[str], None]
+
+
+class InvalidProject(Unsupported):
+    """A project cannot start on any host, and not for lack of a variable."""
 
 
 class ComposeWarning(UserWarning):
@@ -74,6 +84,12 @@ def warnings_in(output: str) -> list[str]:
     return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
 
 
+def host_warnings_in(output: str, service: str) -> list[str]:
+    """Return the warnings of the engine about a service, in the output of `docker compose up`."""
+    matches = map(HOST_WARNING.fullmatch, output.splitlines())
+    return [f"{service}: {found[2]}" for found in matches if found and found[1] == service]
+
+
 def _model(done: subprocess.CompletedProcess[str]) -> Mapping[str, Any] | None:
     """Return the project that `docker compose config` has printed; None if it has printed anything else."""
     try:
@@ -93,7 +109,9 @@ def read_model(
     """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
     done, named = config(_listed(file)), ", ".join(map(str, _listed(file)))
     if done.returncode:
-        raise Unsupported(f"Compose cannot read {named}: {last_line(done.stderr)}")
+        depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
+        error = Unsupported if depends_on_caller else InvalidProject
+        raise error(f"Compose cannot read {named}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
             warn(warning)
@@ -102,6 +120,8 @@ def read_model(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.remedy()}"
         )
+    for reason in refused_keys(model):
+        raise InvalidProject(f"{named}: {reason}")
     return model
 
 
@@ -204,12 +224,19 @@ class RunningProject:
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._project, self._testbed, self._log, self._warn = project, testbed, log, warn
-        self._file = json.dumps(project.file())
+        self._file = project.file()
+        self._volumes: dict[str, dict[str, Any]] = {}
+        """The section `volumes` of the file for each host."""
         self._used: list[str] = []
         testbed.project = NAME
 
     def _environment(self, node: str) -> dict[str, str]:
         return _environment(self._testbed.configs[node].socket_path)
+
+    def _file_for(self, node: str, services: Mapping[str, Any] | None = None) -> str:
+        """Return the Compose file for a host, in JSON. ``services`` replace those of the same name."""
+        services = self._file["services"] | dict(services or {})
+        return json.dumps(self._file | {"services": services, "volumes": self._volumes[node]})
 
     async def up(self, docker: DockerClient) -> str:
         """Build and start all services, and wait until they are healthy. Return an error message, or ""."""
@@ -218,7 +245,8 @@ class RunningProject:
             self._warn(warning)
         dockerfiles = _dockerfiles(project)
         try:
-            for node in dict.fromkeys(host for name in project.services for host in project.hosts_of(name)):
+            await self._plan_volumes()
+            for node in self._volumes:
                 await self._check_volumes(node)
                 for name in project.builds_on(node, dockerfiles):
                     self._log(f"Building {name} on {node}")
@@ -249,9 +277,37 @@ class RunningProject:
             if reason and shown["Image"] in catalogue.records():
                 raise Unsupported(reason)
 
+    async def _plan_volumes(self) -> None:
+        """Decide what each named volume is on each host of the project."""
+        project, testbed = self._project, self._testbed
+        planned = self._file["volumes"]
+        self._volumes = {node: dict(planned) for name in project.services for node in project.hosts_of(name)}
+        shared = project.shared_volumes()
+        for key, volume in planned.items():
+            hosts = [
+                *dict.fromkeys(node for name in project.users_of(key) for node in project.hosts_of(name))
+            ]
+            holders = await self._holders(volume["name"], hosts) if volume.get("external") else hosts
+            by_host = dict.fromkeys(hosts, volume)
+            if hosts and not holders:
+                self._warn(f"no host has the external volume {volume['name']}, so this run uses an empty one")
+                by_host, holders = dict.fromkeys(hosts, volumes.for_run(key, {})), hosts
+            if key in shared:
+                folder = testbed.configs[holders[0]].directory.resolve() / "volumes"
+                original, link = volumes.shared(key, by_host[hosts[0]], folder)
+                by_host = {node: original if node == holders[0] else link for node in hosts}
+            for node, definition in by_host.items():
+                self._volumes[node][key] = definition
+
+    async def _holders(self, volume: str, preferred: Sequence[str]) -> list[str]:
+        """Return the hosts that have a volume, the preferred ones first."""
+        nodes = dict.fromkeys((*preferred, *self._testbed.nodes()))
+        path = f"/volumes/{quote(volume)}"
+        return [node for node in nodes if ok(await self._testbed.request(node, "GET", path))]
+
     async def _check_volumes(self, node: str) -> None:
         """Refuse a volume that exists: its data would mislead the run, and `down` would delete it."""
-        for volume in self._project.file()["volumes"].values():
+        for volume in self._volumes[node].values():
             if not volume.get("external"):
                 name = volume["name"]
                 if ok(await self._testbed.request(node, "GET", f"/volumes/{name}")):
@@ -260,7 +316,8 @@ class RunningProject:
                         "use another cluster, or remove it with docker volume rm"
                     )
 
-    async def _do(self, node: str, *arguments: str) -> None:
+    async def _do(self, node: str, *arguments: str, services: Mapping[str, Any] | None = None) -> str:
+        """Run Compose against a host, and return its output."""
         process = await asyncio.create_subprocess_exec(
             *_command(),
             *arguments,
@@ -270,7 +327,7 @@ class RunningProject:
             env=self._environment(node),
         )
         try:
-            output, _ = await process.communicate(self._file.encode())
+            output, _ = await process.communicate(self._file_for(node, services).encode())
         finally:
             if process.returncode is None:
                 process.terminate()
@@ -283,14 +340,22 @@ class RunningProject:
             raise _Failed(
                 f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
             )
+        return text
 
     async def _start(self, docker: DockerClient, service: str, node: str) -> None:
         """Start the replicas of a service that belong on one host."""
-        here = {name: one for name, one in self._project.containers_of(service).items() if one.on == node}
+        replicas = self._project.containers_of(service)
+        here = {name: container for name, container in replicas.items() if container.on == node}
         self._log(f"Starting {service} on {node}")
-        await self._do(
-            node, "up", "--detach", "--no-deps", "--quiet-pull", f"--scale={service}={len(here)}", service
-        )
+        for count, name in enumerate(here, start=1):
+            # Each replica has a name of its own, so each needs its own file. The last call starts them all.
+            replica = self._project.replica(service, [*replicas].index(name) + 1)
+            options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
+            options += ["--detach" if count == len(here) else "--no-start"]
+            options += ["--no-recreate"] if count > 1 else []
+            output = await self._do(node, "up", *options, service, services={service: replica})
+            for warning in host_warnings_in(output, service):
+                self._warn(warning)
         for number, (name, container) in enumerate(here.items(), start=1):
             renamed = await self._testbed.request(
                 node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
@@ -332,7 +397,9 @@ class RunningProject:
         problems = []
         for node in self._used:
             command = (*_command(), "down", "--volumes", "--timeout", "0")
-            done = await asyncio.to_thread(run, *command, input=self._file, env=self._environment(node))
+            done = await asyncio.to_thread(
+                run, *command, input=self._file_for(node), env=self._environment(node)
+            )
             if done.returncode:
                 problems.append(f"the project stays on {node}: {last_line(done.stderr)}")
         return problems

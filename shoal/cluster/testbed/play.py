@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from typing import Any
 
+from msgspec.structs import replace
+
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import temporary_name
@@ -113,11 +115,13 @@ async def play_on(
     model: Mapping[str, Any] | None = None,
 ) -> Result:
     """Start the scenario's project, from ``model`` or else from its file, and play the timeline."""
-    start = None
+    start, notes = None, []
     if scenario.compose:
         output = ComposeOutput(log)
         project = Project.of(model or read_model(scenario.compose_files, output.warn), scenario)
         running = RunningProject(project, testbed, output.log, output.warn)
         testbed.undo_first.append(running.down)
+        notes = list(project.notes(scenario))
         scenario, start = project.completed(scenario), running.up
-    return await timeline(scenario).play(project=start)
+    result = await timeline(scenario).play(project=start)
+    return replace(result, notes=(*notes, *result.notes))

@@ -23,6 +23,8 @@ CREATING = {
     "/networks/create": "networks",
     "/containers/create": "containers",
 }
+_INGRESS = "/networks/ingress"
+_NETWORK_SPEC = ("Name", "Driver", "Ingress", "IPAM", "Options", "Labels")
 _NODE_UPDATE = re.compile(r"(/nodes/[^/]+)/update")
 
 Request = Callable[[str, str, str, object], Awaitable[Outcome]]
@@ -38,6 +40,8 @@ class UserChanges:
         """The node, resource kind (a value of CREATING) and id of each created object."""
         self._specs: dict[str, tuple[str, object]] = {}
         """By API path of each updated swarm node: the manager that got the request, and the old spec."""
+        self._ingress: tuple[str, object] | None = None
+        """If the cluster's ingress network was removed: the manager, and the body that creates it again."""
 
     async def send(self, node: str, method: str, path: str, body: object) -> Outcome:
         """Send a request, and remember what it changes."""
@@ -46,6 +50,11 @@ class UserChanges:
             before = await self._request(node, "GET", update[1], None)
             if before.code == 200:
                 self._specs[update[1]] = node, msgspec.json.decode(before.text)["Spec"]
+        if (method, route) == ("DELETE", _INGRESS) and self._ingress is None:
+            before = await self._request(node, "GET", _INGRESS, None)
+            if before.code == 200:
+                shown = msgspec.json.decode(before.text)
+                self._ingress = node, {key: shown[key] for key in _NETWORK_SPEC}
         outcome = await self._request(node, method, path, body)
         if route in CREATING and outcome.code == 201:
             answer = msgspec.json.decode(outcome.text)
@@ -63,6 +72,12 @@ class UserChanges:
         await self._services_stopped()
         for kind in ("secrets", "containers", "networks"):
             problems += await self._remove_all(kind)
+        if self._ingress is not None:
+            manager, body = self._ingress
+            if (await self._request(manager, "GET", _INGRESS, None)).code != 200:
+                outcome = await self._request(manager, "POST", "/networks/create", body)
+                if outcome.code != 201:
+                    problems.append(f"the network ingress cannot be created again: {outcome.text.strip()}")
         return problems
 
     async def _restore(self, path: str) -> str:

@@ -39,7 +39,8 @@ from shoal.node.images.images import built_in_for
 from shoal.node.model.image import read_description
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
-from shoal.scenario.compose.project import Project, portable_image_names
+from shoal.scenario.compose.portable import portable_image_names
+from shoal.scenario.compose.project import Project
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
@@ -64,6 +65,9 @@ class Images:
     """A tag for each name with a digest, which only a registry could prove."""
     needs_group_0: bool = False
     """Whether a container's user may depend on what group 0 can write. Then all modes stay as they are."""
+
+    built: set[str] = field(default_factory=set)
+    """The layers that the project's Dockerfiles have made."""
 
     def mention(self, folder: Path) -> bool:
         """Return whether an image that was built on the built-in python has this path in a file or name."""
@@ -223,6 +227,8 @@ def _add(images: Images, name: str, unpacker: _Unpacker, pulled: set[str], *, is
             archive = cached(folder, partial(unpacker.write_layer, request))
             layers.append(_layer_in(archive))
             images.layers[layers[-1]] = archive
+            if request.is_built:
+                images.built.add(layers[-1])
     if is_built:
         document = _undated(document, layers)
     if description.base:

@@ -8,6 +8,7 @@ from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import quote
 
+from shoal.scenario.compose.volumes import SHARED_LABEL
 from shoal.scenario.docker.client import ok
 from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.schema.containers import listed_folders
@@ -65,7 +66,7 @@ async def _own_volumes(testbed: Testbed, name: str, placed: PlacedContainer, sho
             labels = volume["Labels"] or {}
             is_ours = labels.get(_PROJECT) == shown["Config"]["Labels"].get(_PROJECT)
             is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in _sources(shown)
-            if len(users) > 1:
+            if len(users) > 1 or SHARED_LABEL in labels:
                 reason = "another container mounts that volume, too"
             elif volume["Options"] or not (is_ours or is_anonymous):
                 reason = "that volume is external, or has driver_opts"

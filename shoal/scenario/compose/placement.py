@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from shoal.scenario.compose import deploy
-from shoal.scenario.compose.names import Model
+from shoal.scenario.compose.names import CLIENT, Model
 from shoal.scenario.compose.ties import ties
 
 
@@ -35,6 +35,7 @@ def spread(model: Model, nodes: Sequence[str]) -> dict[str, str | tuple[str, ...
     """Return a `place` that gives each group the emptiest of the hosts that its constraints permit.
 
     A service that `deploy` itself spreads, or pins to a host outside ``nodes``, is left to `deploy`.
+    `client` is placed only if the project's networks must stay bridges.
     """
     services = model["services"]
 
@@ -55,4 +56,6 @@ def spread(model: Model, nodes: Sequence[str]) -> dict[str, str | tuple[str, ...
                 load[host] += deploy.replicas(service)
             elif deploy.foreign_constraints(service):  # only `place` can stand for those
                 place[name] = tuple(dict.fromkeys(deploy.homes(service, (), nodes))) or host
+    if CLIENT not in services and any(tie.needs_bridges for tie in ties(model)):
+        place[CLIENT] = next(iter(load), nodes[0])
     return place

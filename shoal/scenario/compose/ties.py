@@ -25,6 +25,14 @@ class Tie:
     """The key that ties them, as a sentence."""
     effect: str = ""
     """What is different on several hosts; "" if they cannot start there."""
+    needs_bridges: bool = False
+    """Whether the networks must stay bridges. Then `client` and the scenario's containers count, too."""
+
+    @property
+    def advice(self) -> str:
+        """What to do, to keep the meaning."""
+        names = "all containers" if self.needs_bridges else ", ".join(dict.fromkeys(self.services))
+        return f"place {names} on one host"
 
 
 def ties(model: Model) -> Iterator[Tie]:
@@ -72,7 +80,7 @@ def _through_host(model: Model, name: str) -> Iterator[Tie]:
         yield Tie(everything, f"{name} has pid: host", "it sees only the processes of its host")
     if service.get("network_mode") == "host":
         effect = "it does not reach the project's networks, and localhost has only the ports of its host"
-        yield Tie(everything, f"{name} has network_mode: host", effect)
+        yield Tie(everything, f"{name} has network_mode: host", effect, needs_bridges=True)
     if "host-gateway" in str(service.get("extra_hosts")):
         servers = [other for other, settings in services.items() if _listens_on_host(settings)]
         effect = "it finds only the published ports of its own host there"
@@ -94,9 +102,14 @@ def _through_networks(model: Model) -> Iterator[Tie]:
             effect = "each host gives out its addresses by itself, and knows only its own names"
             yield Tie(members, f"the network {key} has the driver {driver}", effect)
         elif network.get("enable_ipv6"):
-            yield Tie(tuple(services), f"the network {key} has enable_ipv6")
+            yield Tie(tuple(services), f"the network {key} has enable_ipv6", needs_bridges=True)
         elif str(network.get("driver_opts", {}).get(_ICC)).lower() in ("false", "0"):
-            yield Tie(tuple(services), f"the network {key} turns enable_icc off", "that has no effect")
+            yield Tie(
+                tuple(services),
+                f"the network {key} turns enable_icc off",
+                "that has no effect",
+                needs_bridges=True,
+            )
 
 
 def _host_mounts(service: Service) -> dict[str, str]:

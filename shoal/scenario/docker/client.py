@@ -6,6 +6,7 @@ import json
 from typing import Any, Literal
 from urllib.parse import quote
 
+from shoal.node.model.ids import ALIAS_LABEL
 from shoal.node.model.reference import parse_reference
 from shoal.scenario.docker.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.docker.container_body import container_body
@@ -62,6 +63,8 @@ class DockerClient(Commands):
             "Options": spec.options,
             "IPAM": {"Config": [block for block in blocks if any(block.values())]},
         }
+        if spec.alias:
+            body["Labels"] = {ALIAS_LABEL: spec.alias}
         if not spec.enable_ipv4:  # a field would override the driver option of the same meaning
             body["EnableIPv4"] = False
         if spec.enable_ipv6 or any(blocks[1].values()):

@@ -50,7 +50,9 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
     for name, network in scenario.networks.items():
         everywhere = testbed.nodes() if network.driver != "overlay" else testbed.nodes()[:1]
         if network.ingress:  # there is always one
-            await docker.remove_network(testbed.nodes()[0], INGRESS)
+            outcome = await docker.remove_network(testbed.nodes()[0], INGRESS)
+            if not ok(outcome) and outcome.code != 404:
+                return f"the network {INGRESS} must be replaced, but is in use: {error_message(outcome)}"
         for node in network.on or everywhere:
             outcome = await docker.create_network(node, name, network)
             if not ok(outcome):

@@ -24,7 +24,8 @@ from shoal.node.chaos import durations
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import NotText, decode_text
-from shoal.scenario.compose.project import Project, replica_names
+from shoal.scenario.compose.placed import replica_names
+from shoal.scenario.compose.project import Project
 from shoal.scenario.compose.replicas import with_replicas
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain

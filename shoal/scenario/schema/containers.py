@@ -47,6 +47,8 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """The options of the driver, as for `--opt`."""
     on: tuple[str, ...] = ()
     """The nodes that get a local network; without this, all."""
+    alias: str = ""
+    """A second name, for DNS and the docker command. Reverse lookups answer with it."""
 
 
 class Program(Struct, frozen=True, kw_only=True):

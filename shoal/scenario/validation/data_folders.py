@@ -80,14 +80,19 @@ def wrong_services(services: Mapping[str, Any], data: Mapping[str, Folders]) -> 
                 yield ("data", name), f"{what}, which cannot be watched: mount a named volume there"
 
 
-def folders_of(services: Mapping[str, Any], data: Mapping[str, Folders], name: str) -> tuple[str, ...]:
-    """Return the data folders of a service: its own, and where it mounts a volume that is another's."""
-    watched = {
+def watched_volumes(services: Mapping[str, Any], data: Mapping[str, Folders]) -> set[str]:
+    """Return the named volumes that are the data folder of a service."""
+    return {
         mount["source"]
         for other, folders in data.items()
         for mount in services.get(other, {}).get("volumes", ())
         if mount["type"] == "volume" and "source" in mount and _target(mount) in listed_folders(folders)
     }
+
+
+def folders_of(services: Mapping[str, Any], data: Mapping[str, Folders], name: str) -> tuple[str, ...]:
+    """Return the data folders of a service: its own, and where it mounts a volume that is another's."""
+    watched = watched_volumes(services, data)
     shared = (_target(mount) for mount in services[name].get("volumes", ()) if mount.get("source") in watched)
     return listed_folders((*listed_folders(data.get(name, ())), *shared))
 

@@ -134,13 +134,14 @@ def test_replicas_are_spread(place, service, hosts) -> None:
     assert shop.completed(parse("title: t")).networks["play_default"].driver == "overlay"
 
 
-def test_a_spread_service_has_a_volume_on_each_host_and_shares_none_with_one_host() -> None:
+def test_a_spread_service_has_a_volume_on_each_host_unless_another_service_shares_it() -> None:
     volumes = {"volumes": [{"type": "volume", "source": "data"}]}
     place = {"db": ("node-1", "node-2")}
     (warning,) = project(place, db={"scale": 2, **volumes}).warnings()
     assert "each has a volume data of its own" in warning
     shared = project(place, db={"scale": 2, **volumes}, backup=volumes)
-    assert problems(shared) == ["db and backup share the volume data: put them on one host"]
+    assert problems(shared) == list(shared.warnings()) == []
+    assert "the volume data is shared storage" in next(shared.notes(parse("title: t")))
 
 
 def test_a_placement_that_one_host_meets_is_accepted() -> None:

@@ -1,0 +1,93 @@
+"""Finds the keys of a Compose project that no emulated host can start, with the hosts' own rules."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from shoal.cache import cache_folder
+from shoal.node.containers import log_drivers
+from shoal.node.containers.host_paths import is_own_path
+from shoal.node.containers.runtimes import ENGINE_RUNTIMES
+from shoal.node.containers.volume_records import new_volume
+from shoal.node.edge.oci.bind_sources import BindSources
+from shoal.node.edge.oci.settings import DEVICES
+from shoal.node.errors import NodeError
+from shoal.node.model.mount import MountPoint, VolumeSpec
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.names import Model, run_name
+from shoal.scenario.compose.volumes import named_volumes
+
+RUNTIMES = (*ENGINE_RUNTIMES, "crun", "simulated")
+NEED_BUILDKIT = ("secrets", "additional_contexts", "ssh", "privileged")
+"""The keys under `build` that Compose refuses for the classic builder."""
+
+
+def refused_keys(model: Model) -> Iterator[str]:
+    """Yield a message for each key that would stop the start of a service. It looks at files, too."""
+    for name, service in model["services"].items():
+        if deploy.replicas(service):
+            reasons = (*_of_build(service.get("build", {})), *_of_host(service), *_of_mounts(model, service))
+            yield from (f"{name} {reason}" for reason in reasons)
+
+
+def _of_build(build: Mapping[str, Any]) -> Iterator[str]:
+    dockerfile = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
+    exists = any(map(os.path.exists, (dockerfile, dockerfile.parent / "dockerfile")))
+    if dockerfile.is_absolute() and not exists and "dockerfile_inline" not in build:
+        yield f"is built from {dockerfile}, which does not exist"
+    for key in filter(build.get, NEED_BUILDKIT):
+        yield f"has build.{key}, which needs BuildKit: build the image elsewhere, and name it in `image`"
+
+
+def _of_host(service: deploy.Service) -> Iterator[str]:
+    advice = "remove it in a further file of `compose`"
+    if service.get("runtime") not in (None, *RUNTIMES):
+        yield f"has the runtime {service['runtime']}, which emulated hosts lack: {advice}"
+    reserved = service.get("deploy", {}).get("resources", {}).get("reservations", {})
+    if service.get("gpus") or reserved.get("devices"):
+        yield f"asks for a GPU or another device, which emulated hosts lack: {advice}"
+    for device in service.get("devices", ()):
+        path = device.partition(":")[0] if isinstance(device, str) else device["source"]
+        if path not in DEVICES:
+            yield f"has the device {path}, but emulated hosts have only {' and '.join(DEVICES)}: {advice}"
+    logging = service.get("logging", {})
+    if (driver := logging.get("driver", log_drivers.DEFAULT)) in log_drivers.DRIVERS:
+        try:
+            log_drivers.check_log({"LogConfig": {"Type": driver, "Config": logging.get("options", {})}})
+        except NodeError as error:
+            yield f"has a wrong option under logging: {error}"
+
+
+def _of_mounts(model: Model, service: deploy.Service) -> Iterator[str]:
+    binds = []
+    for mount in service.get("volumes", ()):
+        if not mount.get("target", "/").startswith("/"):
+            yield f"has a mount at {mount['target']}: write an absolute path"
+        if mount["type"] == "bind" and os.path.isabs(mount.get("source", "")):
+            binds.append(_bind(mount["source"], read_only=mount.get("read_only", False), may_be_missing=True))
+    for kind in ("secrets", "configs"):
+        for key in (used["source"] for used in service.get(kind, ())):
+            entry = model[kind][key]
+            if entry.get("external"):
+                yield f"has {key} under {kind}, which is external: Compose needs a file or a variable for it"
+            elif "file" in entry:
+                binds.append(_bind(entry["file"], read_only=True, may_be_missing=False))
+    try:
+        of_machine = [bind for bind in binds if not is_own_path(bind.source) and bind.source != "/dev"]
+        BindSources(cache_folder() / "layers", Path.home()).check_now(of_machine)
+        for key in named_volumes(service):
+            volume = model.get("volumes", {}).get(key, {})
+            spec = VolumeSpec(driver=volume.get("driver", ""), options=volume.get("driver_opts", {}))
+            new_volume(spec, run_name(key), "", Path())
+    except NodeError as error:
+        yield f"cannot start: {error}"
+
+
+def _bind(source: str, *, read_only: bool, may_be_missing: bool) -> MountPoint:
+    path = os.path.normpath(source.replace("$$", "$"))
+    return MountPoint(
+        type="bind", source=path, destination="/", read_only=read_only, create_source=may_be_missing
+    )

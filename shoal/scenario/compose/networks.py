@@ -1,0 +1,108 @@
+"""Turns the networks of a Compose project into those of a scenario. On several hosts they are overlays."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from ipaddress import IPv4Network
+from typing import Any
+
+from shoal.node.networks.bootstrap import INGRESS, INGRESS_SUBNET
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.names import Model, network_name, run_name
+from shoal.scenario.schema.containers import ScenarioNetwork
+
+SPARE_INGRESS_SUBNETS = ("10.255.255.0/24", "198.18.0.0/24", "100.127.255.0/24")
+"""Where `ingress` goes if the project needs its addresses: the first that is free."""
+UNUSABLE_ADDRESSES = 3
+"""Those of the network, the gateway and the broadcast."""
+
+
+def networks_of(model: Model, hosts: Sequence[str]) -> dict[str, ScenarioNetwork]:
+    """Return the project's networks by their names in the run, for containers on these hosts."""
+    return {run_name(key): _network(model, key, hosts) for key in model.get("networks", {})}
+
+
+def with_room(networks: Mapping[str, ScenarioNetwork]) -> dict[str, ScenarioNetwork]:
+    """Return the networks in an order in which each gets the subnet that it asks for.
+
+    If one asks for the addresses of `ingress`, a replacement for that comes first.
+    """
+    ordered = dict(sorted(networks.items(), key=lambda item: not item[1].subnet))
+    overlays = [network for network in networks.values() if network.driver == "overlay"]
+
+    def is_free(subnet: str) -> bool:
+        return not any(overlap(subnet, network.subnet) for network in overlays)
+
+    if is_free(INGRESS_SUBNET.subnet) or any(network.ingress for network in overlays):
+        return ordered
+    spare = next(filter(is_free, SPARE_INGRESS_SUBNETS), "")
+    return {INGRESS: ScenarioNetwork(ingress=True, subnet=spare), **ordered}
+
+
+def block_of(text: str) -> IPv4Network | None:
+    """Parse an IPv4 subnet or address; None if it is neither."""
+    try:
+        return IPv4Network(text)
+    except ValueError:
+        return None
+
+
+def overlap(first: str, second: str) -> bool:
+    """Return whether two IPv4 subnets or addresses are valid, and have an address in common."""
+    left, right = block_of(first), block_of(second)
+    return left is not None and right is not None and left.overlaps(right)
+
+
+def fixed_addresses(model: Model, key: str) -> dict[str, str]:
+    """Return the `ipv4_address` of each service that has one in a network."""
+    endpoints = {
+        name: service.get("networks", {}).get(key) or {} for name, service in model["services"].items()
+    }
+    return {name: options["ipv4_address"] for name, options in endpoints.items() if "ipv4_address" in options}
+
+
+def _network(model: Model, key: str, hosts: Sequence[str]) -> ScenarioNetwork:
+    network = model["networks"][key]
+    blocks, driver = network.get("ipam", {}).get("config") or [], network.get("driver", "bridge")
+    has_ipv6 = network.get("enable_ipv6", False)
+    blocks4 = [block for block in blocks if ":" not in block.get("subnet", "")]
+    blocks6 = [block for block in blocks if has_ipv6 and block not in blocks4]
+    block: Mapping[str, Any] = next(iter(blocks4), {})
+    block6: Mapping[str, Any] = next(iter(blocks6), {})
+    if driver == "bridge" and len(hosts) > 1:
+        driver = "overlay"
+    ip_range, gateway = block.get("ip_range", ""), block.get("gateway", "")
+    pool, fixed = block_of(ip_range or block.get("subnet", "")), fixed_addresses(model, key)
+    if driver == "overlay" and pool is not None:
+        # Each host takes the lowest free address of an overlay, which a later service may ask for.
+        members = [service for service in model["services"].values() if key in service.get("networks", ())]
+        needed = sum(map(deploy.replicas, members)) - len(fixed) + len(hosts) + 1  # the last is `client`
+        free = _largest_without(pool, fixed.values())
+        if free != pool and free.num_addresses > needed:
+            starts_subnet = block.get("subnet", "").startswith(f"{pool[0]}/")
+            ip_range, gateway = str(free), gateway or str(pool[1] if starts_subnet else pool[0])
+    return ScenarioNetwork(
+        driver=driver,
+        alias=network_name(model, key),
+        subnet=block.get("subnet", ""),
+        range=ip_range,
+        gateway=gateway,
+        enable_ipv4=network.get("enable_ipv4", True),
+        enable_ipv6=has_ipv6,
+        subnet6=block6.get("subnet", ""),
+        range6=block6.get("ip_range", ""),
+        gateway6=block6.get("gateway", ""),
+        internal=network.get("internal", False),
+        options=network.get("driver_opts", {}),
+        on=() if driver == "overlay" else (*hosts,),
+    )
+
+
+def _largest_without(pool: IPv4Network, addresses: Collection[str]) -> IPv4Network:
+    """Return the largest and highest block of a pool that has none of these addresses; else the pool."""
+    free = {pool}
+    for address in filter(None, map(block_of, addresses)):
+        for block in [block for block in free if address.subnet_of(block)]:
+            free.remove(block)
+            free.update(block.address_exclude(address))
+    return max(free, key=lambda block: (block.num_addresses, block), default=pool)

@@ -1,0 +1,164 @@
+"""Says which containers and networks a Compose project has in a scenario, and on which hosts."""
+
+from __future__ import annotations
+
+import dataclasses
+import graphlib
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.model.network import PREDEFINED_NAMES
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.names import (
+    CLIENT,
+    CONTAINER_FIELDS,
+    NETWORK_FIELDS,
+    container_name,
+    network_name,
+    renamed,
+    run_name,
+    short_name,
+)
+from shoal.scenario.compose.networks import networks_of, with_room
+from shoal.scenario.compose.replicas import ALL, Replicas
+from shoal.scenario.compose.ties import partners
+from shoal.scenario.compose.volumes import named_volumes
+from shoal.scenario.docker.commands import PlacedContainer
+from shoal.scenario.docker.container_body import FOREVER
+from shoal.scenario.schema.containers import Folders, ScenarioContainer
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.validation import data_folders
+
+
+@dataclass(frozen=True)
+class PlacedProject:
+    """A Compose project: ``model`` is from `docker compose config`; ``place`` is as in a scenario."""
+
+    model: Mapping[str, Any]
+    place: Mapping[str, str | tuple[str, ...]]
+    nodes: tuple[str, ...] = dataclasses.field(default=("node-1", "node-2", "node-3"), kw_only=True)
+    data: Mapping[str, Folders] = dataclasses.field(default_factory=dict, kw_only=True)
+
+    @cached_property
+    def services(self) -> dict[str, Any]:
+        """All services, each after those that it depends on. Raises graphlib.CycleError."""
+        every = self.model["services"]
+        order = graphlib.TopologicalSorter[str]()
+        for name, service in every.items():
+            order.add(
+                name, *service.get("depends_on", ()), *(other for _, other in partners(self.model, name))
+            )
+        return {name: every[name] for name in order.static_order() if name in every}
+
+    def hosts_of(self, service: str) -> list[str]:
+        """Return the host of each replica of a service: as `place` says, or else as its `deploy` does."""
+        every = self.model.get("services", {})
+        homes = deploy.homes(every.get(service, {}), listed(self.place.get(service, ())), self.nodes)
+        for number in range(len(homes)):
+            if (name := f"{service}-{number + 1}") in self.place and name not in every:
+                homes[number] = next(iter(listed(self.place[name])), homes[number])
+        return homes
+
+    def node_of(self, service: str) -> str:
+        """Return the host of a service's first replica."""
+        return next(iter(self.hosts_of(service)), self.nodes[0])
+
+    def containers_of(self, service: str) -> dict[str, ScenarioContainer]:
+        """Return a service's containers by name: web, and with more replicas web-2, web-3 ..."""
+        restart = deploy.restart_policy(self.services[service])
+        data = data_folders.folders_of(self.model["services"], self.data, service)
+        return {
+            short_name(service, number + 1): ScenarioContainer(on=host, restart=restart, data=data)
+            for number, host in enumerate(self.hosts_of(service))
+        }
+
+    def placed(self, service: str, container: ScenarioContainer) -> PlacedContainer:
+        """Return the record of a started container. Unless its restart policy keeps it up, it may exit."""
+        networks = [run_name(key) for key in self.services[service].get("networks", ())]
+        stays = container.restart in ("always", "unless-stopped")
+        return PlacedContainer(container.on, container, networks, expected=stays, service=service)
+
+    def completed(self, scenario: Scenario) -> Scenario:
+        """Return the scenario with the project's networks and the `client` container added."""
+        networks = networks_of(self.model, self.hosts(scenario))
+        client = ScenarioContainer(
+            on=self.node_of(CLIENT),
+            image="alpine:built-in",
+            command=FOREVER,
+            networks=(*networks,),
+            restart="always",
+        )
+        containers = {} if CLIENT in self.services else {CLIENT: client}
+        scenario = self._with_run_names(scenario)
+        return replace(
+            scenario,
+            networks=with_room(networks | scenario.networks),
+            containers=containers | scenario.containers,
+        )
+
+    def _with_run_names(self, scenario: Scenario) -> Scenario:
+        """Return the scenario with the run's name wherever it has Compose's, and means nothing else by it."""
+        containers = {name: short_name(name, 1) for name in self.services}
+        for service in self.services:
+            for number, name in enumerate(self.containers_of(service), start=1):
+                containers[name] = name
+                containers.setdefault(container_name(self.model, service, number), name)
+        networks = {network_name(self.model, key): run_name(key) for key in self.model.get("networks", ())}
+        made = [getattr(step, "name", "") for step in scenario.timeline]
+        containers = without(containers, CLIENT, *scenario.containers, *scenario.services, *made)
+        networks = without(networks, *PREDEFINED_NAMES, *scenario.networks, *made)
+        return renamed(renamed(scenario, containers, CONTAINER_FIELDS), networks, NETWORK_FIELDS)
+
+    def links(self) -> Iterator[tuple[str, str, str]]:
+        """Yield (network, alias, target service) for each `links` entry that has an alias."""
+        every = self.services
+        for service in every.values():
+            for target, _, alias in (link.partition(":") for link in service.get("links", ())):
+                for key in every.get(target, {}).get("networks", ()):
+                    if alias not in ("", target) and key in service.get("networks", ()):
+                        yield key, alias, target
+
+    def hosts(self, scenario: Scenario) -> list[str]:
+        """Return the hosts that have a container of the project or of the scenario."""
+        own = {host for name in (*self.services, CLIENT) for host in self.hosts_of(name)}
+        return sorted(own | {container.on for container in scenario.containers.values()})
+
+    def are_apart(self, services: Iterable[str]) -> bool:
+        """Return whether one of these services has a host that another lacks."""
+        return len({frozenset(hosts) for hosts in map(self.hosts_of, services) if hosts}) > 1
+
+    def users_of(self, volume: str) -> list[str]:
+        """Return the services that run with a named volume, in the order of their start."""
+        return [
+            name
+            for name, service in self.services.items()
+            if volume in named_volumes(service) and self.hosts_of(name)
+        ]
+
+    def shared_volumes(self) -> list[str]:
+        """Return the named volumes that services on different hosts share."""
+        used = dict.fromkeys(
+            volume for service in self.services.values() for volume in named_volumes(service)
+        )
+        return [volume for volume in used if self.are_apart(self.users_of(volume))]
+
+
+def replica_names(project: PlacedProject) -> Replicas:
+    """Return the containers that each name such as `web-*` stands for."""
+    return {
+        name + ALL: tuple(project.containers_of(name)) for name in project.services if project.hosts_of(name)
+    }
+
+
+def listed(nodes: str | tuple[str, ...]) -> tuple[str, ...]:
+    """Return a value of `place` as a tuple."""
+    return (nodes,) if isinstance(nodes, str) else nodes
+
+
+def without(mapping: Mapping[str, Any], *keys: str) -> dict[str, Any]:
+    """Return a copy of a mapping without these keys."""
+    return {key: value for key, value in mapping.items() if key not in keys}

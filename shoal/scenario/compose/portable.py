@@ -1,0 +1,42 @@
+"""Takes from a Compose project what depends on its folder, so that a run in the guest kernel does not."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from shoal.scenario.compose.names import NAME, network_name, run_name
+from shoal.scenario.compose.placed import without
+from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.volumes import for_run
+
+
+def portable_image_names(project: Project) -> dict[str, str]:
+    """Return another name for each built image that is named after the project, and so after its folder."""
+    unnamed = [name for name, service in project.services.items() if "image" not in service]
+    return {project.image_of(name): f"{NAME}-{name}" for name in unnamed}
+
+
+def derived_names(project: Project) -> re.Pattern[bytes]:
+    """Return a pattern for the names that Compose makes from the project's: `shop-web-`, `shop_default`."""
+    endings = [f"-{name}-" for name in project.services]
+    endings += [f"_{key}" for key in project.model.get("networks", ())]
+    return re.compile(f"{re.escape(project.model['name'])}(?:{'|'.join(map(re.escape, endings))})".encode())
+
+
+def portable(project: Project, *, keeps_name: bool) -> dict[str, Any]:
+    """Return the model for hosts that have all images. Without ``keeps_name``, it has the run's name."""
+    renamed, own_name = portable_image_names(project), project.model["name"]
+    model = {**project.model, "name": own_name if keeps_name else NAME, "services": {}}
+    for name, service in project.model["services"].items():
+        image = project.image_of(name)
+        model["services"][name] = without(
+            service, "build", "pull_policy", "develop", "env_file", "label_file"
+        )
+        model["services"][name]["image"] = renamed.get(image.removesuffix(":latest"), image)
+    for kind in {"volumes", "secrets", "configs"} & model.keys():
+        model[kind] = {key: for_run(key, entry) for key, entry in model[kind].items()}
+    for key, network in project.model.get("networks", {}).items():
+        if not keeps_name and network_name(project.model, key) == f"{own_name}_{key}":
+            model["networks"] = {**model["networks"], key: {**network, "name": run_name(key)}}
+    return model

@@ -1,0 +1,40 @@
+"""Defines the named volumes of a Compose project for a run.
+
+A volume that services on different hosts share lies on one of those hosts. The others bind its folder.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import PurePath
+from typing import Any, TypeAlias
+
+from shoal.scenario.compose.deploy import Service
+from shoal.scenario.compose.names import run_name
+
+Volume: TypeAlias = Mapping[str, Any]
+"""An entry of the section `volumes`."""
+
+SHARED_LABEL = "shoal.shared"
+"""The label of a volume that containers of other hosts mount, too."""
+
+
+def named_volumes(service: Service) -> list[str]:
+    """Return the named volumes that a service mounts."""
+    mounts = service.get("volumes", ())
+    return [mount["source"] for mount in mounts if mount["type"] == "volume" and "source" in mount]
+
+
+def for_run(key: str, volume: Volume) -> Volume:
+    """Return a volume under the run's name, so that the run cannot remove the user's data."""
+    return volume if volume.get("external") else {**volume, "name": run_name(key)}
+
+
+def shared(key: str, volume: Volume, folder: PurePath) -> tuple[Volume, Volume]:
+    """Return a shared volume for the host that keeps its volumes in ``folder``, and for the other hosts."""
+    if "bind" in volume.get("driver_opts", {}).get("o", "").split(","):
+        return volume, volume  # a folder of the real machine, which all hosts see
+    plain = {"name": run_name(key), "labels": {**volume.get("labels", {}), SHARED_LABEL: ""}}
+    device = str(folder / volume["name"] / "_data").replace("$", "$$")
+    link = {**plain, "driver_opts": {"type": "none", "o": "bind", "device": device}}
+    return volume if volume.get("external") else plain, link
