@@ -68,6 +68,8 @@ class Gateway:
         self._address = parse_ipv4(config.lan_gateway)
         self._counters = machine.switchboard.counters
         self._flows: dict[Flow, asyncio.Queue[bytes]] = {}
+        self._evictable: dict[Flow, asyncio.Task[None]] = {}
+        """The tasks of datagram flows; the one that has been idle longest comes first."""
         _plug(config, machine, sandbox, link)
         self._link = join_guest(sandbox, lambda _packet, _now: None)
         sandbox.stack.guest = self._take
@@ -100,19 +102,33 @@ class Gateway:
             if answer is not None:
                 self._reply(flow, answer)
                 return
-        if flow not in self._flows:
-            if len(self._flows) >= FLOWS_MAX:
+        if flow in self._evictable:
+            self._evictable[flow] = self._evictable.pop(flow)
+        elif flow not in self._flows:
+            if len(self._flows) >= FLOWS_MAX and not self._evict():
                 self._counters.drop(Drop.TRANSLATION_FULL)
                 return
             self._flows[flow] = asyncio.Queue(WAITING_MAX)
             if not self._tasks.is_closed:
-                self._tasks.start(self._serve(flow, packet), "gateway")
+                task = self._tasks.start(self._serve(flow, packet), "gateway")
+                if data is not None:
+                    self._evictable[flow] = task
         if self._flows[flow].full():
             self._counters.drop(Drop.SOCKET_QUEUE_FULL)
         elif data is not None:
             self._flows[flow].put_nowait(data)
 
+    def _evict(self) -> bool:
+        """End the datagram flow that has been idle longest; return False if there is none."""
+        if not self._evictable:
+            return False
+        idlest = next(iter(self._evictable))
+        self._evictable.pop(idlest).cancel()
+        del self._flows[idlest]
+        return True
+
     async def _serve(self, flow: Flow, first: Packet) -> None:
+        queue = self._flows[flow]
         try:
             async with asyncio.timeout(CONNECT_S):
                 outer = await self._connect(_NAMES[first.protocol], first.destination, flow[4])
@@ -132,7 +148,9 @@ class Gateway:
             )
             self._send(Packet(self._address, first.source, ipv4.PROTOCOL_ICMP, message.emit()))
         finally:
-            del self._flows[flow]
+            if self._flows.get(flow) is queue:  # else it was evicted
+                del self._flows[flow]
+                self._evictable.pop(flow, None)
 
     async def _connect(self, protocol: str, address: bytes, port: int) -> Stream:
         """Open the real connection for a flow, if the node's settings allow it. Raises OSError."""

@@ -172,6 +172,7 @@ class UdpProxy:
         self._clock = clock
         self._clients: dict[UdpClient, tuple[UdpSocket, asyncio.Task[None]]] = {}
         self._heard: dict[UdpClient, float] = {}
+        """When each client last sent; the one that has been idle longest comes first."""
         self._socket = self._sandbox.udp_socket()
         try:
             self._socket.bind(*listen)
@@ -193,15 +194,19 @@ class UdpProxy:
             client = sender, self._socket.asked
             if client not in self._clients:
                 if len(self._clients) >= CLIENTS_MAX:
-                    continue
-                towards = self._sandbox.udp_socket()
-                towards.connect(*self._serving)
-                self._record(client, towards)
-                task = self._tasks.start(self._answer(towards, client), f"proxy for {sender[0]}/udp")
-                self._clients[client] = towards, task
+                    self._forget(next(iter(self._heard)))
+                self._open(client)
+            self._heard.pop(client, None)
             self._heard[client] = self._clock.now()
             with contextlib.suppress(OSError):  # an ICMP error for an earlier datagram
                 self._clients[client][0].send(data)
+
+    def _open(self, client: UdpClient) -> None:
+        towards = self._sandbox.udp_socket()
+        towards.connect(*self._serving)
+        self._record(client, towards)
+        task = self._tasks.start(self._answer(towards, client), f"proxy for {client[0][0]}/udp")
+        self._clients[client] = towards, task
 
     def _record(self, client: UdpClient, towards: UdpSocket) -> None:
         came = _flow(PROTOCOL_UDP, client[0], self._socket.local)
@@ -222,10 +227,13 @@ class UdpProxy:
         while True:
             await self._clock.sleep(UDP_IDLE_S)
             for client in [c for c, at in self._heard.items() if self._clock.now() - at >= UDP_IDLE_S]:
-                towards, task = self._clients.pop(client)
-                del self._heard[client]
-                task.cancel()
-                towards.close()
+                self._forget(client)
+
+    def _forget(self, client: UdpClient) -> None:
+        towards, task = self._clients.pop(client)
+        del self._heard[client]
+        task.cancel()
+        towards.close()
 
     def close(self) -> None:
         """Release the port."""

@@ -24,7 +24,7 @@ from .neighbors import ONCE
 from .sandbox import Sandbox
 from .translation.back_ends import BackEnds
 from .translation.balancer import Balancer, NoBackEnd, is_whole_and_plain
-from .translation.translator import TranslationTableFull
+from .translation.capacity import TranslationTableFull
 
 INTERFACE = "eth0"
 """The interface on the network that the balancer serves."""

@@ -22,8 +22,9 @@ from .icmp import Icmp
 from .interface import Interface
 from .resolution import AddressResolution
 from .routes import RouteTable
+from .translation.capacity import TranslationTableFull
 from .translation.relays import Relays
-from .translation.translator import ArrivedPacket, TranslationTableFull, Translator
+from .translation.translator import ArrivedPacket, Translator
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,8 +18,8 @@ from .errors import MessageTooLong
 from .interface import LOOPBACK
 from .namespace import Namespace
 from .stack import Stack
+from .translation.capacity import TranslationTableFull
 from .translation.flow import flow_of, quoted_flow
-from .translation.translator import TranslationTableFull
 
 
 class GuestLink:

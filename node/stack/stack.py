@@ -36,7 +36,8 @@ from .output import IpOutput
 from .resolution import AddressResolution
 from .routes import RouteTable, connected_routes
 from .tcp.protocol import Tcp
-from .translation.translator import ArrivedPacket, TranslationTableFull
+from .translation.capacity import TranslationTableFull
+from .translation.translator import ArrivedPacket
 from .udp import Udp
 from .udptable import UdpTable
 

@@ -16,7 +16,8 @@ from .errors import os_error
 
 EPHEMERAL_PORTS = range(32_768, 61_000)
 """Linux's net.ipv4.ip_local_port_range."""
-BINDINGS_MAX = 4096
+BINDINGS_MAX = 16_384
+"""Well above what the docker-proxy of one busy port holds."""
 INBOX_MAX_DATAGRAMS = 256
 INBOX_MAX_BYTES = 212_992
 """Linux's net.core.rmem_default."""

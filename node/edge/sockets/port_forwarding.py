@@ -111,6 +111,7 @@ class UdpForwarder:
         self._connect = connect
         self._sockets: list[socket.socket] = []
         self._clients: dict[Client, tuple[asyncio.Queue[bytes], asyncio.Task[None]]] = {}
+        """The client that has been idle longest comes first, and makes room if the table is full."""
 
     def serve(self, bound: Iterable[socket.socket]) -> None:
         """Receive datagrams on these sockets."""
@@ -127,9 +128,12 @@ class UdpForwarder:
             except ConnectionRefusedError:
                 continue  # a client was gone before its answer arrived
             client = bound, address
-            if client not in self._clients:
+            if client in self._clients:
+                self._clients[client] = self._clients.pop(client)
+            else:
                 if len(self._clients) >= CLIENTS_MAX:
-                    continue
+                    _, idlest = self._clients.pop(next(iter(self._clients)))
+                    idlest.cancel()
                 queue: asyncio.Queue[bytes] = asyncio.Queue(DATAGRAMS_WAITING_MAX)
                 self._clients[client] = queue, start_task(self._serve(client, queue), "UDP relay")
             with contextlib.suppress(asyncio.QueueFull):
@@ -148,7 +152,8 @@ class UdpForwarder:
             if error.errno not in (errno.ECONNREFUSED, errno.EBADF):  # refused by a fault; closed meanwhile
                 raise
         finally:
-            del self._clients[client]
+            if client in self._clients and self._clients[client][0] is queue:  # else it was evicted
+                del self._clients[client]
             if answers is not None:
                 answers.cancel()
             if inside is not None:

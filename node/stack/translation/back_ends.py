@@ -51,6 +51,11 @@ class BackEnds:
         self._apply_delayed_updates()
         return sorted(self._takes_new.items())
 
+    def takes_new(self, address: bytes) -> bool:
+        """Return whether a task accepts new connections."""
+        self._apply_delayed_updates()
+        return self._takes_new.get(address, False)
+
     def choose(self) -> bytes | None:
         """Return the next task in round-robin order; None if no task accepts new connections."""
         self._apply_delayed_updates()

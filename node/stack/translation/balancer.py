@@ -22,13 +22,10 @@ from ...wire import ipv4, tcp, udp
 from ...wire.ipv4 import Packet
 from . import rewrite
 from .back_ends import BackEnds
+from .capacity import Capacity, SourcePorts
 from .flow import End, Flow, quoted_flow
 from .lifetimes import ESTABLISHED, OPENING, UDP, Lifetime, after
-from .translator import MASQUERADE_PORTS, TranslationTableFull
 
-ROWS_MAX = 65_536
-"""The table's size limit; a connection has two rows."""
-SWEEP_EVERY_S = 10.0
 OFFLOAD_AFTER = 8
 """Packets of an established connection. One request and its response have fewer, and would gain nothing."""
 OFFLOADED_MAX = 1024
@@ -69,6 +66,21 @@ class TrackedConnection:
     packets: int = 0
     """Counts up to OFFLOAD_AFTER."""
 
+    @property
+    def client(self) -> bytes:
+        """The address that opened the connection."""
+        return self.original.source[0]
+
+    @property
+    def last_packet_at(self) -> float:
+        """When the last packet came, in either direction."""
+        return self.expiry - self.lifetime.seconds
+
+    @property
+    def is_established(self) -> bool:
+        """Whether it is an open TCP connection."""
+        return self.lifetime is ESTABLISHED
+
 
 @dataclass(slots=True, eq=False)
 class Row:
@@ -99,8 +111,8 @@ class Balancer:
         self.offloads_changed: Callable[[], None] | None = None
         """Called when ``offloaded`` changes. While it is None, no connection is offloaded."""
         self._rows: dict[Key, Row] = {}
-        self._next_port = 0
-        self._swept = 0.0
+        self._capacity = Capacity(self._end)
+        self._ports = SourcePorts()
 
     def translate(self, packet: bytes, now: float) -> bytes | None:
         """Translate a packet that passes is_whole_and_plain(); None if it belongs to no service.
@@ -111,7 +123,7 @@ class Balancer:
         if len(packet) < _BYTES_MIN.get(protocol, 1 << 16):
             return None
         row = self._rows.get(packet[9:10] + packet[12:24])
-        if row is None or row.conversation.expiry <= now:
+        if row is None or row.conversation.expiry <= now or _needs_another_task(packet, row):
             row = self._begin(packet, now)
             if row is None:
                 return None
@@ -197,7 +209,6 @@ class Balancer:
         address = back_ends.choose()
         if address is None:
             raise NoBackEnd
-        self._make_room(now)
         task = address, port
         original = Flow(protocol, client, called)
         if (old := self._rows.get(_key(original))) is not None:
@@ -205,20 +216,10 @@ class Balancer:
         reply = Flow(protocol, task, (self.own, self._free_port(protocol, client[1], task)))
         lifetime = UDP if protocol == ipv4.PROTOCOL_UDP else OPENING
         conversation = TrackedConnection(original, reply, back_ends, lifetime)
+        self._capacity.admit(conversation, now)
         row = self._rows[_key(original)] = _row(conversation, original, reply.reversed)
         self._rows[_key(reply)] = _row(conversation, reply, original.reversed)
         return row
-
-    def _make_room(self, now: float) -> None:
-        """Remove expired connections if the table is full. Raises TranslationTableFull."""
-        if len(self._rows) < ROWS_MAX:
-            return
-        if now >= self._swept + SWEEP_EVERY_S:
-            self._swept = now
-            for old in [row.conversation for row in self._rows.values() if row.conversation.expiry <= now]:
-                self._end(old)
-        if len(self._rows) >= ROWS_MAX:
-            raise TranslationTableFull
 
     def _free_port(self, protocol: int, wanted: int, task: End) -> int:
         """Pick the source port towards a task: the client's own if free. Raises TranslationTableFull."""
@@ -226,17 +227,11 @@ class Balancer:
         def is_free(port: int) -> bool:
             return _key(Flow(protocol, task, (self.own, port))) not in self._rows
 
-        if is_free(wanted):
-            return wanted
-        for step in range(len(MASQUERADE_PORTS)):
-            offset = (self._next_port + step) % len(MASQUERADE_PORTS)
-            if is_free(MASQUERADE_PORTS[offset]):
-                self._next_port = offset + 1
-                return MASQUERADE_PORTS[offset]
-        raise TranslationTableFull
+        return self._ports.choose(wanted, is_free)
 
     def _end(self, conversation: TrackedConnection) -> None:
         self.end_offload(conversation)
+        self._capacity.release(conversation)
         for flow in (conversation.original, conversation.reply):
             self._rows.pop(_key(flow), None)
 
@@ -248,6 +243,19 @@ def is_whole_and_plain(packet: bytes) -> bool:
         and packet[0] == _PLAIN_HEADER
         and not int.from_bytes(packet[6:8], "big") & _FRAGMENT_BITS
         and int.from_bytes(packet[2:4], "big") == len(packet)
+    )
+
+
+def _needs_another_task(packet: bytes, row: Row) -> bool:
+    """Whether a packet opens a connection from a reused port, whose old task accepts no new ones.
+
+    Linux then schedules it anew, because moby sets expire_nodest_conn (ip_vs_core.c). UDP has no such packet.
+    """
+    return (
+        packet[9] == ipv4.PROTOCOL_TCP
+        and packet[_TCP_FLAGS_AT] & (tcp.SYN | tcp.ACK) == tcp.SYN
+        and row.is_from_client
+        and not row.conversation.back_ends.takes_new(row.conversation.reply.source[0])
     )
 
 

@@ -11,6 +11,7 @@ in its hooks prerouting and postrouting (net/netfilter/nf_nat_core.c).
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -18,11 +19,9 @@ from ...wire import ipv4
 from ...wire.ipv4 import Packet
 from ...wire.tcp import FIN, RST, SYN
 from . import rewrite
+from .capacity import Capacity, SourcePorts, TranslationTableFull
 from .flow import End, Flow, flow_of, quoted_flow
 
-FLOWS_MAX = 65_536
-"""The size limit, at two entries a connection (Linux with 4 GiB: nf_conntrack_max is 131072 connections)."""
-MASQUERADE_PORTS = range(32_768, 61_000)
 ICMP_S = 30.0
 UDP_S = 120.0
 """Linux's nf_conntrack_udp_timeout_stream."""
@@ -30,7 +29,8 @@ TCP_S = 432_000.0
 """Linux's nf_conntrack_tcp_timeout_established: five days."""
 TCP_ENDING_S = 120.0
 """After FIN or RST: Linux's nf_conntrack_tcp_timeout_fin_wait."""
-_SWEEP_EVERY_S = 10.0
+TCP_UNANSWERED_S = 120.0
+"""Linux's nf_conntrack_tcp_timeout_syn_sent."""
 
 IsTaken = Callable[[Flow], bool]
 """Whether a socket of the host already receives packets of this flow."""
@@ -38,7 +38,7 @@ FindPublished = Callable[[int, End, str], End | None]
 """Takes protocol, destination and incoming interface; returns the container that serves the port, or None."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class FlowEntry:
     """How the packets of one direction are translated."""
 
@@ -53,6 +53,14 @@ class FlowEntry:
     """This is the reply direction."""
     has_packets: bool = False
     """A packet has been seen in this direction."""
+    last_packet_at: float = 0.0
+    is_established: bool = False
+    """TCP only: both sides have sent packets, and neither a FIN or RST."""
+
+    @property
+    def client(self) -> bytes:
+        """The address that opened the connection, if this is the original direction."""
+        return self.flow.source[0]
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,10 +73,6 @@ class ArrivedPacket:
     """The packet belongs to a connection that the rules have allowed before."""
 
 
-class TranslationTableFull(Exception):
-    """No entry or no port is free, so the packet cannot be translated."""
-
-
 class Translator:
     """The connection tracking and NAT table of a host. ``find_published`` picks new flows' DNAT targets."""
 
@@ -76,8 +80,8 @@ class Translator:
         self._find_published = find_published
         self._is_taken = is_taken
         self._rows: dict[Flow, FlowEntry] = {}
-        self._next_port: dict[tuple[int, bytes], int] = {}
-        self._swept = 0.0
+        self._capacity = Capacity(self.end)
+        self._ports: defaultdict[tuple[int, bytes], SourcePorts] = defaultdict(SourcePorts)
 
     def __len__(self) -> int:
         """How many entries the table has."""
@@ -145,7 +149,10 @@ class Translator:
     def end(self, row: FlowEntry) -> None:
         """Remove a connection's entries; its next packet is treated as new."""
         for gone in (row, row.other):
-            if gone is not None and self._rows.get(gone.flow) is gone:
+            if gone is None:
+                continue
+            self._capacity.release(gone)
+            if self._rows.get(gone.flow) is gone:
                 del self._rows[gone.flow]
 
     def forget(self, address: bytes) -> None:
@@ -153,7 +160,7 @@ class Translator:
         for row in list(self._rows.values()):
             ends = (row.flow.source, row.flow.destination, row.source, row.destination)
             if any(end is not None and end[0] == address for end in ends):
-                self._rows.pop(row.flow, None)
+                self.end(row)
 
     def _arrive_error(self, packet: Packet, quoted: Flow, now: float) -> ArrivedPacket:
         """Translate an ICMP error according to the connection of the packet that it quotes."""
@@ -190,15 +197,7 @@ class Translator:
             answer = flow.answer_to((host, port))
             return answer not in self._rows and not self._is_taken(answer)
 
-        if is_free(flow.source[1]):
-            return flow.source[1]
-        begin = self._next_port.get((flow.protocol, host), 0)
-        for step in range(len(MASQUERADE_PORTS)):
-            offset = (begin + step) % len(MASQUERADE_PORTS)
-            if is_free(MASQUERADE_PORTS[offset]):
-                self._next_port[flow.protocol, host] = offset + 1
-                return MASQUERADE_PORTS[offset]
-        raise TranslationTableFull
+        return self._ports[flow.protocol, host].choose(flow.source[1], is_free)
 
     # -- the table --------------------------------------------------------------------------------
 
@@ -210,12 +209,11 @@ class Translator:
         return row
 
     def _add(self, row: FlowEntry, answer: FlowEntry, now: float) -> FlowEntry:
-        if len(self._rows) >= FLOWS_MAX and now >= self._swept + _SWEEP_EVERY_S:
-            self._swept = now
-            for old in [old for old in self._rows.values() if old.expiry <= now]:
-                self._rows.pop(old.flow, None)
-        if len(self._rows) >= FLOWS_MAX or answer.flow in self._rows:
-            raise TranslationTableFull
+        if (clashing := self._find(answer.flow, now)) is not None:
+            if not clashing.is_ending:
+                raise TranslationTableFull
+            self.end(clashing)
+        self._capacity.admit(row, now)
         row.other, answer.other = answer, row
         answer.is_answer = True
         self._rows[row.flow] = row
@@ -225,6 +223,8 @@ class Translator:
     @staticmethod
     def _extend(row: FlowEntry, packet: Packet, now: float) -> None:
         """Refresh the timeout of both directions after a packet."""
+        other = row.other
+        assert other is not None, "the table has both directions"
         row.has_packets = True
         lifetime = UDP_S
         if packet.protocol == ipv4.PROTOCOL_ICMP:
@@ -232,8 +232,13 @@ class Translator:
         elif packet.protocol == ipv4.PROTOCOL_TCP:
             flags = packet.payload[13] if len(packet.payload) > 13 else 0
             row.is_ending = bool(flags & (FIN | RST)) or (row.is_ending and not flags & SYN)
-            lifetime = TCP_ENDING_S if row.is_ending else TCP_S
-        row.expiry = now + lifetime
-        if row.other is not None:
-            row.other.expiry = row.expiry
-            row.other.is_ending = row.is_ending
+            other.is_ending = row.is_ending
+            row.is_established = other.is_established = other.has_packets and not row.is_ending
+            if row.is_established:
+                lifetime = TCP_S
+            elif row.is_ending:
+                lifetime = TCP_ENDING_S
+            else:
+                lifetime = TCP_UNANSWERED_S
+        row.last_packet_at = other.last_packet_at = now
+        row.expiry = other.expiry = now + lifetime

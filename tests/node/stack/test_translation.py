@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 from scapy.layers.inet import ICMP, IP, TCP, UDP
 from scapy.packet import Raw
 
-from shoal.node.stack.translation import rewrite, translator
+from shoal.node.stack.translation import capacity, rewrite, translator
 from shoal.node.stack.translation.flow import flow_of, quoted_flow
-from shoal.node.stack.translation.translator import ArrivedPacket, TranslationTableFull, Translator
+from shoal.node.stack.translation.translator import ArrivedPacket, Translator
 from shoal.node.wire import ipv4
 
 addresses = st.binary(min_size=4, max_size=4)
@@ -124,14 +124,25 @@ def test_a_conversation_that_is_silent_is_forgotten() -> None:
     assert len(nat) == 0
 
 
-def test_the_table_has_a_bound(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(translator, "FLOWS_MAX", 20)
+@pytest.mark.parametrize("kind", [TCP, UDP])
+def test_unanswered_flows_make_room_and_an_open_connection_stays(monkeypatch, kind) -> None:
+    monkeypatch.setattr(capacity, "CONNECTIONS_MAX", 20)
     nat = table()
-    for number in range(10):
-        masquerade(nat, packet(UDP(sport=number, dport=80)))
-    with pytest.raises(TranslationTableFull):
-        masquerade(nat, packet(UDP(sport=99, dport=80)), now=20.0)
-    assert masquerade(nat, packet(UDP(sport=99, dport=80)), now=1000.0).source == HOST, "old ones make room"
+    masquerade(nat, packet(TCP(sport=1000, dport=80)))
+    answer = packet(TCP(sport=80, dport=1000, flags="SA"), "192.168.65.3", "192.168.65.2")
+    assert nat.arrive(answer, "eth0", 0.0).is_known
+    for port in range(1, 100):
+        assert masquerade(nat, packet(kind(sport=port, dport=80)), now=port / 100).source == HOST
+        assert len(nat) <= 40
+    assert nat.arrive(answer, "eth0", 1.0).is_known
+    assert len(nat.connections(121.0)) == 1
+
+
+def test_the_port_of_a_closed_connection_can_call_another_published_port_of_the_container() -> None:
+    nat = Translator(lambda *_: (INSIDE, 80), lambda answer: False)
+    for port, flags in ((8080, "S"), (8080, "FA"), (8081, "S")):
+        sent = packet(TCP(sport=1000, dport=port, flags=flags), "192.168.65.3", "192.168.65.2")
+        assert nat.arrive(sent, "eth0", 0.0).packet.destination == INSIDE
 
 
 @given(st.binary(max_size=80), st.sampled_from([1, 6, 17, 99]), st.booleans())

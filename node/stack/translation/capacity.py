@@ -1,0 +1,116 @@
+"""Shares a NAT table among its clients, and picks the connections that make room for new ones.
+
+A client may hold SHARE times as many connections as the table has free, so it always leaves some to others.
+Beyond that, connections are evicted early, but never an established TCP connection (Linux: early_drop and
+gc_worker in net/netfilter/nf_conntrack_core.c).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from operator import attrgetter
+from typing import Generic, Protocol, TypeVar
+
+CONNECTIONS_MAX = 32_768
+SHARE = 8
+"""A lone client gets 29,128 connections, which is more than Linux has ephemeral ports."""
+EVICTED_MAX = 2048
+"""Connections evicted at a time. A sweep reads the whole table, so it must make room for many."""
+SWEEP_PAUSE_S = 1.0
+"""After a sweep has found no room for a client, the client causes no other for this long."""
+MASQUERADE_PORTS = range(1024, 65_536)
+"""As in Linux. There are more of them than connections, so no client can take them all."""
+_FIRST_PORT = 32_768
+
+
+class TranslationTableFull(Exception):
+    """No entry or no port is free, so the packet cannot be translated."""
+
+
+class Connection(Protocol):
+    """What eviction needs to know of a table's entry. Times are in seconds."""
+
+    expiry: float
+
+    @property
+    def client(self) -> bytes:
+        """The address that opened the connection."""
+
+    @property
+    def last_packet_at(self) -> float:
+        """When the last packet came, in either direction."""
+
+    @property
+    def is_established(self) -> bool:
+        """Whether it is a TCP connection that both sides have opened, and neither has closed."""
+
+
+Entry = TypeVar("Entry", bound=Connection)
+
+
+class Capacity(Generic[Entry]):
+    """Counts the connections of one table by client. ``end`` removes one there, and must call release()."""
+
+    def __init__(self, end: Callable[[Entry], None]) -> None:
+        self._end = end
+        self._by_client: dict[bytes, dict[Entry, None]] = {}
+        self._free = CONNECTIONS_MAX
+        self._refused_from = 0
+        """Until ``_paused_until``, a client with at least so many connections causes no sweep."""
+        self._paused_until = 0.0
+
+    def admit(self, connection: Entry, now: float) -> None:
+        """Count a new connection, and evict others if it needs room. Raises TranslationTableFull."""
+        client = connection.client
+        while (held := len(self._by_client.get(client, ()))) >= SHARE * self._free:
+            if now < self._paused_until and held >= self._refused_from:
+                raise TranslationTableFull
+            evicted = self._evictable(held, now)
+            if not evicted:
+                self._refused_from, self._paused_until = held, now + SWEEP_PAUSE_S
+            for old in evicted:
+                self._end(old)
+        self._by_client.setdefault(client, {})[connection] = None
+        self._free -= 1
+
+    def release(self, connection: Entry) -> None:
+        """Undo admit; without effect for a connection that is not counted."""
+        held = self._by_client.get(connection.client, {})
+        if connection in held:
+            del held[connection]
+            self._free += 1
+            if not held:
+                del self._by_client[connection.client]
+
+    def _evictable(self, held_min: int, now: float) -> list[Entry]:
+        """Return expired connections; if few, also the idlest of clients with ``held_min`` or more."""
+        expired, idle = [], []
+        for held in self._by_client.values():
+            for connection in held:
+                if connection.expiry <= now:
+                    expired.append(connection)
+                elif len(held) >= held_min and not connection.is_established:
+                    idle.append(connection)
+        if len(expired) >= EVICTED_MAX:
+            return expired
+        idle.sort(key=attrgetter("last_packet_at"))
+        older_half = idle[: (len(idle) + 1) // 2]  # the newest may still wait for their answers
+        return expired + older_half[:EVICTED_MAX]
+
+
+class SourcePorts:
+    """Picks the source ports of masqueraded connections."""
+
+    def __init__(self) -> None:
+        self._next = MASQUERADE_PORTS.index(_FIRST_PORT)
+
+    def choose(self, wanted: int, is_free: Callable[[int], bool]) -> int:
+        """Return ``wanted`` if it is free, else the next free port. Raises TranslationTableFull."""
+        if is_free(wanted):
+            return wanted
+        for _ in MASQUERADE_PORTS:
+            port = MASQUERADE_PORTS[self._next]
+            self._next = (self._next + 1) % len(MASQUERADE_PORTS)
+            if is_free(port):
+                return port
+        raise TranslationTableFull
