@@ -127,6 +127,8 @@ def printed_result(scenario: Scenario, result: Result, again: str, *, as_json: b
         click.echo(msgspec.json.format(msgspec.json.encode(result.as_json()), indent=2).decode())
         yield
         return
+    if result.world == "live":  # its events have just been printed as they happened
+        result = msgspec.structs.replace(result, story=())
     *lines, verdict = summary(scenario, result, "" if result.passed else again)
     click.echo("\n".join(["", *lines]))
     try:

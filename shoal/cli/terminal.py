@@ -62,5 +62,13 @@ def live_line(text: str, *, err: bool = True) -> None:
         click.echo(allow_escapes("\r\x1b[K") + text, nl=False, err=err)
 
 
+def progress_line(text: str) -> None:
+    """Show a stage of long work on standard error: a terminal replaces it, and a log keeps it."""
+    if _is_live(sys.stderr):
+        live_line(text)
+    else:
+        click.echo(text, err=True)
+
+
 def _is_live(stream: object) -> bool:
     return isinstance(stream, Terminal) and stream.isatty()

@@ -108,11 +108,17 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
 Examine = Callable[[Condition], Outcome]
 
 
-def marks(lab: Lab, answers: Mapping[str, str], examine: Examine) -> Iterator[Mark]:
+def marks(
+    lab: Lab,
+    answers: Mapping[str, str],
+    examine: Examine,
+    progress: Callable[[str], None] = lambda text: None,
+) -> Iterator[Mark]:
     """Yield the mark of each check. ``examine`` evaluates all conditions except facts."""
     causes: dict[str, Mark] = {}
     """For each check that did not pass, the mark of the check that is the root cause."""
-    for check in lab.checks:
+    for number, check in enumerate(lab.checks, 1):
+        progress(f"check {number} of {len(lab.checks)}")
         if cause := next((causes[name] for name in check.needs if name in causes), None):
             why = f'Not checked, because "{cause.name}" {"is undecided" if cause.undecided else "fails"}.'
             mark = Mark(check.name, check.points, "not checked", why)

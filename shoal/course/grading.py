@@ -78,8 +78,15 @@ class Job:
         return self.graded(lab, unchecked(lab, because))
 
 
-def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
-    """Grade a submission. ``show`` gets answer.sh's output. Raises LabError if the lab cannot run here."""
+def grade(
+    job: Job,
+    show: Callable[[bytes], None] = lambda text: None,
+    progress: Callable[[str], None] = lambda text: None,
+) -> Grade:
+    """Grade a submission. Raises LabError if the lab cannot run here.
+
+    ``show`` gets answer.sh's output, and ``progress`` a line before a program's build and each of its checks.
+    """
     lab = job.file.lab(job.seeds[0])
     try:
         missing = fork_server(sys.executable).missing
@@ -88,7 +95,7 @@ def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
                 f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
                 f"{', '.join(missing)}: grade on another one, or add --trust"
             )
-        return _commands(job, lab, show) if lab.cluster else _program(job, lab)
+        return _commands(job, lab, show) if lab.cluster else _program(job, lab, progress)
     except (NoStart, Failed) as error:
         raise LabError(f"{job.file.name}: {error}") from None
 
@@ -109,7 +116,7 @@ def _commands(job: Job, lab: Lab, show: Callable[[bytes], None]) -> Grade:
         return job.graded(lab, tuple(found), *notes, remark=remark)
 
 
-def _program(job: Job, lab: Lab) -> Grade:
+def _program(job: Job, lab: Lab, progress: Callable[[str], None]) -> Grade:
     name = next((name for name in PROGRAMS if name in job.files), "")
     if not name:
         return job.refused(f"the submission has none of the files {', '.join(PROGRAMS)}")
@@ -117,6 +124,8 @@ def _program(job: Job, lab: Lab) -> Grade:
     with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
         write_files(job.files, Path(place, "app"))
         Path(place, "built").mkdir()
+        if Path(name).suffix in COMPILERS:
+            progress(f"building {name}; the first build can take minutes")
         try:
             choice = choice_of(Path(place, "app", name), Path(place, "built"))
         except BuildError as error:
@@ -128,7 +137,7 @@ def _program(job: Job, lab: Lab) -> Grade:
             return msgspec.structs.replace(job.refused(str(error)), digest="")
         labs = {job.seeds[0]: lab} | {seed: job.file.lab(seed) for seed in job.seeds[1:]}
         checks = ProgramChecks(labs, choice, limits_here())
-        found = tuple(marks(lab, answers, checks.examine))
+        found = tuple(marks(lab, answers, checks.examine, progress))
     notes = [] if choice.language else [f"{REAL_TIME} {choice.why_real}".strip()]
     if name == "main" and (source := next((one for one in PROGRAMS[::-1] if one in job.files), name)) != name:
         notes.append(f'Without the file "main", Shoal would build {source}.')

@@ -6,10 +6,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Verdict
+from shoal.judge.verdict import Finding, Verdict
 from shoal.report import messages
-from shoal.report.summary import summary
-from shoal.report.system import about_system
+from shoal.report.summary import summary, undecided_reasons
+from shoal.report.system import about_system, doubled_writes
+from shoal.report.traffic_table import HEADS, rows_of
 from shoal.scenario.faults.fork import forks_of
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.descriptions import describe
@@ -17,6 +18,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import Variant
 
 STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
+FAULTS_MAX = 200
 
 
 def about_run(scenario: Scenario, result: Result, again: str, origin: float = 0.0) -> dict[str, Any]:
@@ -35,9 +37,20 @@ def about_run(scenario: Scenario, result: Result, again: str, origin: float = 0.
             "about": scenario.about.strip(),
             "again": again,
             "summary": [*summary(scenario, result)],
-            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()).as_json(),
+            "result": replace(shorter, samples=(), traffic=(), answers=(), messages=(), printed=()).as_json(),
             "messages": [*messages.text(result)],
             "system": about_system(scenario, result),
+            "undecided": undecided_reasons(verdict),
+            "moments": [_moments(finding, result) for finding in verdict.findings],
+            "traffic": [
+                {
+                    "name": traffic.name,
+                    "heads": HEADS,
+                    "rows": [*rows_of(traffic, FAULTS_MAX)],
+                    "is_cut": len(traffic.faults) > FAULTS_MAX,
+                }
+                for traffic in result.traffic
+            ],
             "lanes": _lanes(scenario, result),
             "forks": [
                 {"step": number + 1, "what": describe(scenario.timeline[number]), "until": until}
@@ -47,12 +60,25 @@ def about_run(scenario: Scenario, result: Result, again: str, origin: float = 0.
     }
 
 
+def _moments(finding: Finding, result: Result) -> list[tuple[float, str]]:
+    """Return the times worth a look for a finding, with what happened then. The most telling comes first."""
+    moments, until = [], finding.at
+    doubled = doubled_writes(finding)
+    if operations := doubled or finding.operations:
+        first = min(operations, key=lambda operation: operation.begin)
+        moments.append((first.begin, "the first doubled write" if doubled else "the first operation in it"))
+        until = min(until, first.end) if doubled else until
+    if earlier := [fault.at for fault in result.faults if fault.matched and fault.at <= until]:
+        moments.append((max(earlier), "the fault"))
+    return [*moments, (finding.at, "when it was found")]
+
+
 def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool | None, str]]]:
     """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text).
 
     ok is None for a watch that was only slow.
     """
-    names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
+    names = [f"{spec.kind} {spec.source} → {spec.request}" for spec in scenario.traffic]
     changes: list[tuple[float, str, bool | None, str]] = [
         (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
     ]

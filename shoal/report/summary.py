@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from shoal.judge.isolation.plain_names import plain_name
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.durations import span
@@ -162,7 +163,7 @@ def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]
     for text, times in Counter(aborted).most_common(1):
         yield f"{workload.name}: {times:,} failed with: {text}"
     for anomaly in workload.anomalies:
-        yield f"{anomaly.name}{'' if anomaly.is_forbidden else ' (allowed)'}: {anomaly.sentence}"
+        yield f"{plain_name(anomaly.name)}{'' if anomaly.is_forbidden else ', allowed'}: {anomaly.sentence}"
         for number, (who, steps) in enumerate(anomaly.transactions, 1):
             yield f"  T{number} = {'; '.join(steps)} ({who})"
 
@@ -261,7 +262,8 @@ def _before_failure(result: Result) -> Iterator[str]:
 def _last_output(result: Result) -> list[Line]:
     """Return each container's last lines before the first finding; after a fault, only those since then."""
     first = result.verdict.findings[0]
-    since = min((fault.at for fault in result.faults if fault.at <= first.at), default=-math.inf)
+    earliest = 0.0 if first.operations else -math.inf  # start-up lines can explain a crash, but no history
+    since = min((fault.at for fault in result.faults if fault.at <= first.at), default=earliest)
     stated = {line for step in result.steps if step.problem for line in step.said.splitlines()}
     by_container: dict[str, list[Line]] = {}
     for line in first.printed:

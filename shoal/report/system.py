@@ -5,19 +5,25 @@ Times are seconds since the timeline began. No operation of the result is left o
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from shoal.judge.isolation.anomalies import steps_of
+from shoal.judge import Finding, Operation
+from shoal.judge.by_model.final_reads import repeats
+from shoal.judge.isolation.anomalies import steps_of, when
+from shoal.judge.isolation.plain_names import plain_name
 from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.observers.leaders import LEADERS
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.traffic_figures import latency_text, share_text
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
 
-Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong"]
+Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
+Point: TypeAlias = tuple[float, float | None, Mark, str, str, str]
 PHASES = {
     "first": " (the first read)",
     "run": "",
@@ -29,29 +35,63 @@ VALUE_LENGTH_MAX = 100
 
 def about_system(scenario: model.Scenario, result: Result) -> dict[str, Any] | None:
     """Return the verdict, the faults and the plots; None if the run tests only Shoal's own swarm."""
-    if not (result.workloads or scenario.compose or scenario.watch or scenario.judge):
+    has_fetch = any(traffic.kind == "fetch" for traffic in scenario.traffic)
+    if not (has_fetch or result.workloads or scenario.compose or scenario.watch or scenario.judge):
         return None
     aimed = {role.partition("=")[2] for step in result.steps for role in step.aimed}
     plots = [plot for workload in result.workloads for plot in _workload_plots(workload, result)]
+    has_unjudged_errors = result.passed and _has_unjudged_errors(scenario, result)
+    advice = (
+        ["Requests may fail during a fault, unless `may_lose` limits them."] if has_unjudged_errors else []
+    )
     return {
         "sentence": _sentence(result),
+        "has_unjudged_errors": has_unjudged_errors,
         "faults": [*_bands(result)],
         "plots": [*plots, *_traffic_plots(scenario, result)],
         "notes": [
+            *advice,
             *result.notes,
             *(note for workload in result.workloads for note in _notes(workload, result)),
         ],
         "anomalies": [
-            msgspec.to_builtins(one) for workload in result.workloads for one in workload.anomalies
+            {**msgspec.to_builtins(anomaly), "words": plain_name(anomaly.name)}
+            for workload in result.workloads
+            for anomaly in workload.anomalies
         ],
         "leaders": sorted({*LEADERS, *(value.lower() for value in aimed)}),
     }
 
 
 def _sentence(result: Result) -> str:
-    if result.headline:
-        return result.headline
-    return result.failures[0].sentence.partition("\n")[0] if result.failures else "no check has failed"
+    """Return the headline. That of a pass leads with the traffic that has the most errors."""
+    if result.failures:
+        return result.headline or result.failures[0].sentence.partition("\n")[0]
+    sentence = result.headline or "no check has failed"
+    if not result.traffic:
+        return sentence
+    worst = max(result.traffic, key=lambda traffic: traffic.total.error_rate)
+    total, which = worst.total, f" of {worst.name}" if result.traffic[1:] else ""
+    errors = f"{total.failed:,} of {total.requests:,} requests{which} failed"
+    return (
+        f"{errors} ({share_text(total.failed, total.requests)}), p95 {latency_text(total.p95_s)}; {sentence}"
+    )
+
+
+def _has_unjudged_errors(scenario: model.Scenario, result: Result) -> bool:
+    return any(
+        traffic.total.failed and scenario.traffic[traffic.traffic].may_lose is None
+        for traffic in result.traffic
+    )
+
+
+def doubled_writes(finding: Finding) -> tuple[Operation, ...]:
+    """Return the writes of a finding about a read that has values more than once; else nothing."""
+    if finding.operations and finding.operations[0].function == "read" and repeats(finding.operations[0]):
+        read, *others = finding.operations
+        times = Counter(map(repr, read.result))
+        return tuple(write for write in others if times[repr(write.argument)] > 1)
+    return ()
 
 
 def _notes(workload: WorkloadResult, result: Result) -> Iterator[str]:
@@ -89,6 +129,21 @@ def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[s
     """Yield a plot for the writes and one for the reads."""
     findings = workload.verdict.findings
     wrong = {(one.client, round(one.begin, 6)) for finding in findings for one in finding.operations}
+    doubled = {
+        (write.client, round(write.begin, 6)) for finding in findings for write in doubled_writes(finding)
+    }
+    examples = {
+        who for anomaly in workload.anomalies if anomaly.is_forbidden for who, _ in anomaly.transactions
+    }
+
+    def points_of(operation: OperationResult) -> Iterator[Point]:
+        key = operation.client, round(operation.began, 6)
+        is_example = bool(examples) and when(operation.judged()) in examples
+        point = _point(operation, is_example or (key in wrong and key not in doubled))
+        yield point
+        if key in doubled:  # a ring around the mark of its outcome
+            yield (*point[:2], "doubled", *point[3:])
+
     for kind in KINDS:
         operations = [one for one in workload.operations if one.kind == kind]
         if not operations:
@@ -98,12 +153,12 @@ def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[s
             "title": f"{kind.capitalize()}s{name}",
             "noun": kind,
             "is_minor": all(one.phase != "run" for one in operations),
-            "points": [_point(one, (one.client, round(one.began, 6)) in wrong) for one in operations],
+            "points": [point for operation in operations for point in points_of(operation)],
             "silences": [(one.began, one.ended, one.is_slow) for one in workload.outages if one.kind == kind],
         }
 
 
-def _point(one: OperationResult, is_wrong: bool) -> tuple[float, float | None, Mark, str, str, str]:
+def _point(one: OperationResult, is_wrong: bool) -> Point:
     """Return (began, latency in seconds or None without an end, mark, who, what, said)."""
     mark: Mark = "lost" if one.is_lost else "wrong" if is_wrong and one.outcome == "ok" else one.outcome
     has_end = one.outcome != "unknown" or one.ended > one.began

@@ -7,6 +7,7 @@
 | fault     | ID/NODE          | its description, scope and end time                                |
 | change    | network          | a message, in a lab that knows its faults only as text             |
 | traffic   | NETWORK          | packets per second                                                 |
+| call      | FROM TO PORT     | caller, callee and TCP port, once a watched packet has shown them  |
 | unseen    | all              | true while no page is open, so that nothing is recorded            |
 | event     |                  | a message                                                          |
 | drops     |                  | node, network, reason, count                                       |

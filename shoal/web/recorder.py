@@ -114,8 +114,9 @@ class Recorder:
                 is_old = key in faults and node not in self._last  # its start time is unknown
                 is_logged = any(one["id"] == fault["id"] and one["node"] != node for one in known.values())
                 if not is_old and not is_logged:
+                    where = "" if fault["containers"] or fault["to"] else f" on {node}"
                     self.journal.add(
-                        "event", f"A fault {'begins' if key in faults else 'ends'} on {node}: {fault['text']}"
+                        "event", f"A fault {'begins' if key in faults else 'ends'}{where}: {fault['text']}"
                     )
 
 
@@ -139,5 +140,8 @@ def _fault(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
         "direction": scope.direction,
         "planes": scope.planes,
         "networks": scope.networks,
+        "containers": scope.containers,
+        "to": scope.to,
+        "hosts": scope.hosts,
         "ends": round(now + seen.remaining_s, 3),
     }

@@ -15,6 +15,7 @@ from shoal.node.model.capture import CapturedFrames, CapturePoint
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import show
 from shoal.scenario.worlds.packets import layers
+from shoal.web.calls import record_call
 from shoal.web.journal import Journal
 
 PACKETS_PER_S_MAX = 400
@@ -99,6 +100,7 @@ class Walks:
         elif sent := walk.at("transmit", "answer"):  # else its first hop was missed
             walk.hops.sort(key=lambda hop: (hop.node != sent[0].node, hop.at))
             self._journal.add("packet", self._packet(frame, walk), walk.hops[0].at)
+            record_call(self._journal, sent[0].node, self._network, frame)
 
     def _packet(self, frame: bytes, walk: _Walk) -> dict[str, Any]:
         first, drops, delivered = walk.hops[0], walk.at("drop"), walk.at("deliver")

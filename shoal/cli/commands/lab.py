@@ -18,7 +18,7 @@ from shoal.cli.grades import GRADE_SEEDS_MAX, print_grade, reporting_errors
 from shoal.cli.lab_runs import here, replay, run_answer
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.seeds import chosen_seeds
-from shoal.cli.terminal import live_line
+from shoal.cli.terminal import live_line, progress_line
 from shoal.course.students import LANGUAGES
 from shoal.suggestions import pointing_docker, suggested
 
@@ -143,7 +143,8 @@ def check(seeds: str, name: str, as_json: bool) -> int:
         chosen = dict.fromkeys([place.seed, *chosen_seeds(seeds, place.seed, limit=GRADE_SEEDS_MAX)])
         if has_cluster and len(chosen) > 1:
             raise click.UsageError("answer.sh works only with your own seed: leave out --seeds")
-        found = place.check_cluster(name) if has_cluster else grade(place.job(*chosen))
+        progress = live_line if as_json else progress_line
+        found = place.check_cluster(name) if has_cluster else grade(place.job(*chosen), progress=progress)
     print_grade(found, as_json=as_json)
     if not found.passed:
         if found.verdict.findings:

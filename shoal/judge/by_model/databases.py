@@ -8,6 +8,7 @@ from shoal.judge.by_model.serial_order import strictly_serial
 from shoal.judge.by_model.terms import Judged, Operations, Terms
 from shoal.judge.history import Operation, Outcome, answered
 from shoal.judge.isolation.levels import LEVELS, STRICT, Isolation, judge_isolation
+from shoal.judge.isolation.plain_names import plain_list
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.transactions import judge_lists
 from shoal.judge.values import counted
@@ -74,7 +75,7 @@ def _of_transactions(history: Operations, terms: Terms, *, has_lists: bool) -> J
     allows = f"the history allows {' and '.join(found.strongest) or 'no level of isolation'}"
     for level in terms.isolation:
         if broken := found.breaking(implied_level(level)):
-            names = ", ".join(anomaly.name for anomaly in broken)
+            names = plain_list([anomaly.name for anomaly in broken])
             return Judged(found.verdict(implied_level(level)), f"not {level}: {names}; {allows}", found)
     committed = [transaction for transaction in answered(history, TRANSACTION) if transaction.phase == "run"]
     kinds = {

@@ -180,7 +180,9 @@ def doubles(history: Operations) -> tuple[int, Verdict]:
     if len({*times.values()}) == 1:
         why = "either each write is doubled, or the read prints each value twice: then correct its `values`"
         return len(doubled), Verdict(undecided=(f"{sentence}; {why}",))
-    finding = Finding("doubled value", f"{sentence}: the first is {doubled[0]}", read.end, (read,))
+    pairs = {(read.key, value) for value in doubled}
+    causes = [write for write in history if not pairs.isdisjoint(written(with_fixed_values(write)))]
+    finding = Finding("doubled value", f"{sentence}: the first is {doubled[0]}", read.end, (read, *causes))
     return len(doubled), Verdict((finding,))
 
 

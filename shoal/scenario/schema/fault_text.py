@@ -10,6 +10,11 @@ from shoal.scenario.schema.step import FaultStep
 
 _WITH_PEERS = {Direction.BOTH: " to and from ", Direction.OUTGOING: " to ", Direction.INCOMING: " from "}
 _WAYS = {Direction.BOTH: "", Direction.OUTGOING: ", outgoing only", Direction.INCOMING: ", incoming only"}
+_BETWEEN = {
+    Direction.BOTH: " between {0} and {1}",
+    Direction.OUTGOING: " from {0} to {1}",
+    Direction.INCOMING: " from {1} to {0}",
+}
 _INTERNAL: dict[tuple[Plane, ...], str] = {
     step.only_planes: step.text for step in (FlowsKeptStep, BackendsKeptStep)
 }
@@ -32,13 +37,14 @@ def describe(seen: ActiveFault, *, in_words: bool = False) -> str:
     ``in_words`` is for readers who do not know the names of planes. All traffic between hosts needs none.
     """
     scope, kind = seen.fault.scope, seen.fault.kind
-    peers = _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _WAYS[scope.direction]
+    peers = _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _way(scope)
     what = _INTERNAL.get(scope.planes) or kind.describe() + peers + _packets(scope)
     manner = kind.manner() if isinstance(kind, Partition) else ""
     planes, networks = ", ".join(scope.planes), ", ".join(scope.networks)
     if in_words:
         is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.is_firewall
-        planes = "" if is_all else ", ".join(_PLANES.get(one, one) for one in scope.planes)
+        is_obvious = scope.planes == (Plane.CONTAINERS,) and bool(scope.containers or scope.to)
+        planes = "" if is_all or is_obvious else ", ".join(_PLANES.get(one, one) for one in scope.planes)
         networks = networks and f"in {networks}"
     where = "; ".join(filter(None, (planes + " and hosts" * scope.is_firewall, networks)))
     return f"{what}{manner} ({where})" if where else f"{what}{manner}"
@@ -50,13 +56,19 @@ def describe_scope(step: FaultStep) -> str:
     peers = f" towards {','.join(step.peers)}" if step.peers else ""
     planes = f" ({', '.join(step.planes)})" if step.planes else ""
     networks = f" in {','.join(step.networks)}" if step.networks else ""
-    return f"{on}{peers}{_packets(step)}{networks}{planes}{_WAYS[step.direction]}"
+    return f"{on}{peers}{_packets(step)}{networks}{planes}{_way(step)}"
+
+
+def _way(scope: Scope | FaultStep) -> str:
+    """Describe the direction of a fault, unless the words for its two ends do."""
+    return "" if scope.to else _WAYS[scope.direction]
 
 
 def _packets(scope: Scope | FaultStep) -> str:
-    """Describe the container packets that a fault selects: " at web with db, only tcp port 80"."""
-    at = f" at {','.join(scope.containers)}" if scope.containers else " at containers" if scope.to else ""
-    other = f" with {','.join(scope.to)}" if scope.to else ""
+    """Describe the container packets that a fault selects: " between web and db, only tcp port 80"."""
+    at = f" at {','.join(scope.containers)}" if scope.containers else ""
+    if scope.to:
+        at = _BETWEEN[scope.direction].format(",".join(scope.containers) or "containers", ",".join(scope.to))
     numbers = f"port {','.join(map(str, scope.ports))}" if scope.ports else ""
     only = " ".join(part for part in (",".join(scope.protocols), numbers) if part)
-    return f"{at}{other}" + (f", only {only}" if only else "")
+    return at + (f", only {only}" if only else "")

@@ -16,9 +16,10 @@ function picture({ name, sentence, transactions, links }) {
     <figcaption>${sentence}.</figcaption></figure>`;
 }
 
-/** Renders one example of each anomaly. Only the first that the claimed level forbids is open. */
+/** Renders one example of each anomaly. One that the claimed level forbids is open: a cycle, if there is any. */
 export function anomalies(all) {
-  const first = all.find((one) => one.is_forbidden), title = (one) => `${one.name}${one.is_forbidden ? "" : ", which the claimed level allows"}`;
+  const forbidden = all.filter((anomaly) => anomaly.is_forbidden), first = forbidden.find((anomaly) => anomaly.links.length) ?? forbidden[0];
+  const title = ({ words, is_forbidden: isForbidden }) => `${words[0].toUpperCase()}${words.slice(1)}${isForbidden ? "" : ", which the claimed level allows"}`;
   return [first ? html`<h2 class="bad">${title(first)}</h2>${picture(first)}` : nothing,
     all.filter((one) => one !== first).map((one) => folded(title(one), () => picture(one)))];
 }

@@ -1,6 +1,6 @@
 // The details panel, with the selected item and its actions, and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
-import { addressesIn, containerRow, driverOf, kindOf, stateOf, problemOf } from "./drawing.js";
+import { addressesIn, containerRow, driverOf, faultsOf, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";
 import { LOST_S, WORDS, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
@@ -41,6 +41,7 @@ function ofHost(page, host, hosts) {
 function ofContainer(page, host, container) {
   const quoted = /^[\w.-]+$/.test(container.name) ? container.name : `'${container.name.replaceAll("'", "'\\''")}'`;
   return [`Container ${container.name}`, html`<p>A ${kindOf(container)} on ${host.name}, of the image ${container.image}. It is ${container.status}.</p>
+    ${container.faults.length ? html`<p class="warning">⚠ ${faultsOf(container)}</p>` : nothing}
     <ul>${Object.keys(container.addresses).map((network) => html`<li>${addressesIn(container, network).join(" and ")} in ${network}</li>`)}</ul>
     ${host.state === "alive" && ["running", "unhealthy"].includes(container.status) ? terminalButton(page, host.name, container.name, ` && docker exec -it ${quoted} sh`) : nothing}`];
 }

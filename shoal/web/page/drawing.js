@@ -1,7 +1,8 @@
 // Draws the swarm: a column for each host, and below them a lane for each network. Also its table view.
 import { html, nothing } from "./vendor/lit-html.js";
+import { callGraph } from "./graph.js";
 import { byName, table } from "./parts.js";
-import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
+import { counted, figure, groupedBy, isBetween, listed, withoutIds } from "./swarm.js";
 
 const CARDS_MAX = 8; // beyond this, hosts are narrow strips that only show container counts
 const STATES = { alive: "✓ alive", silent: "? silent", frozen: "❄ frozen", dead: "✕ dead" };
@@ -36,11 +37,21 @@ function shapeOf({ status, service, is_simulated: isSimulated }) {
   return status !== "running" ? "✕" : service ? (isSimulated ? "◇" : "◆") : isSimulated ? "○" : "●";
 }
 
+export function faultsOf(container) {
+  return [...new Set(container.faults.map((fault) => fault.text))].join("; ");
+}
+
+/** Returns how many lines the containers of a host need. A second address takes most of another line. */
+export function rowsOf(host) {
+  return host.containers.reduce((sum, container) => sum + (Object.keys(container.addresses6 ?? {}).length ? 1.7 : 1), 0);
+}
+
 export function containerRow(page, host, container) {
   const name = container.service ? withoutIds(container.name) : container.name;
   const [beside, below] = container.status === "running" ? addressesIn(container, Object.keys(container.addresses).at(-1)) : [container.status];
-  return html`<li><button class="row" title=${kindOf(container)} @click=${() => page.select({ host: host.name, container: container.name })}>
-    <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span> <span class="soft both">${beside}${below ? html`<br>${below}` : nothing}</span></button></li>`;
+  const faults = faultsOf(container);
+  return html`<li><button class="row ${faults && "affected"}" title=${faults || kindOf(container)} @click=${() => page.select({ host: host.name, container: container.name })}>
+    <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span>${faults ? html` <b role="img" aria-label="fault: ${faults}">⚠</b>` : nothing} <span class="soft both">${beside}${below ? html`<br>${below}` : nothing}</span></button></li>`;
 }
 
 function card(page, host, isSmall) {
@@ -50,7 +61,7 @@ function card(page, host, isSmall) {
     ({ ArrowLeft: own.previousElementSibling, ArrowRight: own.nextElementSibling })[key]?.querySelector(".head")?.focus();
   };
   const problem = problemOf(host, (names) => (names.length > 1 ? counted(names.length, "host") : names[0])); // more names do not fit
-  const state = isSmall && stateOf(host) === STATES.alive ? (problem ? "⚠" : "✓") : stateOf(host);
+  const state = isSmall && stateOf(host) === STATES.alive ? (problem || host.containers.some(faultsOf) ? "⚠" : "✓") : stateOf(host);
   return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${problem && "has-problem"} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
     <button class="head" @click=${() => page.select({ host: host.name })} @keydown=${move}><b>${host.name}</b> <span class="state">${state}</span></button>
     ${isSmall
@@ -89,8 +100,8 @@ function lane(page, network, hosts, isSmall) {
 export function drawing(page, { hosts, networks, services }) {
   const isSmall = hosts.length > CARDS_MAX;
   return html`<section class="drawing" aria-label="The swarm">
-    <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}">
-      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
+    <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}; --rows: ${isSmall ? 0 : page.rows}">
+      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n⚠ has a fault\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
       ${byName(page.lanes.flatMap((name) => networks.filter((one) => one.name === name)), (network) => lane(page, network, hosts, isSmall))}
       <canvas aria-hidden="true"></canvas>
     </div></div>
@@ -98,12 +109,35 @@ export function drawing(page, { hosts, networks, services }) {
   </section>`;
 }
 
+/** Renders who calls whom, as far as watched packets have shown it. */
+export function calls(page, swarm) {
+  const containers = new Map(swarm.hosts.flatMap((host) => host.containers.map((container) => [container.name, container])));
+  const seen = swarm.calls.filter((call) => containers.has(call.caller)), { run } = page.about;
+  if (!seen.length && (run || containers.size < 2)) return nothing;
+  const containerOf = (name) => containers.get(name) ?? { name, faults: [], status: "running" }; // or only an address
+  const node = (name) => {
+    const { status, faults } = containerOf(name), [look, note] = status !== "running" ? ["bad", `✕ ${status}`] : faults.length ? ["warning", "⚠ fault"] : ["", ""];
+    return { name: withoutIds(name), look, note };
+  };
+  const link = (same) => {
+    const [{ caller, callee }] = same, ports = same.map((call) => call.port).join(", ");
+    const hasFault = swarm.faults.some((fault) => isBetween(fault, containerOf(caller), containerOf(callee)));
+    return { caller: withoutIds(caller), callee: withoutIds(callee), look: hasFault ? "warning" : "", note: hasFault ? `⚠ ${ports}` : ports };
+  };
+  const names = new Map(seen.flatMap((call) => [call.caller, call.callee]).map((name) => [withoutIds(name), name]));
+  const unwatched = run ? [] : swarm.networks.filter(({ name }) => name !== page.watched && [...containers.values()].some((container) => Object.hasOwn(container.addresses, name)));
+  return html`<section class="box" aria-label="Who calls whom"><h2>Who calls whom</h2>
+    ${callGraph([...names.values()].map(node), [...groupedBy(seen, (call) => withoutIds(`${call.caller} ${call.callee}`)).values()].map(link))}
+    <p class="controls"><span class="soft">${run ? "Only the TCP connections in the recorded packets, up to this moment." : "TCP connections appear here while you watch their network."}</span>
+      ${unwatched.map(({ name }) => html`<button @click=${() => page.watch(name)}>Watch ${name}</button>`)}</p></section>`;
+}
+
 export function asTable(page, { hosts, networks }) {
   const tables = () => [
     table(["Host", "State", "Problem"], hosts.map((host) => [host.name, stateOf(host), problemOf(host)])),
     table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, driverOf(one), one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
     hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
-      [one.name, host.name, kindOf(one), one.status, Object.keys(one.addresses).map((network) => `${network} ${addressesIn(one, network).join(" and ")}`).join(", ")]))) : nothing,
+      [one.name, host.name, kindOf(one), [one.status, faultsOf(one)].filter(Boolean).join("; "), Object.keys(one.addresses).map((network) => `${network} ${addressesIn(one, network).join(" and ")}`).join(", ")]))) : nothing,
   ];
   return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
     <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;

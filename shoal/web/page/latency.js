@@ -7,10 +7,11 @@ const NEAR_PIXELS = 16, SHORTEST_S = 1e-5;
 /** Each outcome has a shape of its own. A shape is an SVG path around 0,0, so the legend and the canvas share it. */
 export const MARKS = {
   ok: { words: "succeeded", color: "--ok", isFilled: true, path: "M-2.2 0a2.2 2.2 0 1 0 4.4 0a2.2 2.2 0 1 0-4.4 0" },
-  failed: { words: "failed", color: "--failed", path: "M-2.7-2.7l5.4 5.4M-2.7 2.7l5.4-5.4" },
-  unknown: { words: "unknown", color: "--unknown", path: "M0-3.6L3.6 2.8h-7.2z" },
+  failed: { words: "failed", color: "--failed", lineWidth: 2, path: "M-3.5-3.5l7 7M-3.5 3.5l7-7" },
+  unknown: { words: "unknown", color: "--unknown", lineWidth: 1.8, path: "M0-3.6L3.6 2.8h-7.2z" },
   lost: { words: "lost", color: "--lost", isFilled: true, isAlarm: true, path: "M0-5L5 0 0 5-5 0z" },
   wrong: { words: "in conflict", color: "--lost", isAlarm: true, path: "M-6-6h12v12h-12zM-1-1h2v2h-2z" },
+  doubled: { words: "doubled", color: "--lost", isAlarm: true, lineWidth: 2, path: "M-6 0a6 6 0 1 0 12 0a6 6 0 1 0-12 0" },
 };
 
 export function duration(seconds) {
@@ -87,10 +88,10 @@ export class Latency {
 }
 
 /** Returns a small canvas with one mark: copying it is much faster than filling a path. */
-function stamp({ path, isFilled }, color, scale) {
+function stamp({ path, isFilled, lineWidth = 1.3 }, color, scale) {
   const side = Math.round(16 * scale), image = Object.assign(document.createElement("canvas"), { width: side, height: side }), pen = image.getContext("2d");
   pen.setTransform(side / 16, 0, 0, side / 16, side / 2, side / 2);
-  Object.assign(pen, { fillStyle: color, strokeStyle: color, lineWidth: 1.3 });
+  Object.assign(pen, { fillStyle: color, strokeStyle: color, lineWidth });
   pen[isFilled ? "fill" : "stroke"](new Path2D(path));
   return image;
 }

@@ -2,8 +2,10 @@
 import { html, nothing, render } from "./vendor/lit-html.js";
 import { details, lists } from "./details.js";
 import { diagram } from "./diagram.js";
-import { asTable, drawing } from "./drawing.js";
+import { asTable, calls, drawing, rowsOf } from "./drawing.js";
+import { showExperiments } from "./experiments.js";
 import { Journal } from "./journal.js";
+import { LOOKS, SIGNS, prose } from "./parts.js";
 import { forks, report } from "./run.js";
 import { FLIGHT_S, Sparks } from "./sparks.js";
 import { WORDS, counted, headline, swarmAt } from "./swarm.js";
@@ -16,7 +18,6 @@ const LATE_S = 0.7; // live packets are drawn with this delay, so that all nodes
 const FIRST_S = 0.3; // a run opens at this time, by which every host has been polled once
 const NOTICE_MS = 8000;
 const LANES_MAX = 500;
-const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
 
 class Page {
   about = null;
@@ -28,6 +29,7 @@ class Page {
   span = [-Infinity, Infinity];
   duration = 20;
   lanes = []; // network names in order of first appearance, so that lanes keep their positions
+  rows = 0; // the most lines that a host's containers have needed, so that the cards never shrink
   notice = "";
   isWhole = false; // whether the message diagram has all its lines, or its excerpt
   sparks = new Sparks();
@@ -146,6 +148,7 @@ class Page {
     this.moment = this.mode === "live" ? this.journal.now : Math.min(this.journal.now, Math.max(this.begin, this.moment));
     const swarm = swarmAt(this.journal, this.moment);
     this.lanes = [...new Set([...(this.lanes.length < LANES_MAX ? this.lanes : []), ...swarm.networks.map((one) => one.name)])];
+    this.rows = Math.max(this.rows, ...swarm.hosts.map(rowsOf));
     document.title = `${this.about.title} - Shoal`;
     render(view(this, swarm), document.body);
     this.sparks.measure(document.querySelector(".board"));
@@ -177,7 +180,7 @@ function failuresOf({ run, is_fork: isFork }) {
 function verdictOf(about) {
   const { verdict, failures } = about.run.result, isOnlyMissed = verdict === "failed" && !failuresOf(about).length;
   const [look, words] = isOnlyMissed ? ["", `${counted(failures.length, "step")} not as the scenario expects`]
-    : [{ passed: "good", failed: "bad", undecided: "warning" }[verdict], verdict.toUpperCase()];
+    : [LOOKS[verdict], verdict.toUpperCase()];
   return html`<a class="chip ${look}" href="#result">${about.is_fork ? "Fork: " : ""}${words}</a>`;
 }
 
@@ -186,14 +189,18 @@ function headlineOf(page, swarm) {
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
   const { verdict, undecided, lasted_s: lasted } = page.about.run?.result ?? {};
   if (verdict === "undecided" && !page.system && page.about.origin + lasted <= page.moment + 1e-3) return ["warning", `Not decided: ${undecided[0]}`];
-  if (page.system && headline(swarm)[0] === "good") return ["plain", "At this moment, all hosts run, and no network fault is active."]; // green would read as a verdict
-  return failed && !page.system ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`] : headline(swarm);
+  const [level, message] = headline(swarm);
+  // Below the verdict on the user's system, a colour would read as a second verdict.
+  if (page.system) return ["plain", level === "good" ? "At this moment, all hosts run, and no network fault is active." : `At ${page.clock(page.moment)}: ${message}`];
+  if (failed) return ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`];
+  return [verdict === "passed" && level === "bad" ? "warning" : level, message];
 }
 
 /** Renders the verdict on the user's system, its plots or its message diagram, and the result. The replay follows them. */
 function systemFirst(page) {
-  const { about, system, report: result } = page, { sentence } = about.run.system ?? about.run.diagram, look = { passed: "good", failed: "bad", undecided: "warning" }[about.run.result.verdict];
-  return html`<p class="headline verdict ${look} ${sentence.length > 110 || !system ? "long" : ""}" role="status" aria-label="Verdict"><span aria-hidden="true">${SIGNS[look]}</span> ${sentence}</p>
+  const { about, system, report: result } = page, { sentence } = about.run.system ?? about.run.diagram;
+  const look = about.run.system?.has_unjudged_errors ? "warning" : LOOKS[about.run.result.verdict];
+  return html`<p class="headline verdict ${look} ${sentence.length > 90 || !system ? "long" : ""}" role="status" aria-label="Verdict"><span aria-hidden="true">${SIGNS[look]}</span> ${system ? prose(sentence) : sentence}</p>
     ${system?.content ?? diagram(page)} ${result} <h2 id="replay" class="part">Replay: ${system ? "the hosts and their packets" : "the nodes and their messages"}</h2>`;
 }
 
@@ -206,8 +213,8 @@ function view(page, swarm) {
         : html`<b class="chip ${page.mode === "live" ? "" : "past"}">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
     <main>
       ${hasSystem ? systemFirst(page) : nothing}
-      <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${message}</p>
-      <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
+      <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${prose(message)}</p>
+      <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${calls(page, swarm)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
       <div>${details(page, swarm)}
       ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast path: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
@@ -252,8 +259,9 @@ function listen(page) {
 }
 
 const page = (window.shoal = new Page()); // for the browser's console
-const inside = document.getElementById("journal").textContent;
-if (inside) page.take(JSON.parse(inside));
+const inside = JSON.parse(document.getElementById("journal").textContent || "null");
+if (inside?.tried) showExperiments(inside.tried);
+else if (inside) page.take(inside);
 else page.connect();
 let before = null;
 requestAnimationFrame(function frame(now) {

@@ -2,6 +2,18 @@
 import { html, nothing, render } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
 
+export const LOOKS = { passed: "good", failed: "bad", undecided: "warning" };
+export const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
+
+/** Renders a message of Shoal. What it has in backticks becomes code. */
+export function prose(text) {
+  return text.split(/`([^`\n]+)`/).map((part, place) => (place % 2 ? html`<code>${part}</code>` : part));
+}
+
+export function logLine({ at, who, what }) {
+  return `${at.toFixed(3).padStart(10)} s  ${who.padEnd(9)} ${what}`;
+}
+
 /** Renders a list keyed by name, so that elements keep the focus when others are added or removed. */
 export function byName(items, view) {
   return repeat(items, (one) => one.name, view);

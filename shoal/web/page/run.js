@@ -1,12 +1,12 @@
 // The views specific to a recorded run: its verdict, its failures with their context, its steps and forks.
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
-import { command, folded, table } from "./parts.js";
+import { command, folded, logLine, prose, table } from "./parts.js";
 
 const STORY_BEFORE = 15, FORKS_SHOWN = 4, LINES_OPEN_MAX = 20, STEPS_OPEN_MAX = 12;
 
 function lines(title, story, isOpen = false) {
-  const line = (one) => (typeof one === "string" ? one : `${one.at.toFixed(3).padStart(10)} s  ${one.who.padEnd(9)} ${one.what}`);
+  const line = (one) => (typeof one === "string" ? one : logLine(one));
   return story.length ? html`<details ?open=${isOpen && story.length <= LINES_OPEN_MAX}><summary>${title}</summary><pre tabindex="0">${story.map(line).join("\n")}</pre></details>` : nothing;
 }
 
@@ -14,17 +14,19 @@ function lines(title, story, isOpen = false) {
 export function report(page) {
   const { origin, run } = page.about, { failures, steps, story, versions, replay_differs: differs } = run.result;
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); (document.getElementById("replay") ?? document.body).scrollIntoView(); }}>${at.toFixed(2)} s</button>`;
-  const failure = (one) => html`<h3 class="bad">✕ ${one.text}</h3><p>Go to ${jump(one.at)}</p>
+  const failure = (one, number) => html`<h3 class="bad">✕ ${prose(one.text)}</h3>
+    <p class="controls">Go to ${(run.moments?.[number] ?? [[one.at, ""]]).map(([at, what]) => html`<span>${jump(at)} ${what}</span>`)}</p>
+    ${number ? nothing : lines("New in the logs since the first fault", run.result.new_output ?? [], true)}
     ${lines("What happened before", story.filter((line) => line.at <= one.at + 1e-6).slice(-STORY_BEFORE), !run.system)}
     ${lines("The last changes of the store, and failed calls", run.system && one.kind !== "invariant" ? [] : one.exchanges)} ${lines("The last packets", one.packets)}
     ${lines("The last lines that containers printed", one.printed, !run.system)}`;
   const isSkipped = (one) => one.said.startsWith("not done: ");
-  const outcome = (one) => (one.problem ? html`<span class="bad">✕ ${one.problem}</span>` : isSkipped(one) ? html`<span class="warning">⚠ ${one.said}</span>` : "✓");
+  const outcome = (one) => (one.problem ? html`<span class="bad">✕ ${prose(one.problem)}</span>` : isSkipped(one) ? html`<span class="warning">⚠ ${prose(one.said)}</span>` : "✓");
   const step = (one) => [jump(one.began), html`${one.what}${one.said && !isSkipped(one) ? lines("output", [one.said]) : nothing}`, outcome(one)];
   const summary = () => html`<pre class="summary">${run.summary.join("\n")}</pre>`, allSteps = () => table(["At", "Step", "Result"], steps.map(step));
-  const undecided = run.result.undecided.map((reason) => html`<p class="warning">⚠ Not decided: ${reason}</p>`);
+  const undecided = () => run.undecided.map((reason) => html`<p class="warning about">⚠ Not decided: ${prose(reason)}</p>`);
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2>
-    ${run.system ? undecided : html`<p class="about">${run.about}</p>`}
+    ${run.system ? undecided() : html`<p class="about">${prose(run.about)}</p>`}
     ${run.system || run.summary.length > 2 * LINES_OPEN_MAX ? folded("The summary as text", summary) : summary()}<p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
     ${lines("This run does not repeat", differs ? [differs] : [], true)}
     ${failures.filter((one) => one.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}

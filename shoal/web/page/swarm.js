@@ -5,6 +5,7 @@ export const LOST_S = 10; // the time window in which drops are counted
 const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
 export const WORDS = {}; // for the name of each drop reason; the server sends them
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
+const PLANES = { overlay: "data", macvlan: "cable", ipvlan: "cable" }; // the one that carries a driver's packets between hosts
 const inOrder = new Intl.Collator("en", { numeric: true }).compare;
 export const figure = new Intl.NumberFormat("en").format;
 
@@ -32,7 +33,9 @@ export function swarmAt(journal, moment) {
   const hosts = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name })).sort((a, b) => inOrder(a.name, b.name));
   const cuts = cutsOf(hosts, faults.filter((one) => !one.networks.length && one.planes.includes("data")));
   for (const host of hosts) {
-    host.faults = faults.filter((one) => one.node === host.name);
+    const own = faults.filter((fault) => fault.node === host.name);
+    host.faults = own.filter((fault) => !namesContainers(fault));
+    host.containers = host.containers.map((container) => ({ ...container, faults: own.filter((fault) => affects(fault, host, container)) }));
     host.unreached = [...cuts.get(host.name)].sort(inOrder);
     const others = hosts.filter((one) => one !== host);
     host.isCutOff = others.length > 1 && others.every((one) => cuts.get(host.name).has(one.name) && cuts.get(one.name).has(host.name));
@@ -48,9 +51,36 @@ export function swarmAt(journal, moment) {
     drops: [...drops.values()].sort((a, b) => b.count - a.count),
     networks: networksOf(hosts, faults, journal.at("traffic", moment)),
     services: servicesOf(hosts.filter((one) => one.state === "alive")),
+    calls: [...journal.at("call", moment).values()],
     change: journal.at("change", moment).get("network"),
     isUnseen: journal.at("unseen", moment).size > 0,
   };
+}
+
+function namesContainers(fault) {
+  return Boolean(fault.containers?.length || fault.to?.length);
+}
+
+/** Returns whether a container is among some names. A task is also named by its slot and its service. */
+function isNamed({ name, service }, names) {
+  return names.includes(name) || Boolean(service && (names.includes(service) || names.includes(withoutIds(name))));
+}
+
+/** Returns whether a fault on a host applies to one of its containers: by name, or through a network. */
+function affects(fault, host, container) {
+  const isOnHost = !fault.hosts?.length || fault.hosts.includes(host.name);
+  if (namesContainers(fault)) return isNamed(container, fault.to) || (isOnHost && isNamed(container, fault.containers));
+  return isOnHost && Object.keys(container.addresses).some((name) => {
+    const { driver, vni } = host.networks[name] ?? {}, planes = ["containers", "names", PLANES[driver]];
+    return fault.planes.some((plane) => planes.includes(plane)) && (!fault.networks.length || fault.networks.includes(name) || fault.networks.includes(String(vni)));
+  });
+}
+
+/** Returns whether a fault that names containers applies to the packets between two of them. */
+export function isBetween(fault, first, second) {
+  const isEnd = (container, names) => !names.length || isNamed(container, names);
+  const joins = (near, far) => isEnd(near, fault.containers) && isEnd(far, fault.to);
+  return namesContainers(fault) && fault.planes.includes("containers") && (joins(first, second) || joins(second, first));
 }
 
 /** Returns a Map from each host to the set of hosts that its packets cannot reach. */
@@ -69,7 +99,7 @@ function cutsOf(hosts, faults) {
 function networksOf(hosts, faults, traffic) {
   const known = new Map([["lan", { driver: "joins the hosts" }], ...hosts.flatMap((host) => Object.entries(host.networks))]);
   return [...known].map(([name, network]) => {
-    const plane = network.driver === "overlay" ? "data" : name === "lan" || ["macvlan", "ipvlan"].includes(network.driver) ? "cable" : "";
+    const plane = name === "lan" ? "cable" : PLANES[network.driver] ?? "";
     const names = plane === "cable" ? ["lan"] : [name, String(network.vni)];
     const its = faults.filter((one) => one.planes.includes(plane) && (!one.networks.length || one.networks.some((n) => names.includes(n))));
     return {
@@ -108,6 +138,7 @@ function servicesOf(living) {
 /** Returns a short description of one fault, given its per-host parts. */
 export function faultText(parts) {
   const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
+  if (namesContainers(first)) return first.text; // every host has such a fault
   return `${listed(parts.filter((one) => one.text === first.text).map((one) => one.node).sort(inOrder))}: ${first.text}`;
 }
 
@@ -144,7 +175,7 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
     return ["warning", `The service ${found.name} has ${found.running} of ${counted(found.wanted, "task")}.`];
   }
   if (change) return ["warning", change];
-  if (faults.length) return ["warning", `Injected fault on ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
+  if (faults.length) return ["warning", `Injected fault${namesContainers(faults[0]) ? ":" : " on"} ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
   if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
   if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
   if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${WORDS[drops[0].reason]}.`];

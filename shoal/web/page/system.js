@@ -2,8 +2,9 @@
 import { html, nothing } from "./vendor/lit-html.js";
 import { anomalies } from "./anomalies.js";
 import { Latency, MARKS, STRIP, duration } from "./latency.js";
-import { folded, packed, wholeBar } from "./parts.js";
+import { folded, packed, prose, wholeBar } from "./parts.js";
 import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
+import { trafficTables } from "./traffic.js";
 
 const OPEN_MAX = 5, LANES_OPEN_MAX = 9, LISTED_MAX = 1000, FAULT_ROWS_MAX = 4, DETAILS_OPEN_MAX = 120;
 const HEIGHT = 190, MINOR_HEIGHT = 70;
@@ -13,7 +14,7 @@ const during = (from, until) => `${seconds(from).slice(0, -2)} to ${seconds(unti
 const lasting = (length) => `${length.toFixed(length >= 10 ? 0 : 1)}\u00a0s`;
 
 function pointText([began, latency, mark, who, what, said]) {
-  const outcome = { lost: "confirmed, then lost", wrong: "succeeded, in conflict with another operation" }[mark] ?? MARKS[mark].words;
+  const outcome = { lost: "confirmed, then lost", doubled: "written once, but a read has it more than once", wrong: "succeeded, in conflict with another operation" }[mark] ?? MARKS[mark].words;
   return `${began.toFixed(3)} s, ${who}: ${what}; ${latency === null ? "no reply" : duration(latency)}; ${outcome}${said ? `: ${said}` : ""}`;
 }
 
@@ -25,8 +26,8 @@ function list(title, items, text = (one) => one, isFolded = items.length > OPEN_
 }
 
 function icon(mark) {
-  const { path, color, isFilled } = MARKS[mark];
-  return html`<svg class="mark" viewBox="-7 -7 14 14" aria-hidden="true" style="${isFilled ? "fill" : "stroke"}: var(${color})"><path d=${path}></path></svg>`;
+  const { path, color, isFilled, lineWidth = 1.3 } = MARKS[mark];
+  return html`<svg class="mark" viewBox="-7 -7 14 14" aria-hidden="true" style="${isFilled ? "fill" : "stroke"}: var(${color}); stroke-width: ${lineWidth}"><path d=${path}></path></svg>`;
 }
 
 export class SystemView {
@@ -38,8 +39,8 @@ export class SystemView {
     const plots = system.plots.map((one) => ({ ...one, latency: new Latency(one.points, part, one.is_minor ? MINOR_HEIGHT : HEIGHT) }));
     Object.assign(this, { system, result, lanes, begin, end, part, plots });
     this.content = html`<section class="box system" aria-label="Your system">
-      ${page.about.run.about ? html`<p class="about">${page.about.run.about}</p>` : nothing}
-      ${list(counted(system.notes.length, "note"), system.notes)}
+      ${page.about.run.about ? html`<p class="about">${prose(page.about.run.about)}</p>` : nothing}
+      ${list(counted(system.notes.length, "note"), system.notes, prose)} ${trafficTables(page.about.run.traffic)}
       ${anomalies(system.anomalies)} ${this.#faults()} ${plots.filter((one) => !one.is_minor).map((one) => this.#plot(one))} ${this.#states()}
       ${plots.filter((one) => one.is_minor).map((one) => this.#plot(one))}</section>`;
   }
@@ -77,18 +78,19 @@ export class SystemView {
     if (!faults.length) return html`<h2>Faults</h2><p class="soft">No fault was done.</p>`;
     const row = (bars) => html`<span></span><div class="track">${bars.map((one) => this.#bar(one.from, one.until, "fault", one.number, one.text))}</div>`;
     return html`<h2>Faults</h2>
-      ${list(counted(faults.length, "fault"), faults, (one) => html`<b class="number">${one.number}</b> ${during(one.from, one.until)}: ${[one.text, ...one.notes].join("; ")}
-        ${list("What it did", one.details, undefined, one.details.join().length > DETAILS_OPEN_MAX)}`)}
+      ${list(counted(faults.length, "fault"), faults, (one) => html`<b class="number">${one.number}</b> ${during(one.from, one.until)}: ${one.text}${one.notes.map((note) => prose(`; ${note}`))}
+        ${list("What it did", one.details, prose, one.details.join().length > DETAILS_OPEN_MAX)}`)}
       ${faults.length > LISTED_MAX ? html`<p>Only the first ${figure(LISTED_MAX)} are drawn.</p>` : nothing}
       <div class="chart">${packed(faults.slice(0, LISTED_MAX), FAULT_ROWS_MAX).map(row)}</div>`;
   }
 
   #plot({ title, noun, points, silences, latency, is_minor: isMinor }) {
     const { groups, height, hidden } = latency, marks = [...groups.keys()], of = (mark) => groups.get(mark) ?? [];
-    const good = noun === "write" ? "confirmed" : "succeeded";
+    const good = noun === "write" ? "confirmed" : "succeeded", hasAlarm = marks.some((mark) => MARKS[mark].isAlarm);
+    const words = (mark) => (mark === "wrong" && this.system.anomalies.length ? "in the examples above" : MARKS[mark].words);
     const count = (mark) => (mark === "ok" ? `${figure(of("ok").length + of("lost").length + of("wrong").length)} ${good}`
-      : `${figure(of(mark).length)} ${MARKS[mark].isAlarm ? (groups.has("ok") ? "of them " : `${good}, but `) : ""}${MARKS[mark].words}`);
-    const order = ["ok", "lost", "wrong", "failed", "unknown"].filter((mark) => groups.has(mark));
+      : `${figure(of(mark).length)} ${["lost", "wrong"].includes(mark) ? (groups.has("ok") ? "of them " : `${good}, but `) : ""}${words(mark)}`);
+    const order = ["ok", "lost", "wrong", "failed", "unknown", "doubled"].filter((mark) => groups.has(mark));
     const toggle = (mark) => ({ target }) => {
       hidden[target.checked ? "delete" : "add"](mark);
       this.draw();
@@ -101,12 +103,12 @@ export class SystemView {
     const gap = ([from, until, isSlow]) => `${isSlow ? "a slow answer took" : `no ${noun} succeeded for`} ${lasting(until - from)}`;
     const slow = (silences ?? []).filter((one) => one[2]), outages = (silences ?? []).filter((one) => !one[2]);
     const reasons = [...groupedBy([...of("failed"), ...of("unknown")], (one) => `${MARKS[one[2]].words}${one[5] && `: ${one[5]}`}`)].sort((a, b) => b[1].length - a[1].length);
-    return html`<div class="plot" role="group" aria-label=${title}><div class="controls"><h2>${isMinor ? title.replace("Reads", "First and final reads") : title} <span class="soft">latency, log scale</span></h2>
-        ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
+    return html`<div class="plot ${hasAlarm ? "has-alarm" : ""}" role="group" aria-label=${title}><div class="controls"><h2>${isMinor ? title.replace("Reads", "First and final reads") : title} <span class="soft">latency, log scale</span></h2>
+        ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm || (mark === "failed" && !hasAlarm) ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
       <div class="chart">
         <div class="scale soft" aria-hidden="true">${latency.ticks.map(([y, text]) => html`<span style="top: ${y}px">${text}</span>`)}
           ${marks.map((mark, n) => html`<span style="top: ${height + STRIP * (n + 0.5) + 2}px">${mark === "wrong" ? "conflict" : mark}</span>`)}</div>
-        <div class="area">${this.#bands()}<canvas role="img" aria-label="The latency of ${counted(points.length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
+        <div class="area">${this.#bands()}<canvas role="img" aria-label="The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
           style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency} @pointermove=${point} @pointerdown=${point}
           @pointerleave=${({ target, pointerType }) => pointerType === "mouse" && (target.nextElementSibling.hidden = true)}></canvas><p class="tip" hidden></p></div>
         ${outages.length ? this.#row(`no ${noun}`, outages.map((one) => this.#bar(one[0], one[1], "no", "∅", gap(one)))) : nothing}
@@ -115,7 +117,8 @@ export class SystemView {
       <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (one) => html`<b class="bad">∅</b> ${during(...one)}: ${gap(one)}`, outages.length > 2)}
         ${list(counted(slow.length, "slow answer"), slow, (one) => `${during(...one)}: ${gap(one)}`, true)}
         ${list(counted(of("lost").length, "lost write"), of("lost"), pointText, true)}
-        ${list(`${counted(of("wrong").length, noun)} in conflict`, of("wrong"), pointText)}
+        ${list(`${counted(of("wrong").length, noun)} ${words("wrong")}`, of("wrong"), pointText)}
+        ${list(counted(of("doubled").length, "doubled write"), of("doubled"), pointText)}
         ${list(`Why ${counted(of("failed").length + of("unknown").length, noun)} did not succeed`, reasons, ([text, some]) => `${figure(some.length)} × ${text}`, true)}</div></div>`;
   }
 

@@ -31,7 +31,10 @@ def played(rest):
     [
         ("kill, container: role=master, for: 1s", "docker kill bb for 1s"),
         ("pause, node: role=master, for: 1s", "node-2 freezes for 1s"),
-        ("partition, containers: [role=master], to: [aa, bb, cc], for: 1s", "cut at bb with aa,cc for 1s"),
+        (
+            "partition, containers: [role=master], to: [aa, bb, cc], for: 1s",
+            "cut between bb and aa,cc for 1s",
+        ),
         ("partition, groups: [[role=master], [node-1, node-2]], for: 1s", "cut node-2 | node-1 for 1s"),
         ("expect, from: aa, to: role=master, reachable: true", "expect: aa reaches bb"),
     ],

@@ -37,7 +37,9 @@ def test_a_database_gets_its_level(level, word, allows):
 def test_the_summary_has_the_transactions_of_a_cycle():
     database = Database()
     lines = [*summary(database.scenario("snapshot", LISTS), database.played("snapshot", LISTS))]
-    (place,) = (number for number, line in enumerate(lines) if line.startswith("G2-item: T1 read key"))
+    (place,) = (
+        number for number, line in enumerate(lines) if line.startswith("write skew (G2-item): T1 read key")
+    )
     assert [line[:7] for line in lines[place + 1 : place + 3]] == ["  T1 = ", "  T2 = "]
 
 

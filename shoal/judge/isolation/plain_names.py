@@ -1,0 +1,41 @@
+"""Names the anomalies of transactions in plain words."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+_WORDS = {
+    "malformed-answer": "malformed answer",
+    "garbage-read": "read of a value that nobody wrote",
+    "duplicate-elements": "doubled append",
+    "internal": "read that contradicts its own transaction",
+    "G0": "cycle of overwrites",
+    "G1a": "read of a failed transaction",
+    "G1b": "read of half a transaction",
+    "incompatible-order": "reads in different orders",
+    "G1c": "cycle of reads and overwrites",
+    "G-single": "read skew",
+    "G-nonadjacent": "long fork",
+    "lost-update": "lost update",
+    "non-repeatable-read": "non-repeatable read",
+    "G2-item": "write skew",
+    "G-single-realtime": "stale read",
+    "G-single-process": "stale read within a session",
+}
+_ORDERS = {"realtime": "against the order in time", "process": "against the order of a session"}
+NAMED_MAX = 2
+
+
+def plain_name(anomaly: str) -> str:
+    """Return an anomaly in words, with its code if that says something else: "write skew (G2-item)"."""
+    cycle, _, order = anomaly.rpartition("-")
+    words = _WORDS.get(anomaly) or f"{_WORDS[cycle]} {_ORDERS[order]}"
+    return words if words.replace(" ", "-") == anomaly else f"{words} ({anomaly})"
+
+
+def plain_list(anomalies: Sequence[str]) -> str:
+    """Name a few anomalies, or count many and name one: if possible a cycle, which the report draws."""
+    if len(anomalies) <= NAMED_MAX:
+        return " and ".join(map(plain_name, anomalies))
+    cycles = (name for name in anomalies if name.startswith("G") and name not in ("G1a", "G1b"))
+    return f"{len(anomalies)} kinds of anomaly, such as {plain_name(next(cycles, anomalies[0]))}"

@@ -1,0 +1,21 @@
+"""Builds the HTML report of `shoal try`. page/experiments.js draws it."""
+
+from __future__ import annotations
+
+import shlex
+
+import msgspec
+
+from shoal.scenario.results.experiments import TryResult
+from shoal.web.document import page
+
+
+def try_page(result: TryResult, again: str) -> str:
+    """Return the report as one HTML file. ``again`` is the command that repeats all experiments."""
+    shown = {
+        **msgspec.structs.asdict(result),
+        **result.verdict.as_json(),
+        "command": shlex.join(result.command),
+        "again": again,
+    }
+    return page(msgspec.json.encode({"tried": shown}, enc_hook=float))
