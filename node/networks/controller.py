@@ -74,6 +74,8 @@ class Controller:
             return network.swarm_id not in self._caches["swarm"].view.networks
         if self._membership.is_manager or network.ingress:
             return True
+        if ALIAS_LABEL in network.labels:  # it stands for a bridge network, which Compose must find
+            return True
         if network.node_local:
             return self.here(network) is not network
         own = self._caches["swarm"].view.endpoints_on(self._node).values()

@@ -12,18 +12,19 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 from shoal import timeouts
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.compose_files import compose_command, config, run
 from shoal.cluster.testbed.compose_refusals import refused_keys
+from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text
-from shoal.scenario.compose import volumes
 from shoal.scenario.compose.names import NAME
+from shoal.scenario.compose.networks import overlap, subnets_of
 from shoal.scenario.compose.project import Project
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
@@ -245,9 +246,10 @@ class RunningProject:
             self._warn(warning)
         dockerfiles = _dockerfiles(project)
         try:
-            await self._plan_volumes()
+            self._volumes = await volumes_by_host(project, self._testbed, self._warn)
             for node in self._volumes:
                 await self._check_volumes(node)
+                await self._check_subnets(node)
                 for name in project.builds_on(node, dockerfiles):
                     self._log(f"Building {name} on {node}")
                     await self._do(node, "build", name)
@@ -277,33 +279,16 @@ class RunningProject:
             if reason and shown["Image"] in catalogue.records():
                 raise Unsupported(reason)
 
-    async def _plan_volumes(self) -> None:
-        """Decide what each named volume is on each host of the project."""
-        project, testbed = self._project, self._testbed
-        planned = self._file["volumes"]
-        self._volumes = {node: dict(planned) for name in project.services for node in project.hosts_of(name)}
-        shared = project.shared_volumes()
-        for key, volume in planned.items():
-            hosts = [
-                *dict.fromkeys(node for name in project.users_of(key) for node in project.hosts_of(name))
-            ]
-            holders = await self._holders(volume["name"], hosts) if volume.get("external") else hosts
-            by_host = dict.fromkeys(hosts, volume)
-            if hosts and not holders:
-                self._warn(f"no host has the external volume {volume['name']}, so this run uses an empty one")
-                by_host, holders = dict.fromkeys(hosts, volumes.for_run(key, {})), hosts
-            if key in shared:
-                folder = testbed.configs[holders[0]].directory.resolve() / "volumes"
-                original, link = volumes.shared(key, by_host[hosts[0]], folder)
-                by_host = {node: original if node == holders[0] else link for node in hosts}
-            for node, definition in by_host.items():
-                self._volumes[node][key] = definition
-
-    async def _holders(self, volume: str, preferred: Sequence[str]) -> list[str]:
-        """Return the hosts that have a volume, the preferred ones first."""
-        nodes = dict.fromkeys((*preferred, *self._testbed.nodes()))
-        path = f"/volumes/{quote(volume)}"
-        return [node for node in nodes if ok(await self._testbed.request(node, "GET", path))]
+    async def _check_subnets(self, node: str) -> None:
+        """Warn if the project has addresses of the network through which overlays reach the outside."""
+        if ok(answer := await self._testbed.request(node, "GET", f"/networks/{GATEWAY_BRIDGE}")):
+            gateway = json.loads(answer.text)["IPAM"]["Config"][0]["Gateway"]
+            for subnet in subnets_of(self._project.model):
+                if overlap(subnet, gateway):
+                    self._warn(
+                        f"the subnet {subnet} overlaps {GATEWAY_BRIDGE} of this cluster, so packets can take "
+                        "the wrong way. Without --name, shoal play starts a cluster with other addresses"
+                    )
 
     async def _check_volumes(self, node: str) -> None:
         """Refuse a volume that exists: its data would mislead the run, and `down` would delete it."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from typing import Any
 
@@ -16,6 +16,7 @@ from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
 from shoal.cluster.testbed.refusals import impossible, refusal
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.scenario.compose.networks import host_settings
 from shoal.scenario.compose.project import Project
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.play.log import Emit, ignore
@@ -58,22 +59,29 @@ def play(
         made.on_interrupt = on_interrupt
         return made
 
-    with nullcontext(name) if name else own_cluster(scenario, progress) as cluster:
+    model = read_model(scenario.compose_files, ComposeOutput(log).warn) if scenario.compose else None
+
+    def play_there(testbed: LiveTestbed) -> Awaitable[Result]:
+        return play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log, model)
+
+    with nullcontext(name) if name else own_cluster(scenario, progress, model) as cluster:
         try:
-            return asyncio.run(_play(scenario, cluster, log, beside, timeline, is_new=not name))
+            return asyncio.run(_play(scenario, cluster, beside, play_there, is_new=not name))
         except asyncio.CancelledError:  # by SIGTERM or SIGHUP
             raise KeyboardInterrupt from None
 
 
 @contextmanager
-def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[str]:
-    """Run a cluster with the settings of the scenario until the context ends; yield its name."""
+def own_cluster(
+    scenario: Scenario, progress: lifecycle.Progress, model: Mapping[str, Any] | None = None
+) -> Iterator[str]:
+    """Run a cluster that suits the scenario and its project until the context ends; yield its name."""
     name = temporary_name("play")
     loses = any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline)
     options = ClusterOptions(
         name=name,
         nodes=scenario.nodes,
-        settings=scenario.settings,
+        settings=host_settings(model or {}) | scenario.settings,
         etcd_members=3 if loses else 1,
         temporary=True,
         broker="",  # nobody subscribes to it, and it takes a second of processor time to start
@@ -88,9 +96,8 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
 async def _play(
     scenario: Scenario,
     name: str,
-    log: Log | None,
     beside: Beside,
-    timeline: Callable[[Scenario, LiveTestbed], Timeline],
+    play_there: Callable[[LiveTestbed], Awaitable[Result]],
     *,
     is_new: bool,
 ) -> Result:
@@ -104,7 +111,7 @@ async def _play(
         LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
         beside(name, testbed),
     ):
-        return await play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log)
+        return await play_there(testbed)
 
 
 async def play_on(

@@ -89,7 +89,7 @@ def play(device: Device, asked: Play) -> None:
         scenario = drawn(parse(asked.scenario), asked.seed)
         scenario = forked(scenario, asked.without) if asked.without else scenario
         store_layers()
-        with own_cluster(scenario, lambda _: None) as name:
+        with own_cluster(scenario, lambda _: None, asked.model) as name:
             asyncio.run(_play(device, asked, scenario, name))
     except (Unsupported, ClusterError, ConfigError, NodeError) as error:
         device.say(Refused(str(error)))

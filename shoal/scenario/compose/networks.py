@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping, Sequence
 from ipaddress import IPv4Network
 from typing import Any
 
 from shoal.node.networks.bootstrap import INGRESS, INGRESS_SUBNET
+from shoal.node.state.ipam import LOCAL_POOLS
 from shoal.scenario.compose import deploy
 from shoal.scenario.compose.names import Model, network_name, run_name
 from shoal.scenario.schema.containers import ScenarioNetwork
@@ -37,6 +39,20 @@ def with_room(networks: Mapping[str, ScenarioNetwork]) -> dict[str, ScenarioNetw
         return ordered
     spare = next(filter(is_free, SPARE_INGRESS_SUBNETS), "")
     return {INGRESS: ScenarioNetwork(ingress=True, subnet=spare), **ordered}
+
+
+def subnets_of(model: Model) -> list[str]:
+    """Return the IPv4 subnets that a project asks for."""
+    return [network.subnet for network in networks_of(model, ()).values() if network.subnet]
+
+
+def host_settings(model: Model) -> dict[str, str]:
+    """Return the settings that keep docker0 and docker_gwbridge of new hosts out of a project's subnets."""
+    subnets = subnets_of(model)
+    free = [pool for pool in LOCAL_POOLS if not any(overlap(pool[0], subnet) for subnet in subnets)]
+    if free[:2] == list(LOCAL_POOLS[:2]):  # those two networks take the first two pools
+        return {}
+    return {"default_address_pools": json.dumps([{"base": base, "size": size} for base, size in free])}
 
 
 def block_of(text: str) -> IPv4Network | None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cli.commands.scenario import check
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.compose_files import compose_command, find_files, is_named_after_folder, run
 from shoal.scenario.files.load import load, with_relative_folders
@@ -62,3 +63,23 @@ def test_a_name_comes_from_the_file_a_variable_or_the_folder(tmp_path: Path) -> 
     assert not is_named_after_folder([tmp_path / "a.yml", tmp_path / "b.yml"])
     (tmp_path / ".env").write_text("COMPOSE_PROJECT_NAME=shop")
     assert not is_named_after_folder([tmp_path / "a.yml"])
+
+
+@pytest.mark.parametrize(
+    ("keys", "reason"),
+    [
+        ("runtime: wasm", "the runtime wasm"),
+        ("devices: [/dev/dri:/dev/dri]", "the device /dev/dri"),
+        ("volumes: [remote:/data]", 'plugin "rexray" not found'),
+        ("volumes: [/sys/fs/cgroup:/groups]", "/sys/fs/cgroup cannot be mounted"),
+        ("secrets: [word]", "path does not exist"),
+        ("build: .", "Dockerfile, which does not exist"),
+        ("depends_on: [nobody]", "Compose cannot read"),
+    ],
+)
+def test_check_refuses_what_no_host_can_start(tmp_path: Path, capsys, keys: str, reason: str) -> None:
+    sections = "volumes: {remote: {driver: rexray}}\nsecrets: {word: {file: ./word}}"
+    (tmp_path / "a.yml").write_text(f"services: {{web: {{image: a, {keys}}}}}\n{sections}")
+    (tmp_path / "s.yaml").write_text("{title: t, compose: a.yml}")
+    assert check.main([str(tmp_path / "s.yaml")], standalone_mode=False) == 2
+    assert reason in " ".join(capsys.readouterr().err.split())

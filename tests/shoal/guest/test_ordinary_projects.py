@@ -13,6 +13,7 @@ import pytest
 import shoal
 from shoal.cache import cache_folder
 from tests.shoal.guest.certificates import certificate
+from tests.support.spread_project import write_spread_project
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 
@@ -72,6 +73,20 @@ def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, m
     result = shoal.play(sh.folder / "it.yaml")
     assert result.verdict.word == "undecided"
     assert "the guest has no internet, and a container has asked for example.com" in result.undecided[0]
+
+
+def test_a_project_keeps_its_names_and_shares_its_volumes_on_three_hosts(sh):
+    assert "is shared storage" in str(sh.sim(write_spread_project(sh.folder))["notes"])
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("service", [{"volumes": ["./peer:/peer"]}, {"image": "own", "build": "."}])
+def test_a_name_from_the_folder_stays_if_only_a_file_has_it(sh, service):
+    (folder := sh.folder / "shop").mkdir()
+    (folder / "peer").write_text("shop-store-1")
+    (folder / "Dockerfile").write_text("FROM host\nCOPY peer /peer")
+    write_project(folder, service, "getent hosts $(cat /peer)")
+    assert sh.sim("shop/it.yaml")["passed"]
 
 
 def test_the_probes_of_runtimes_excuse_no_failure(sh):

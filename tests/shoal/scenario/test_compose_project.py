@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import random
 from typing import Any
 
 import pytest
 
+from shoal.scenario.compose.placement import spread
 from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.descriptions import describe
@@ -189,3 +191,58 @@ def test_a_service_can_have_a_name_of_one_letter() -> None:
     assert (whole.traffic[0].source, whole.traffic[0].to) == ("w-1", "w")
     assert (whole.judge[0].printed, whole.judge[0].containers) == ("w", ("w-1", "w-2"))
     assert describe(whole.timeline[0]) == "docker exec w-1 w"
+
+
+TIES = [
+    ({"volumes": [{"type": "bind", "source": "/var/run/docker.sock"}]}, "Docker socket"),
+    ({"volumes": [{"type": "bind", "source": "/var/lib/docker/containers/"}]}, "/var/lib/docker"),
+    ({"network_mode": "host"}, "network_mode: host"),
+    ({"pid": "host"}, "pid: host"),
+    ({"extra_hosts": ["outside=host-gateway"]}, "host-gateway"),
+    ({"ipc": "container:shop-db-1"}, "names db in ipc"),
+    ({"volumes_from": ["container:shop-db-1:ro"]}, "names db in volumes_from"),
+]
+
+
+@pytest.mark.parametrize(("keys", "named"), TIES)
+def test_a_key_that_means_this_host_is_named_or_kept_together(keys: dict[str, Any], named: str) -> None:
+    apart = project({"db": "node-2"}, db={"ports": [{"published": "80"}]}, side=keys)
+    (said,) = *problems(apart), *apart.notes(parse("title: t"))
+    assert named in said
+    together = Project(apart.model, spread(apart.model, ["node-2", "node-3"]))
+    assert [*problems(together), *together.notes(parse("title: t"))] == []
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_services_share_a_host_exactly_if_they_are_tied(seed: int) -> None:
+    rng, services, family = random.Random(seed), {}, {}
+    for name in rng.sample([f"s{number}" for number in range(8)], 8):
+        partner = rng.choice([None, None, *services])
+        services[name] = {rng.choice(["pid", "ipc", "network_mode"]): f"service:{partner}"} if partner else {}
+        family[name] = family[partner] if partner else name
+    services[name] |= placement("node.hostname==node-2")
+    place = spread(project({}, **services).model, [f"node-{number}" for number in range(1, 9)])
+    assert place[name] == "node-2"
+    assert all((place[a] == place[b]) == (family[a] == family[b]) for a in services for b in services)
+
+
+def fixed(address: str) -> dict[str, Any]:
+    return {"networks": {"default": {"ipv4_address": address}}}
+
+
+@pytest.mark.parametrize(
+    ("subnet", "services", "reason"),
+    [
+        ("", {"web": {"scale": 2, "ports": [{"published": "80"}]}}, "web and web-2 both publish port 80"),
+        ("", {"web": {"scale": 2}, "web-2": {}}, "both a service and a replica"),
+        ("", {"web": {"pid": "container:shop-db-1"}, "db": {"ipc": "container:shop-web-1"}}, "each need"),
+        ("10.5.0.0/24", {"web": fixed("10.6.0.2")}, "is in no subnet"),
+        ("10.5.0.0/24", {"web": fixed("10.5.0.2"), "db": fixed("10.5.0.2")}, "both have the address"),
+        ("10.5.0.1/24", {"web": {}}, "it should be 10.5.0.0/24"),
+        ("10.5.0.0/29", {"web": {"scale": 3}}, "needs 6 addresses"),
+    ],
+)
+def test_what_cannot_start_is_refused(subnet: str, services: dict[str, Any], reason: str) -> None:
+    shop = project({"web": "node-2"}, **services)
+    shop.model["networks"]["default"]["ipam"] = {"config": [{"subnet": subnet}]}
+    assert reason in problems(shop)[0]

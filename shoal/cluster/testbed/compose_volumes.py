@@ -1,0 +1,41 @@
+"""Decides what each named volume of a Compose project is on each host of a live cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from urllib.parse import quote
+
+from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.volumes import Volume, for_run, shared
+from shoal.scenario.docker.client import ok
+
+
+async def volumes_by_host(
+    project: Project, testbed: LiveTestbed, warn: Callable[[str], None]
+) -> dict[str, dict[str, Volume]]:
+    """Return the section `volumes` of the Compose file for each host that has a service."""
+    sections: dict[str, dict[str, Volume]] = {
+        node: {} for name in project.services for node in project.hosts_of(name)
+    }
+    shared_keys = project.shared_volumes()
+    for key, written in project.model.get("volumes", {}).items():
+        volume, empty = for_run(key, written), for_run(key, {})
+        hosts = [node for name in project.users_of(key) for node in project.hosts_of(name)]
+        holders = await _holders(testbed, volume["name"], hosts) if volume.get("external") else hosts
+        if hosts and not holders:
+            warn(f"no host has the external volume {volume['name']}, so this run uses an empty one")
+            volume, holders = empty, hosts
+        by_host = dict.fromkeys(hosts, volume)
+        if key in shared_keys:
+            original, link = shared(key, volume, testbed.configs[holders[0]].directory.resolve() / "volumes")
+            by_host = dict.fromkeys(hosts, link) | {holders[0]: original}
+        for node, section in sections.items():
+            section[key] = by_host.get(node, empty)  # Compose also looks for those of other hosts' services
+    return sections
+
+
+async def _holders(testbed: LiveTestbed, volume: str, preferred: Sequence[str]) -> list[str]:
+    """Return the hosts that have a volume, the preferred ones first."""
+    nodes = dict.fromkeys((*preferred, *testbed.nodes()))
+    return [node for node in nodes if ok(await testbed.request(node, "GET", f"/volumes/{quote(volume)}"))]

@@ -1,0 +1,76 @@
+"""A Compose project on several hosts keeps its names, addresses and volumes."""
+
+from __future__ import annotations
+
+import pytest
+
+import shoal
+from shoal.cluster import lifecycle
+from shoal.cluster.testbed.compose import ComposeWarning, read_model
+from shoal.cluster.testbed.play import play
+from shoal.scenario.files.load import load, parse
+from tests.support.spread_project import write_spread_project
+
+pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("crun", "namespaces", "docker_cli", "lab_home")]
+NAME = "spread"
+
+
+@pytest.fixture(scope="module")
+def own(lab_home):
+    yield lifecycle.start(
+        lifecycle.ClusterOptions(name=NAME, nodes=4, temporary=True, broker=""), lambda _: None
+    )
+    lifecycle.stop(NAME)
+
+
+def test_a_scenario_keeps_the_project_whole_and_restores_the_cluster(own, tmp_path):
+    log = []
+    result = play(load(write_spread_project(tmp_path), read_model=read_model), NAME, log=log.append)
+    assert result.verdict, str(result.verdict)
+    assert "the volume certs is shared storage" in str(result.notes)
+    for warning in ("OomScoreAdj discarded", "the log driver loki", "the external volume outer"):
+        assert str(log).count(warning) == 1
+    with shoal.live(NAME) as swarm:
+        assert (
+            swarm.request("node-1", "GET", "/networks/ingress")["IPAM"]["Config"][0]["Subnet"]
+            == "10.0.0.0/24"
+        )
+        assert not any(swarm.request(f"node-{number}", "GET", "/volumes")["Volumes"] for number in (1, 2, 3))
+
+
+def test_shared_storage_outlives_its_first_host_which_is_a_worker(own, tmp_path):
+    service = (
+        '{image: "alpine:built-in", command: [sleep, "999"], restart: always, volumes: ["files:/files"]}'
+    )
+    (tmp_path / "a.yaml").write_text(f"name: shop\nservices: {{first: {service}}}\nvolumes: {{files: }}")
+    (tmp_path / "b.yaml").write_text(f"services: {{second: {service}}}")
+    with shoal.live(NAME) as swarm:
+
+        def shell(container, script):
+            return swarm.do("exec", container=container, command=["sh", "-c", script], within="60s").split()
+
+        with pytest.warns(ComposeWarning, match="the volume files is shared storage"):
+            swarm.compose([tmp_path / "a.yaml", tmp_path / "b.yaml"], place={"first": "node-4"})
+        assert swarm.request("node-4", "GET", "/containers/shop-first-1/json")["Name"] == "/first"
+        assert swarm.request("node-1", "GET", "/networks/shop_default")["Name"] == "play_default"
+        shell("first", "echo before >/files/log")
+        swarm.kill("node-4")
+        shell("second", "echo meanwhile >>/files/log")
+        swarm.start("node-4")
+        assert shell("first", "cat /files/log") == ["before", "meanwhile"]
+        shell("second", "ping -c1 shop-first-1.shop_default")
+        with pytest.raises(shoal.Refused, match="another container mounts that volume"):
+            swarm.do("restart", container="first", loses_files=True)
+
+
+def test_a_new_cluster_leaves_the_subnet_of_docker_gwbridge_to_the_project(tmp_path):
+    (file := tmp_path / "compose.yaml").write_text("""
+        services:
+          app: {image: "alpine:built-in", command: [sleep, "999"]}
+          old: {image: "alpine:built-in", command: [sleep, "999"], network_mode: bridge}
+          linked: {image: "alpine:built-in", command: [sleep, "999"], network_mode: bridge, links: ["old:db"]}
+        networks: {default: {ipam: {config: [{subnet: 172.18.0.0/16}]}}}
+    """)
+    step = "{at: 0s, do: exec, container: linked, command: [ping, -c1, db], within: 30s}"
+    result = play(parse(f"title: t\nnodes: 1\ncompose: {file}\ntimeline: [{step}]"))
+    assert result.verdict, str(result.verdict)
