@@ -40,11 +40,17 @@ REVERSE_NAMES = {
 
 
 def shell(container: str, script: str, prints: str) -> dict[str, object]:
-    return {"do": "exec", "container": container, "command": ["sh", "-c", script], "prints_exactly": prints, "within": "30s"}
+    return {
+        "do": "exec",
+        "container": container,
+        "command": ["sh", "-c", script],
+        "prints_exactly": prints,
+        "within": "30s",
+    }
 
 
 def write_spread_project(parent: Path) -> Path:
-    """Write the project into the folder shop, and return a scenario that passes if it works as on one host."""
+    """Write the project into the folder shop. Return a scenario that passes if it works as on one host."""
     steps = [shell("app", REVERSE % name, reverse) for name, reverse in REVERSE_NAMES.items()]
     steps += [
         shell("shop-app-1", "echo later >/outer/new; cat /certs/ca", "signed"),
