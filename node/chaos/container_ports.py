@@ -33,7 +33,7 @@ from .faults import Direction, Fault, IpProtocol, Scope, Traffic
 from .impairments import DELIVER, Treatment
 from .kinds import ClockSkew, Mode, Plane
 from .places import NO_PLACE, Place, Places, names_of, namespace_owner
-from .refusals import refusal
+from .refusals import refusal, reset_in_place_of
 from .runs import Treated
 from .senders import REFUSAL
 from .table import FaultTable
@@ -221,6 +221,9 @@ class ContainerFaults:
             if treatment.mode is Mode.REJECT and (answer := self.refusal(frame)) is not None:
                 counters.copies += 1
                 self._pass_on(port, answer, REFUSAL, 1, not is_outgoing)
+                if treatment.resets_receiver and (reset := reset_in_place_of(frame)) is not None:
+                    counters.copies += 1
+                    self._pass_on(port, reset, REFUSAL, 1, is_outgoing)
             return
         sender = self._senders.current
         go_on = partial(self._pass_on, port, treatment.corrupt(frame), sender, treatment.copies, is_outgoing)

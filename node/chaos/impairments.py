@@ -35,6 +35,8 @@ class Treatment(msgspec.Struct, frozen=True, gc=False):
     """The number of the bit to flip in the carried frame, modulo the frame's length in bits."""
     due: float = 0.0
     """When the delay ends. Packets are ordered by this, because now + delay_s has rounding errors."""
+    resets_receiver: bool = False
+    """Whether a rejection at a container's port also resets the receiver's end of the connection."""
 
     def until(self, due: float, now: float) -> Treatment:
         """Return the same treatment with a delay that ends at ``due``."""
@@ -121,7 +123,7 @@ class Impairment:
         match kind:
             case kinds.Partition(mode, flows):
                 if self._selects(flows, traffic) and self.next_cut(now) <= now:
-                    return replace(treatment, mode=mode)
+                    return replace(treatment, mode=mode, resets_receiver=flows is not Flows.ALL)
             case kinds.MtuLimit(mtu):
                 if (run.longest if run else traffic.bytes) > mtu:
                     return replace(treatment, mode=Mode.DROP)
@@ -236,7 +238,9 @@ def apply_all(
     for active in changing:
         active.hits += packets
         active.own_hits += is_own
-    return treatment if treatment.mode is None else Treatment(treatment.mode)
+    if treatment.mode is None:
+        return treatment
+    return Treatment(treatment.mode, resets_receiver=treatment.resets_receiver)
 
 
 def _rank(applying: tuple[Impairment, Traffic]) -> tuple[int, bool]:

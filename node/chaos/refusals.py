@@ -23,6 +23,20 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
     return None if only_tcp and segment is None else answer_to(frame, packet, segment)
 
 
+def reset_in_place_of(frame: bytes) -> bytes | None:
+    """Return a reset for the receiver of a TCP segment; None unless the segment is of an open connection."""
+    try:
+        packet = ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :])
+        segment = tcp.parse(packet.payload, packet.source, packet.destination)
+    except Malformed:
+        return None
+    if segment.flags & tcp.SYN:
+        return None
+    reset = tcp.Segment(segment.source_port, segment.destination_port, segment.sequence, 0, tcp.RST, 0)
+    payload = reset.emit(packet.source, packet.destination)
+    return frame[:14] + ipv4.Packet(packet.source, packet.destination, ipv4.PROTOCOL_TCP, payload).emit()
+
+
 def answer_to(frame: bytes, packet: ipv4.Packet, segment: tcp.Segment | None) -> bytes | None:
     """Return the reset or ICMP error for a parsed frame; None if no error may be sent."""
     if _is_unanswerable(packet, segment):

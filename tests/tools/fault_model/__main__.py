@@ -1,0 +1,32 @@
+"""`make explore FAULTS=300`: python -m tests.tools.fault_model SEEDS [--paths PATH ...]"""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from functools import partial
+
+from shoal.cli.seed_ranges import is_count, parse_seeds
+from tests.tools.fault_model.cases import drawn
+from tests.tools.fault_model.paths import PATHS, explore
+
+
+def main(arguments: list[str]) -> int:
+    """Exit code 0 if all cases agree with the model."""
+    parser = argparse.ArgumentParser(prog="make explore")
+    parser.add_argument("seeds", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25, 7-7")
+    parser.add_argument("--paths", nargs="+", choices=PATHS, default=PATHS)
+    options = parser.parse_args(arguments)
+    seeds = range(1, int(options.seeds) + 1) if is_count(options.seeds) else parse_seeds(options.seeds)
+    wrong = 0
+    for path in options.paths:
+        report = explore(path, map(drawn, seeds), partial(print, f"{path}:", flush=True))
+        wrong += len(report.disagreements)
+        for name, count in sorted(report.counts.items()):
+            print(f"{count:9,}  {name}")
+        print(f"{path}: {len(report.disagreements)} of {report.played:,} cases disagree with the model")
+    return int(bool(wrong))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,115 @@
+"""Plays cases on one data path: in the simulator, on live switchboards, or with the live fast path."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import re
+from collections import Counter, deque
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager, closing
+from dataclasses import dataclass, field
+from functools import partial
+from http.client import HTTPConnection
+
+from shoal import timeouts
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.ownership import temporary_name
+from shoal.cluster.record import Cluster
+from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.node.edge.fast_path.process import SOCKET
+from shoal.scenario.worlds.testbed import Testbed
+from shoal.simulator.loop import VirtualLoop
+from shoal.simulator.testbed import open_world
+from tests.tools.fault_model.cases import Case
+from tests.tools.fault_model.play import Disagreement, Play
+from tests.tools.fault_model.routes import HOSTS
+from tests.tools.fault_model.swarm import Swarm
+
+PATHS = ("simulator", "switchboard", "fast-path")
+CASES_MAX = 100
+"""So many cases share a swarm. After a disagreement, the next case gets a new one."""
+LEASE_S = 10.0
+"""A busy machine must not make a host seem dead."""
+
+
+@dataclass
+class Report:
+    played: int = 0
+    disagreements: dict[Case, str] = field(default_factory=dict)
+    counts: Counter[str] = field(default_factory=Counter)
+
+
+def explore(path: str, cases: Iterable[Case], show: Callable[[str], None] = lambda _: None) -> Report:
+    """Play cases. ``show`` gets each disagreement, and the progress."""
+    report, waiting = Report(), deque(cases)
+
+    async def play_some(cluster: Cluster | None) -> None:
+        switched_frames = partial(_switched_frames, cluster) if path == "fast-path" else None
+        async with _testbed(cluster) as testbed:
+            with closing(Swarm(testbed)) as swarm:
+                await swarm.build()
+                for _ in range(min(CASES_MAX, len(waiting))):
+                    case = waiting.popleft()
+                    play = Play(swarm, case, switched_frames)
+                    report.played += 1
+                    try:
+                        await play.run()
+                    except Disagreement as error:
+                        report.disagreements[case] = str(error)
+                        show(f"{case}\n{error}\n")
+                        break
+                    report.counts += play.counts
+                    if report.played % 50 == 0:
+                        show(f"{report.played:,} of {report.played + len(waiting):,} cases")
+            assert not (crashes := testbed.take_crashes().findings), crashes
+
+    while waiting:
+        if path == "simulator":
+            with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+                runner.run(play_some(None))
+            continue
+        options = ClusterOptions(name=temporary_name("faults"), lease_s=LEASE_S, temporary=True, broker="")
+        cluster = lifecycle.start(options, lambda _: None)
+        try:
+            if path == "switchboard":  # a node looks for the socket when its first real program starts
+                (cluster.directory / SOCKET).unlink()
+            asyncio.run(play_some(cluster))
+            assert path == "fast-path" or _frames(cluster)["direct"] == 0, "the fast path was not off"
+        finally:
+            lifecycle.stop(cluster.name)
+    return report
+
+
+@asynccontextmanager
+async def _testbed(cluster: Cluster | None) -> AsyncIterator[Testbed]:
+    if cluster is not None:
+        async with LiveTestbed(cluster.name, observes=False, keeps=True, follows=False) as live:
+            yield live
+        return
+    world, simulated = await open_world(0, len(HOSTS))
+    try:
+        yield simulated
+    finally:
+        await world.end()
+
+
+def _frames(cluster: Cluster) -> Counter[str]:
+    """Return shoal_frames_total of all nodes, by stage."""
+    frames: Counter[str] = Counter()
+    for node in cluster.nodes:
+        config = node.config
+        login = base64.b64encode(b":" + config.metrics_password_file.read_bytes().strip()).decode()
+        with closing(HTTPConnection(config.underlay_address, config.metrics_port, timeouts.HANG_S)) as http:
+            http.request("GET", "/metrics", headers={"Authorization": f"Basic {login}"})
+            text = http.getresponse().read().decode()
+        for stage, number in re.findall(r'shoal_frames_total{stage="(\w+)"} (\S+)', text):
+            frames[stage] += int(float(number))
+    assert frames["transmitted"], "the metrics count no frames"
+    return frames
+
+
+def _switched_frames(cluster: Cluster) -> int:
+    frames = _frames(cluster)
+    return frames["transmitted"] - frames["direct"]

@@ -1,0 +1,87 @@
+"""Describes the containers of the generated cases, and the routes between them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import permutations
+from typing import NamedTuple
+
+HOSTS = ("node-1", "node-2", "node-3")
+HOST_OF = {"a": "node-1", "b": "node-2", "c": "node-3", "d": "node-1", "svc": "node-3"}
+SERVICE = "svc"
+"""It has one task. All others are plain containers."""
+CONTAINERS = ("a", "b", "c", "d")
+PORT = 7000
+PUBLISHED = {"a": 8001, "b": 8002, "c": 8003, "d": 8004, SERVICE: 9000}
+NETWORK_OF = {
+    "bridge": "local",
+    "overlay": "plain",
+    "encrypted": "sealed",
+    "macvlan": "wire",
+    "service": "plain",
+}
+WAYS = (*NETWORK_OF, "published", "mesh")
+
+
+class Leg(NamedTuple):
+    """The part of a route between two hosts."""
+
+    source: str
+    destination: str
+    plane: str
+    network: str
+
+
+@dataclass(frozen=True)
+class Route:
+    """How a client addresses a server. ``entry`` is the host whose published port it calls, if any."""
+
+    way: str
+    client: str
+    server: str
+    entry: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.client} -> {self.server} ({' at '.join(filter(None, (self.way, self.entry)))})"
+
+    @property
+    def port(self) -> int:
+        """The port that the client calls."""
+        return PUBLISHED[self.server] if self.entry else PORT
+
+    @property
+    def hosts(self) -> set[str]:
+        return {HOST_OF[self.client], HOST_OF[self.server], self.entry} - {""}
+
+    @property
+    def legs(self) -> list[Leg]:
+        first, last = HOST_OF[self.client], HOST_OF[self.server]
+        if self.entry:
+            legs = [Leg(first, self.entry, "cable", "lan"), Leg(self.entry, last, "data", "ingress")]
+        elif self.way == "macvlan":
+            legs = [Leg(first, last, "cable", "lan")]
+        else:
+            legs = [Leg(first, last, "data", NETWORK_OF[self.way])]
+        return [leg for leg in legs if leg.source != leg.destination]
+
+    @property
+    def is_proxied(self) -> bool:
+        """Whether it leads through docker-proxy."""
+        return self.way == "published" and self.entry == HOST_OF[self.client]
+
+    def has_fast_path(self, protocol: str) -> bool:
+        """Whether docs/what-is-real.md promises that the kernel carries it."""
+        return self.way in ("bridge", "overlay", "encrypted") or (self.way, protocol) == ("service", "tcp")
+
+
+def routes_of(way: str) -> list[Route]:
+    pairs = list(permutations(CONTAINERS, 2))
+    if way == "bridge":
+        return [Route(way, client, server) for client, server in pairs if HOST_OF[client] == HOST_OF[server]]
+    if way == "service":
+        return [Route(way, client, SERVICE) for client in CONTAINERS]
+    if way == "mesh":
+        return [Route(way, client, SERVICE, entry) for client in CONTAINERS for entry in HOSTS]
+    if way == "published":
+        return [Route(way, client, server, HOST_OF[server]) for client, server in pairs]
+    return [Route(way, client, server) for client, server in pairs]
