@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 import re
 from collections import Counter, deque
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass, field
 from functools import partial
-from http.client import HTTPConnection
 
-from shoal import timeouts
+from shoal.cli.commands import metrics
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import temporary_name
@@ -99,11 +97,7 @@ def _frames(cluster: Cluster) -> Counter[str]:
     """Return shoal_frames_total of all nodes, by stage."""
     frames: Counter[str] = Counter()
     for node in cluster.nodes:
-        config = node.config
-        login = base64.b64encode(b":" + config.metrics_password_file.read_bytes().strip()).decode()
-        with closing(HTTPConnection(config.underlay_address, config.metrics_port, timeouts.HANG_S)) as http:
-            http.request("GET", "/metrics", headers={"Authorization": f"Basic {login}"})
-            text = http.getresponse().read().decode()
+        text = metrics._read(node.config)
         for stage, number in re.findall(r'shoal_frames_total{stage="(\w+)"} (\S+)', text):
             frames[stage] += int(float(number))
     assert frames["transmitted"], "the metrics count no frames"

@@ -7,12 +7,12 @@ from itertools import permutations
 from typing import NamedTuple
 
 HOSTS = ("node-1", "node-2", "node-3")
-HOST_OF = {"a": "node-1", "b": "node-2", "c": "node-3", "d": "node-1", "svc": "node-3"}
+HOST_OF = {"ant": "node-1", "bee": "node-2", "cat": "node-3", "dog": "node-1", "svc": "node-3"}
 SERVICE = "svc"
 """It has one task. All others are plain containers."""
-CONTAINERS = ("a", "b", "c", "d")
+CONTAINERS = ("ant", "bee", "cat", "dog")
 PORT = 7000
-PUBLISHED = {"a": 8001, "b": 8002, "c": 8003, "d": 8004, SERVICE: 9000}
+PUBLISHED = {"ant": 8001, "bee": 8002, "cat": 8003, "dog": 8004, SERVICE: 9000}
 NETWORK_OF = {
     "bridge": "local",
     "overlay": "plain",

@@ -95,7 +95,7 @@ class Swarm:
 
     async def _container(self, name: str) -> None:
         endpoints = {network: {"IPAMConfig": {"IPv4Address": _address(name, network)}} for network in SUBNETS}
-        endpoints["wire"]["MacAddress"] = f"02:00:00:00:00:0{name}"  # else each start draws one, as in Docker
+        endpoints["wire"]["MacAddress"] = f"02:00:00:00:00:0{name[0]}"  # else each start draws one
         ports = {f"{PORT}/{protocol}": [{"HostPort": str(PUBLISHED[name])}] for protocol in PROTOCOLS}
         spec = {
             "Image": "python",
@@ -145,6 +145,10 @@ class Swarm:
         snapshot = await self.testbed.snapshot()
         return all(node.revision >= snapshot.revision for node in snapshot.nodes.values())
 
+    async def _is_released(self, host: str) -> bool:
+        endpoints = (await self.testbed.snapshot()).endpoints
+        return not any(endpoint.node == host and endpoint.name in CONTAINERS for endpoint in endpoints)
+
     async def _are_balancing(self) -> bool:
         """Whether each host has one task behind the service, in its network and in ingress."""
         for node in (await self.testbed.snapshot()).nodes.values():
@@ -162,6 +166,7 @@ class Swarm:
             await self.testbed.start(restart.host)
         else:
             await self.testbed.restart(restart.host)
+        await _until(lambda: self._is_released(restart.host), "the host keeps its containers' addresses")
         await _until(self._have_same_view, "the host does not join again")
         await self._start(restart.host)
 
