@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..wire import ethernet, icmp, ip, ipv4, tcp
+from ..wire import ethernet, icmp, ip, ipv4, tcp, vlan
 from ..wire.malformed import Malformed
 from ..wire.super_frame import first_segment
 
@@ -12,6 +12,10 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
 
     An open TCP connection ignores ICMP errors, so it gets a reset. All else gets "port unreachable".
     """
+    if frame[12:14] == vlan.TYPE and frame[16:18] in ip.ETHERTYPES:
+        tagged = first_segment(frame)
+        answer = refusal(tagged[:12] + tagged[16:], only_tcp=only_tcp)
+        return None if answer is None else vlan.insert(answer, tagged[12:16])
     if len(frame) < ethernet.HEADER_BYTES or frame[0] & 1 or frame[12:14] not in ip.ETHERTYPES:
         return None
     try:

@@ -229,7 +229,7 @@ class Stack:
         if refusal is None:
             return True
         self._counters.drop(refusal.drop, packet.segments)
-        if refusal.sends_icmp:
+        if refusal.sends_icmp and not self.tcp.reset_sender(packet, now):  # open TCP ignores ICMP errors
             # No rate limit: a resolver sends eight queries, and waits 5 s for each lost response.
             self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
         return False
