@@ -23,7 +23,6 @@ RecentFlow = tuple[int, str, str, int, int, float]
 """Protocol, source and destination address, source and destination port, and the idle time in seconds."""
 
 _FAMILIES = (("ip", "ipv4_addr", "icmp"), ("ip6", "ipv6_addr", "icmpv6"))
-_TIMED = f"flags dynamic, timeout; size {FLOWS_MAX}; timeout {IDLE_S}s"
 _ELEMENT = re.compile(
     r"([\w:.]+) \. ([\w:.]+) \. (\w+)(?: \. (\d+))?(?: timeout \w+)? expires (?:(\d+)m(?!s))?(?:(\d+)s)?"
 )
@@ -52,8 +51,9 @@ class RecentFlows:
 
     def _add(self, protocol: int, family: str, key_type: str, condition: str, key: str) -> None:
         name = f"recent_{family}_{protocol}"
+        limits = f"flags dynamic, timeout; size {FLOWS_MAX}; timeout {IDLE_S}s"
         self._filter.run(
-            f"add set {self._table} {name} {{ {key_type}; {_TIMED}; }}\n"
+            f"add set {self._table} {name} {{ {key_type}; {limits}; }}\n"
             f"add rule {self._table} remember {condition} update @{name} {{ {key} }} return"
         )
         self._protocols[name] = protocol

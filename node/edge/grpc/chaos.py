@@ -11,7 +11,7 @@ from shoal import timeouts
 
 from ...chaos.container_ports import unreached
 from ...chaos.faults import Fault, Injection, is_hidden
-from ...chaos.kinds import Plane
+from ...chaos.kinds import Plane, selects_flows
 from ...chaos.table import ActiveFault, FaultCount
 from ...interfaces import Clock, Telemetry, Timer
 from ...model.container import ContainerRecord
@@ -82,8 +82,8 @@ class ChaosService:
 
     async def _bypassed(self, fault: Fault) -> str:
         """Wait until the fast path no longer bypasses a fault. Return a warning on timeout, else ""."""
-        is_of_frames = {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}
-        return BYPASSED if is_of_frames and not await self._wait_for_fast_path() else ""
+        needs_kernel = {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes} or selects_flows(fault.kind)
+        return BYPASSED if needs_kernel and not await self._wait_for_fast_path() else ""
 
     async def _wait_for_fast_path(self) -> bool:
         """Wait until the kernel follows the fault table; return False after IN_FORCE_S."""

@@ -87,3 +87,46 @@ Rules().update({}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
 print(Nftables().run("list map ip shoal_services destinations").count("10.0.1.3"))
 """
     assert in_namespaces(script) == ["2"]
+
+
+def test_the_kernel_remembers_the_flows_that_it_forwards_and_leaves_the_rest_to_the_switchboard() -> None:
+    script = """
+from shoal.node.edge.fast_path import recent_flows
+from shoal.node.model.address import parse_ip
+from shoal.node.wire.ip import ethertype
+from shoal.node.wire.ipv4 import Packet
+
+def send(mac, prefix, protocol, header):
+    ends = parse_ip(prefix + "1"), parse_ip(prefix + "2")
+    packet = Packet(*ends, protocol, bytes.fromhex(header).ljust(20)).emit()
+    packets.sendto(bytes([2, 0, 0, 0, 0, mac]) + bytes(6) + ethertype(packet) + packet, ("client-peer", 0))
+
+recent_flows.FLOWS_MAX = 2
+rules = Rules()
+lossy = Way(task, ((Loss(0, 1e-15),),), 1450)
+rules.update({(client, "02:00:00:00:00:01"): task}, {(client, "02:00:00:00:00:02"): lossy})
+packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+switchboard = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+switchboard.bind(("client", 0x800))
+switchboard.settimeout(60)
+send(1, "fd00::", 17, "0035 0036")
+send(1, "fd00::", 1, "8000 0000 0008")
+send(1, "10.0.0.", 1, "0800 0000 0007")
+send(1, "10.0.0.", 132, "0001 0002")
+send(1, "10.0.0.", 6, "0001 0002")
+for mac, port in ((3, "0001"), (1, "0002"), (2, "0003"), (1, "0004")):  # no pair, direct, lossy, no room
+    send(mac, "10.0.0.", 17, port + "0035")
+print(*(switchboard.recv(99)[35] for _ in range(2)))
+for *flow, idle_s in sorted(rules.recent_flows.read()):
+    assert 0 <= idle_s < 60
+    print(*flow)
+"""
+    assert in_namespaces(script) == [
+        "1 4",
+        "1 10.0.0.1 10.0.0.2 7 7",
+        "1 fd00::1 fd00::2 8 8",
+        "17 10.0.0.1 10.0.0.2 2 53",
+        "17 10.0.0.1 10.0.0.2 3 53",
+        "17 fd00::1 fd00::2 53 54",
+        "132 10.0.0.1 10.0.0.2 0 0",
+    ]

@@ -8,9 +8,9 @@ import grpc
 import pytest
 
 from shoal.node.chaos.faults import Direction, Injection, IpProtocol, Scope
-from shoal.node.chaos.kinds import ClockSkew, Mode, Partition, Plane
+from shoal.node.chaos.kinds import ClockSkew, Flows, Mode, Partition, Plane
 from shoal.node.chaos.table import FaultCount
-from shoal.node.errors import Conflict
+from shoal.node.errors import Conflict, TimedOut
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
 from tests.support.rpc_nodes import Bench
@@ -39,6 +39,30 @@ async def test_a_heal_returns_when_the_kernel_has_ended_its_losses(bench: Bench)
     asyncio.get_running_loop().call_later(0.3, setattr, bench.faults, "is_bypassed", False)
     assert await bench.client.heal(["cut-1"]) == ("cut-1",)
     assert not bench.faults.is_bypassed
+
+
+async def test_a_heal_fails_as_long_as_the_kernel_does_not_follow(bench: Bench, monkeypatch) -> None:
+    monkeypatch.setattr("shoal.node.edge.grpc.chaos.IN_FORCE_S", 0.0)
+    await bench.client.inject(EVERYTHING)
+    bench.faults.is_bypassed = True
+    for _ in range(2):  # the second heal finds no fault in the table
+        with pytest.raises(TimedOut, match="the kernel may still drop packets"):
+            await bench.client.heal_all()
+    bench.faults.is_bypassed = False
+    assert await bench.client.heal_all() == ()
+
+
+@pytest.mark.parametrize(
+    "injection",
+    [
+        Injection(Partition(), Scope(), 30.0, "hidden-1"),
+        Injection(Partition(flows=Flows.NEW), Scope(planes=(Plane.CABLE,)), 30.0),
+    ],
+)
+async def test_a_fault_that_is_not_in_force_says_so(bench: Bench, monkeypatch, injection: Injection) -> None:
+    monkeypatch.setattr("shoal.node.edge.grpc.chaos.IN_FORCE_S", 0.0)
+    bench.faults.is_bypassed = True
+    assert "the kernel still forwards" in (await bench.client.inject(injection)).warning
 
 
 async def test_the_counts_of_a_fault_outlast_it_and_those_of_a_hidden_one_stay_hidden(bench: Bench) -> None:
