@@ -31,7 +31,8 @@ from .connections import Tracked
 from .delay_line import DelayLine
 from .faults import Direction, Fault, IpProtocol, Scope, Traffic
 from .impairments import DELIVER, Treatment
-from .kinds import ClockSkew, Mode, Plane
+from .kinds import ClockSkew, LostReply, Mode, Plane
+from .lost_replies import LostReplies
 from .places import NO_PLACE, Place, Places, names_of, namespace_owner
 from .refusals import refusal, reset_in_place_of
 from .runs import Treated
@@ -69,6 +70,7 @@ class ContainerFaults:
         """Called when faulted_ports() has changed although the faults have not."""
         self._senders = self._transit.senders
         self._line = DelayLine(self._clock)
+        self._lost_replies, self._loses_replies = LostReplies(), False
         self._end: Timer | None = None
         self._disturbed: frozenset[str] = frozenset()
         self._table.listeners.append(self._update)
@@ -81,6 +83,7 @@ class ContainerFaults:
         end = min((fault.end for fault in faults), default=None)
         self._end = None if end is None else self._clock.call_at(end, self._update)
         self._board.intercept = self._intercept if faults else None
+        self._loses_replies = any(isinstance(fault.kind, LostReply) for fault in faults)
         self._senders.are_followed = any(fault.scope.is_between for fault in faults)
         if not self._senders.are_followed:
             self._senders.current = None
@@ -115,6 +118,8 @@ class ContainerFaults:
             place = self._leaves_router(port, frame) if is_outgoing else self._enters_router(port, frame)
         if not place.names:
             return False
+        if self._loses_replies and self._lose_reply(place, port, frame, is_outgoing=is_outgoing):
+            return True
         tracked = self._tracked(frame)
         if is_outgoing:
             sent = self._senders.current = self._sent(place, port, frame)
@@ -137,6 +142,22 @@ class ContainerFaults:
         if connections.are_selected and read_ends(frame)[2] is IpProtocol.TCP:
             return connections.of_frame(frame, self._clock.now())
         return None
+
+    def _lose_reply(self, place: Place, port: Port, frame: bytes, *, is_outgoing: bool) -> bool:
+        """Reset a connection at both ends if this frame is a reply to lose; return whether it is."""
+        source, destination = read_ends(frame)[:2]
+        callee = self._places.at_address(destination if is_outgoing else source, place)
+        faults = self._table.covering(
+            _traffic(Direction.OUTGOING, place, callee, port, frame), self._clock.now()
+        )
+        resets = self._lost_replies.resets(faults, frame, is_outgoing=is_outgoing)
+        if resets is None:
+            return False
+        lose(self._board, port, frame, self._now(), is_outgoing=False)
+        self._board.counters.copies += len(resets)
+        self._pass_on(port, resets[0], REFUSAL, 1, False)
+        self._pass_on(port, resets[1], REFUSAL, 1, True)
+        return True
 
     def _sent(self, place: Place, port: Port, frame: bytes) -> Traffic:
         """Describe a frame as the port of its sender sees it."""

@@ -15,6 +15,7 @@ from .faults import Direction, Fault, Traffic
 from .kinds import OWN_PLANES, Flows, Mode
 
 ORDER = get_args(kinds.Kind)
+_COUNT_THEMSELVES = kinds.StalledWatch, kinds.LostReply
 LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
 BURST_S = 0.001
@@ -147,8 +148,8 @@ class Impairment:
             case kinds.Reorder(rate, hold_s):
                 if self in run.hit_by if run else rng.random() < rate:
                     return treatment.until(comes + hold_s, now)
-            case kinds.StalledWatch() | kinds.ClockSkew():
-                pass  # watches and clocks query the fault table themselves
+            case kinds.StalledWatch() | kinds.ClockSkew() | kinds.LostReply():
+                pass  # watches, clocks and lost_replies.py query the fault table themselves
             case unknown:
                 assert_never(unknown)
         return treatment
@@ -224,7 +225,7 @@ def apply_all(
     packets = run.segments if run else 1
     for active, traffic in sorted(applying, key=_rank) if len(applying) > 1 else applying:
         kind = active.fault.kind
-        counts = not isinstance(kind, kinds.StalledWatch) and (can_wait or not isinstance(kind, kinds.Delay))
+        counts = not isinstance(kind, _COUNT_THEMSELVES) and (can_wait or not isinstance(kind, kinds.Delay))
         if counts:
             active.matched += packets
             active.own_matched += is_own

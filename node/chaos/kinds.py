@@ -23,6 +23,7 @@ _ROUNDING = 1e-9
 BITS_PER_S_MIN = 1_000.0
 BITS_PER_S_MAX = 100_000_000_000.0
 QUEUE_BYTES_MAX = 64 << 20
+WORD_MAX = 64
 MTU_MIN = 68
 MTU_MAX = 65_535
 CLOCK_RATE_MIN, CLOCK_RATE_MAX = 0.01, 100.0
@@ -252,6 +253,22 @@ class MtuLimit:
 
 
 @dataclass(frozen=True, slots=True)
+class LostReply:
+    """Resets a TCP connection in place of the reply to every second request with the word ``request``."""
+
+    planes: ClassVar[tuple[Plane, ...]] = (Plane.CONTAINERS,)
+    request: str
+
+    def __post_init__(self) -> None:
+        if not 0 < len(self.request) <= WORD_MAX:
+            raise InvalidParameter(f"name the request by a word of 1 to {WORD_MAX} characters, such as POST")
+
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"every second {self.request} loses its reply"
+
+
+@dataclass(frozen=True, slots=True)
 class StalledWatch:
     """Holds back the events of the store's watches until it ends. Other operations of the store work."""
 
@@ -284,7 +301,17 @@ class ClockSkew:
 
 
 Kind = (
-    Partition | MtuLimit | Loss | Corrupt | Duplicate | Bandwidth | Delay | Reorder | StalledWatch | ClockSkew
+    Partition
+    | MtuLimit
+    | Loss
+    | Corrupt
+    | Duplicate
+    | Bandwidth
+    | Delay
+    | Reorder
+    | LostReply
+    | StalledWatch
+    | ClockSkew
 )
 """Faults apply in this order: what is lost is not delayed, and a delay follows the wait for bandwidth."""
 

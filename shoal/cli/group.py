@@ -21,6 +21,8 @@ SHARED_MODULES = {
     **dict.fromkeys(("wait", "save", "rewind"), "virtual_time"),
 }
 """Subcommands that share a module. Every other one is ``command`` in a module of its own name."""
+KEYWORDS = {"try": "try_project"}
+"""The modules of subcommands whose names Python reserves."""
 OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", "nodes": "status"}
 """Names that other tools use for a subcommand, to suggest ours in the error message."""
 
@@ -43,7 +45,7 @@ class LazyGroup(click.Group):
         """Import and return a subcommand; None if the name is unknown."""
         if name not in COMMANDS:
             return None
-        module = import_module(f"shoal.cli.commands.{SHARED_MODULES.get(name, name)}")
+        module = import_module(f"shoal.cli.commands.{(SHARED_MODULES | KEYWORDS).get(name, name)}")
         command = getattr(module, name if name in SHARED_MODULES else "command")
         assert isinstance(command, click.Command)
         command.short_help = COMMANDS[name]

@@ -12,6 +12,7 @@ EXAMPLES = (
 SECTIONS = {
     "Get started": {
         "demo": "Take the guided tour.",
+        "try": "Find out which faults break a Compose project.",
         "up": "Start a cluster of emulated Docker hosts.",
         "env": "Print the variables that point the docker command at a node.",
         "status": "Show the nodes of a cluster.",

@@ -35,6 +35,7 @@ STEP_OF = {
     kinds.Corrupt: "corrupt",
     kinds.Bandwidth: "bandwidth",
     kinds.MtuLimit: "mtu",
+    kinds.LostReply: "lose-reply",
     kinds.StalledWatch: "watch-stalled",
     kinds.ClockSkew: "clock-skew",
 }
@@ -301,6 +302,36 @@ def backends_kept(bench: Bench) -> None:
     assert bench.counted() > 0
     bench.swarm.heal()
     bench.swarm.wait_until(lambda: answers(5) == 2)
+
+
+COUNTING_SERVER = """
+import contextlib, itertools, socket
+server = socket.create_server(("", 80))
+print("ready", flush=True)
+for number in itertools.count(1):
+    with server.accept()[0] as peer, contextlib.suppress(OSError):
+        peer.recv(99), peer.send(b"%d" % number), peer.recv(1)
+"""
+REQUESTS = """
+for request in (b"GET /post", b"POST /", b"POST /", b"postgres", b"post /", b"GET /"):
+    with socket.create_connection(("counter", 80)) as peer:
+        peer.send(request)
+        try:
+            print(peer.recv(9).decode())
+        except ConnectionResetError:
+            print("reset")
+"""
+
+
+@contract("lose-reply")
+def lose_reply(bench: Bench) -> None:
+    server = bench.swarm.run(
+        "counter", "python", "-c", COUNTING_SERVER, image="python", network="app", on="node-2"
+    )
+    server.wait_for_log("ready")
+    bench.inject("lose-reply", request="POST", containers=["source"], to=["counter"])
+    assert bench.python(REQUESTS).split() == ["1", "reset", "3", "4", "reset", "6"]
+    assert bench.counted() == 2
 
 
 # -- both worlds ----------------------------------------------------------------------------------

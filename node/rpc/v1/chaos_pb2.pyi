@@ -46,7 +46,7 @@ PLANE_CONTAINERS: Plane
 PLANE_BALANCERS: Plane
 
 class InjectRequest(_message.Message):
-    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew")
+    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     DURATION_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +60,7 @@ class InjectRequest(_message.Message):
     MTU_LIMIT_FIELD_NUMBER: _ClassVar[int]
     STALLED_WATCH_FIELD_NUMBER: _ClassVar[int]
     CLOCK_SKEW_FIELD_NUMBER: _ClassVar[int]
+    LOST_REPLY_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     duration_s: float
     scope: Scope
@@ -73,7 +74,8 @@ class InjectRequest(_message.Message):
     mtu_limit: MtuLimit
     stalled_watch: StalledWatch
     clock_skew: ClockSkew
-    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ...) -> None: ...
+    lost_reply: LostReply
+    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ...) -> None: ...
 
 class Scope(_message.Message):
     __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts")
@@ -177,6 +179,12 @@ class MtuLimit(_message.Message):
     mtu: int
     def __init__(self, mtu: _Optional[int] = ...) -> None: ...
 
+class LostReply(_message.Message):
+    __slots__ = ("request",)
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    def __init__(self, request: _Optional[str] = ...) -> None: ...
+
 class StalledWatch(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
@@ -230,7 +238,7 @@ class FaultCount(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ...) -> None: ...
 
 class Fault(_message.Message):
-    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew")
+    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     REMAINING_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
@@ -245,6 +253,7 @@ class Fault(_message.Message):
     MTU_LIMIT_FIELD_NUMBER: _ClassVar[int]
     STALLED_WATCH_FIELD_NUMBER: _ClassVar[int]
     CLOCK_SKEW_FIELD_NUMBER: _ClassVar[int]
+    LOST_REPLY_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     remaining_s: float
     scope: Scope
@@ -259,7 +268,8 @@ class Fault(_message.Message):
     mtu_limit: MtuLimit
     stalled_watch: StalledWatch
     clock_skew: ClockSkew
-    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ...) -> None: ...
+    lost_reply: LostReply
+    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ...) -> None: ...
 
 class HealRequest(_message.Message):
     __slots__ = ("fault_ids", "all")

@@ -25,11 +25,18 @@ from shoal.suggestions import suggested
     show_default=True,
     help="Seed of the random faults in `chaos`.",
 )
+@click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
 @python_option
 @report_options
 @json_option
 def command(
-    file: Path, name: str | None, seed: int, as_json: bool, reports: Reports, python: dict[str, str]
+    file: Path,
+    name: str | None,
+    seed: int,
+    allow_local: bool,
+    as_json: bool,
+    reports: Reports,
+    python: dict[str, str],
 ) -> int:
     """Play a scenario on a live cluster, in real time.
 
@@ -67,6 +74,8 @@ def command(
     def again() -> str:
         given = {"--name": name, "--seed": is_random(written) and str(seed), "--python": python.get("python")}
         words = [word for option, value in given.items() if value for word in (option, value)]
+        if allow_local:
+            words.append("--allow-local")
         variables = variables_of(written.compose_files) if written.compose else ()
         return " ".join([*variables, suggested(f"play {shlex.join([str(file), *words])}")])
 
@@ -82,6 +91,7 @@ def command(
             written,
             name or "",
             seed=seed,
+            allow_local=allow_local,
             emit=emit,
             progress=starting.show,
             log=log,

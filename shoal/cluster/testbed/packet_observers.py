@@ -10,22 +10,25 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
+from shoal import timeouts
+from shoal.cluster.record import ClusterError
 from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.hop import Hop, ObservationPoint
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model import capture
-from shoal.node.model.capture import CaptureFilter
+from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.scenario.worlds.packets import FRAME_BYTES, KEPT
 from shoal.scenario.worlds.testbed import RunObserver
 
 RETRY_S = 0.5
 """The delay before reconnecting to a node."""
 WANTED = CaptureFilter(frame_bytes_max=FRAME_BYTES, passive=True)
+Take = Callable[[CapturedFrames], None]
 
 
 class ReachableNodes(Protocol):
@@ -50,7 +53,18 @@ class PacketObservers:
 
     def start(self, observer: RunObserver) -> None:
         """Begin to observe all nodes."""
-        self._tasks += [asyncio.ensure_future(self._observe(node, observer)) for node in self._hosts.nodes()]
+        for node in self._hosts.nodes():
+            self._begin(node, WANTED, self._to_observer(node, observer))
+
+    async def follow(self, wanted: CaptureFilter, take: Take) -> None:
+        """Pass other frames to ``take``. Return when all nodes capture them; raises ClusterError."""
+        begun = [self._begin(node, wanted, take) for node in self._hosts.nodes()]
+        try:
+            async with timeouts.timeout(timeouts.HANG_S):
+                for has_begun in begun:
+                    await has_begun.wait()
+        except TimeoutError:
+            raise ClusterError(f"a node has not begun to capture packets: {timeouts.REMEDY}") from None
 
     async def close(self) -> None:
         """Stop observing."""
@@ -58,19 +72,33 @@ class PacketObservers:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _observe(self, node: str, observer: RunObserver) -> None:
+    def _to_observer(self, node: str, observer: RunObserver) -> Take:
+        left_out: dict[str, int] = {}
+
+        def take(caught: CapturedFrames) -> None:
+            nonlocal left_out
+            for at, point, _, frame in deque(caught.rows(), maxlen=KEPT):
+                observer.late_hop(node, hop_of(at, point, frame), self._hosts.since_start(at))
+            if caught.left_out not in ({}, left_out):
+                left_out = caught.left_out
+                observer.missed_hops()
+
+        return take
+
+    def _begin(self, node: str, wanted: CaptureFilter, take: Take) -> asyncio.Event:
+        has_begun = asyncio.Event()
+        self._tasks.append(asyncio.ensure_future(self._observe(node, wanted, take, has_begun)))
+        return has_begun
+
+    async def _observe(self, node: str, wanted: CaptureFilter, take: Take, has_begun: asyncio.Event) -> None:
         while True:
             client = dict(self._hosts.reachable()).get(node)
             if client is not None:
                 with contextlib.suppress(Unreachable, NodeError):  # the node may come back
-                    async with client.capture(WANTED) as answers:
-                        left_out: dict[str, int] = {}
+                    async with client.capture(wanted) as answers:
                         async for caught, _ in answers:
-                            for at, point, _, frame in deque(caught.rows(), maxlen=KEPT):
-                                observer.late_hop(node, hop_of(at, point, frame), self._hosts.since_start(at))
-                            if caught.left_out not in ({}, left_out):
-                                left_out = caught.left_out
-                                observer.missed_hops()
+                            has_begun.set()
+                            take(caught)
             await asyncio.sleep(RETRY_S)
 
 

@@ -14,7 +14,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
-from shoal.cluster.testbed.refusals import impossible, refusal
+from shoal.cluster.testbed.refusals import impossible, local_commands, refusal
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.networks import host_settings
 from shoal.scenario.compose.project import Project
@@ -41,6 +41,7 @@ def play(
     log: Log | None = None,
     beside: Beside = lambda _name, _testbed: nullcontext(),
     on_interrupt: Callable[[Result], None] | None = None,
+    allow_local: bool = False,
 ) -> Result:
     """Play a scenario on the named cluster or, without a name, on a temporary one.
 
@@ -48,14 +49,16 @@ def play(
     ``log`` while a Compose project starts. Without ``log``, Compose's warnings become Python warnings.
     ``on_interrupt`` gets the result so far before KeyboardInterrupt is raised. The
     cluster is always restored at the end. Raises Unsupported up front if the cluster cannot play this
-    scenario, and ClusterError.
+    scenario, or if it has local commands without ``allow_local``; and ClusterError.
     """
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise Unsupported(f"this scenario cannot be played here: {reason}")
+    if not allow_local and (reason := local_commands(scenario)):
+        raise Unsupported(reason)
     scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
 
     def timeline(whole: Scenario, testbed: LiveTestbed) -> Timeline:
-        made = Timeline(whole, testbed, seed, emit=emit)
+        made = Timeline(whole, testbed, seed, emit=emit, allow_local=allow_local)
         made.on_interrupt = on_interrupt
         return made
 
@@ -93,6 +96,15 @@ def own_cluster(
         lifecycle.stop(name)
 
 
+def cancel_on_signals() -> None:
+    """Let SIGTERM and SIGHUP cancel the current task, as asyncio does for Ctrl-C."""
+    playing = asyncio.current_task()
+    assert playing is not None
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if callable(signal.getsignal(number)):  # an exception from that handler could hit another task
+            asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
+
+
 async def _play(
     scenario: Scenario,
     name: str,
@@ -101,12 +113,7 @@ async def _play(
     *,
     is_new: bool,
 ) -> Result:
-    playing = asyncio.current_task()
-    assert playing is not None
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if callable(signal.getsignal(number)):
-            # Cancel, as asyncio does for Ctrl-C: an exception from a signal handler could hit another task.
-            asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
+    cancel_on_signals()
     async with (
         LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
         beside(name, testbed),

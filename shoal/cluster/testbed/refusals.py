@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from shoal.cluster.processes import alive, is_stopped
 from shoal.cluster.record import existing
 from shoal.node.edge.keeper.disk.requests import why_unavailable
@@ -20,10 +22,24 @@ def impossible(scenario: model.Scenario, *, is_guest: bool = False) -> str:
         simulated = f'"{suggested("sim")}"'
         advice = {
             Feature.MANY_NODES: f": {simulated} plays it in a simulation, if it has no real programs",
+            Feature.LOCAL: f': use "{suggested("play --allow-local")}"',
             Feature.CLOCKS: f", except with {simulated}. {CLOCK_ADVICE}",
         }
         return missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}")
     return why_unavailable() if not is_guest and data_folders.has_data(scenario) else ""
+
+
+def local_commands(scenario: model.Scenario) -> str:
+    """Return the refusal of a scenario that runs commands on the user's machine, with all of them; or ""."""
+    commands = [
+        shlex.join(step.command)
+        for step in scenario.timeline
+        if isinstance(step, model.ExecStep) and step.local
+    ]
+    if not commands:
+        return ""
+    listed = "; ".join(dict.fromkeys(commands))
+    return f"this scenario runs commands on your own machine: {listed}. If you trust it, add --allow-local"
 
 
 def refusal(scenario: model.Scenario, cluster: str) -> str:

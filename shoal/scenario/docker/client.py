@@ -65,6 +65,8 @@ class DockerClient(Commands):
         }
         if spec.alias:
             body["Labels"] = {ALIAS_LABEL: spec.alias}
+        if spec.ipam_options:
+            body["IPAM"]["Options"] = spec.ipam_options
         if not spec.enable_ipv4:  # a field would override the driver option of the same meaning
             body["EnableIPv4"] = False
         if spec.enable_ipv6 or any(blocks[1].values()):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -13,6 +14,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.compose.empty_disk import replace_service
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_done, ok
 from shoal.scenario.faults.counter import FaultCounter
+from shoal.scenario.faults.new_address import dynamic_addresses, occupy
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultRecord
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.testbed import Testbed, problem_of
@@ -41,6 +43,7 @@ class Lifecycle:
         self._tasks, self._not_returned = tasks, not_returned
         self._halted: dict[str, float] = {}
         """The nodes that go down together, with the time at which they did."""
+        self._placeholders = itertools.count(1)
         self._all_down = asyncio.Event()
         self._all_down.set()
 
@@ -170,6 +173,10 @@ class Lifecycle:
                 if placed.service
                 else self._docker.recreate(name)
             )
+        elif isinstance(step, model.KillStep) and step.new_address:
+            addresses = await dynamic_addresses(self._docker, name)
+            if is_done(outcome := await self._docker.change(name, "kill")):
+                await occupy(self._docker, name, addresses, self._placeholders)
         else:
             outcome = await self._docker.change(name, cast("Verb", type(step).__struct_config__.tag))
         return "" if is_done(outcome) else error_message(outcome)

@@ -39,7 +39,7 @@ from shoal.scenario.files.yaml12 import (
     value_of,
 )
 from shoal.scenario.schema.containers import Program
-from shoal.scenario.schema.model import AnyStep, RunStep, Scenario
+from shoal.scenario.schema.model import AnyStep, ExecStep, RunStep, Scenario
 from shoal.scenario.schema.step import with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
 from shoal.scenario.schema.values import Seconds
@@ -47,6 +47,7 @@ from shoal.scenario.validation.needs import live_only
 from shoal.scenario.validation.problems import Problem, problems
 from shoal.scenario.validation.programs import unreadable_programs, wrong_folders, wrong_names
 from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
+from shoal.suggestions import suggested
 
 FILE_BYTES_MAX = 1 << 20
 REASON_LENGTH_MAX = 300
@@ -98,7 +99,7 @@ def read_file(path: Path) -> tuple[Scenario, Positions]:
     if _is_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
-            "(docs/compose-projects.md)"
+            f'(docs/compose-projects.md), or let "{suggested(f"try {path}")}" choose the faults'
         )
     return scenario_of(value, positions, str(path)), positions
 
@@ -329,7 +330,7 @@ def _with_moved_project(scenario: Scenario, changed: Callable[[str], str]) -> Sc
 
 
 def with_moved_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
-    """Return the scenario with another folder for the `files` of each program."""
+    """Return the scenario with another folder for the `files` of each program, and for local commands."""
 
     def found(program: AnyProgram) -> AnyProgram:
         if not program.files:
@@ -340,6 +341,8 @@ def with_moved_folders(scenario: Scenario, changed: Callable[[str], str]) -> Sce
         match step:
             case RunStep():
                 return replace(step, container=found(step.container))
+            case ExecStep() if step.folder:
+                return replace(step, folder=changed(step.folder))
             case CreateServiceStep():
                 return replace(step, service=found(step.service))
         return step
@@ -352,14 +355,30 @@ def with_moved_folders(scenario: Scenario, changed: Callable[[str], str]) -> Sce
     )
 
 
-def written(scenario: Scenario) -> str:
-    """Return a scenario as YAML: ``parse(written(s)) == s``."""
+def written(scenario: Scenario, *, is_compact: bool = False) -> str:
+    """Return a scenario as YAML: ``parse(written(s)) == s``. ``is_compact``: a line for each key and step."""
     keys = Scenario.__struct_encode_fields__  # a Variant has more
     plain = {key: value for key, value in _plain(scenario).items() if key in keys}
     for number, step in enumerate(scenario.timeline):
         if step == with_id(replace(step, id=""), number):
             del plain["timeline"][number]["id"]
-    return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
+    if not is_compact:
+        return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
+    steps = [f"  - {_in_one_line(step)}\n" for step in plain.pop("timeline", ())]
+    head = "".join(f"{key}: {_in_one_line(value)}\n" for key, value in plain.items())
+    return f"{head}timeline:\n{''.join(steps)}" if steps else head
+
+
+def _in_one_line(value: object) -> str:
+    listed = yaml.dump(
+        [value],
+        Dumper=Yaml12Dumper,
+        sort_keys=False,
+        allow_unicode=True,
+        default_flow_style=True,
+        width=FILE_BYTES_MAX,
+    )
+    return listed.strip()[1:-1]
 
 
 def _plain(value: object) -> Any:

@@ -19,6 +19,8 @@ from shoal.scenario.docker.commands import (
 )
 from shoal.scenario.faults.record import FaultRecord
 from shoal.scenario.observers.expectations import RETRY_S
+from shoal.scenario.play.local_command import run_local
+from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.worlds.testbed import Outcome, Testbed
@@ -37,13 +39,16 @@ async def run_exec(
     was_expected = placed is not None and placed.expected
     while True:
         received, limit_s = bytearray(), _limit_s(step, deadline - testbed.now())
-        outcome = await docker.execute(step.container, step.command, limit_s, received=received)
+        if step.local:
+            outcome = await run_local(step.command, step.folder, limit_s)
+        else:
+            outcome = await docker.execute(step.container, step.command, limit_s, received=received)
         problem = _problem(step, outcome)
         if not problem or testbed.now() + RETRY_S > deadline:
             break
         await testbed.sleep_until(testbed.now() + RETRY_S)
     output = outcome.text
-    if problem and (outcome.is_late or (outcome.code < 0 and received)):
+    if problem and not step.local and (outcome.is_late or (outcome.code < 0 and received)):
         output = text_of(bytes(received))
     was_killed = outcome.code in KILLED_CODES and not outcome.is_late
     if problem and was_killed and step.background and not step.within and placed is not None:
@@ -52,7 +57,15 @@ async def run_exec(
             cause = "a later step"
         if cause:
             problem = f"{cause} ended the command, {NO_RESULT}: run it in a container that stays up"
-    return problem, end_of_output(output)
+    return problem, _with_failed_tests(output) if problem else end_of_output(output)
+
+
+def _with_failed_tests(output: str) -> str:
+    """Return the end of an output, after the earlier lines that name failed tests."""
+    end = end_of_output(output)
+    named = failed_tests(end)
+    earlier = [line for name, line in failed_tests(output).items() if name not in named]
+    return "\n".join([*earlier, end])
 
 
 def _limit_s(step: model.ExecStep, left_s: float) -> float:

@@ -56,10 +56,19 @@ NOT_DONE = "not done: "
 
 
 class Run:
-    """One experiment on a testbed. ``emit`` is called with the time and text of each progress line."""
+    """One experiment on a testbed. ``emit`` is called with the time and text of each progress line.
+
+    ``allow_local``: the user's command line lets steps run commands on her own machine.
+    """
 
     def __init__(
-        self, scenario: model.Scenario, testbed: Testbed, seed: int = 0, emit: Emit = ignore
+        self,
+        scenario: model.Scenario,
+        testbed: Testbed,
+        seed: int = 0,
+        emit: Emit = ignore,
+        *,
+        allow_local: bool = False,
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self.parties = Parties(scenario.invariants, testbed.troubles, tests_programs=has_programs(scenario))
@@ -80,6 +89,7 @@ class Run:
         self._executor = StepExecutor(
             testbed, self.docker, self.watches, self.faults, self.tasks, partial(_not_returned, self.log)
         )
+        self._executor.allows_local = allow_local
         self.lifecycle = self._executor.lifecycle
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")

@@ -56,6 +56,7 @@ class StepExecutor:
         self._testbed, self._docker, self._watches = testbed, docker, watches
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
+        self.allows_local = False
         self.counter = FaultCounter(testbed, docker, self.record)
         self.expectations = Expectations(testbed, docker)
         self.lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)
@@ -83,9 +84,11 @@ class StepExecutor:
                 problem = await self.expectations.check(step)
             case model.WaitStep():
                 problem = await self._watches.wait(step)
+            case model.ExecStep(local=True) if not self.allows_local:
+                raise Unsupported("only `shoal play --allow-local` runs a command on your own machine")
             case model.ExecStep():
                 problem, output = await run_exec(step, self._testbed, self._docker, self.record)
-                if problem:
+                if problem and not step.may_fail:
                     raise StepFailed(problem, output)
                 return output
             case SwarmStep():

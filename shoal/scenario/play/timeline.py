@@ -51,9 +51,10 @@ class Timeline:
         *,
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
+        allow_local: bool = False,
     ) -> None:
         self._scenario, self._testbed, self._late = scenario, testbed, late
-        self._run = run = Run(scenario, testbed, seed, emit)
+        self._run = run = Run(scenario, testbed, seed, emit, allow_local=allow_local)
         self.parties = run.parties
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""
@@ -193,6 +194,9 @@ class Timeline:
         elif roles := roles_of(written):
             step = await run.aim(number, written, ELECTION_S if written.id in self._until else 0.0)
             self._blame(written, f"the timeline waited to learn who has {', '.join(roles)}")
+        if isinstance(step, model.ExecStep) and step.blocks:
+            await self._do(number, step)
+            step = None
         if written.id not in self._until:  # chaos does not move its own end
             self._stood_s += now() - began
         if step is not written:

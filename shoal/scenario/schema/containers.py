@@ -45,6 +45,8 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """Whether it replaces the network `ingress`, which carries the published ports of services."""
     options: dict[str, str] = {}
     """The options of the driver, as for `--opt`."""
+    ipam_options: dict[str, str] = {}
+    """The options of address management, as for `--ipam-opt`."""
     on: tuple[str, ...] = ()
     """The nodes that get a local network; without this, all."""
     alias: str = ""

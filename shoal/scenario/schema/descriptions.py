@@ -40,7 +40,8 @@ def describe(step: Step) -> str:
             return f"{what} for {span(step.lasts)}" if step.lasts else what
         case model.KillStep():
             what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
-            return f"{what} for {span(step.lasts)}" if step.lasts else what
+            what = f"{what} for {span(step.lasts)}" if step.lasts else what
+            return f"{what}, and it loses its address" if step.new_address else what
         case model.StartStep():
             return f"{step.subject} is started"
         case model.PauseStep():
@@ -75,7 +76,8 @@ def describe(step: Step) -> str:
         case model.ExecStep():
             within = f" within {span(step.within)}" if step.within else ""
             background = " in the background" if step.background else ""
-            return f"docker exec {step.container} {shlex.join(step.command)}{within}{background}"
+            where = "on this machine:" if step.local else f"docker exec {step.container}"
+            return f"{where} {shlex.join(step.command)}{within}{background}"
     raise AssertionError(f"{type(step).__name__} has no description")
 
 

@@ -13,7 +13,9 @@ from typing import Annotated, Literal, TypeAlias
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.durations import span
+from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Plane
+from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.step import ChaosCommand, FaultStep, Param
 from shoal.scenario.schema.values import Seconds, seconds
 
@@ -192,6 +194,32 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
 
     def effect(self) -> kinds.MtuLimit:
         return kinds.MtuLimit(self.mtu)
+
+
+class LoseReplyStep(FaultStep, tag="lose-reply", frozen=True, kw_only=True):
+    """A request of `containers` is delivered, but its TCP connection is reset in place of the reply.
+
+    Every second such request is answered, so that a retry succeeds.
+    """
+
+    request: str
+    """A word near the start of the request, in either case, such as POST or COMMIT."""
+
+    command = ChaosCommand(
+        "lose-reply",
+        """Deliver a request that has this word, and reset its connection in place of the reply.
+
+        Every second such request is answered, so that a retry succeeds.
+
+        shoal chaos lose-reply POST --container web --to payments
+        shoal chaos lose-reply COMMIT --container web --port 5432
+        """,
+    )
+
+    def effect(self) -> kinds.LostReply:
+        if not self.containers or self.direction is not Direction.BOTH:
+            raise InvalidParameter("name the containers that send the request, and no direction")
+        return kinds.LostReply(self.request)
 
 
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):

@@ -68,6 +68,8 @@ class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
 
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """It starts again after this time; 0: it does not."""
+    new_address: bool = False
+    """The container comes back with another IP address. Idle containers take its old one."""
 
 
 class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):
@@ -247,8 +249,12 @@ class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
 class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """`docker exec`: a command in a container, with the expected exit code and output."""
 
-    container: str
-    """The container."""
+    container: str = ""
+    """The container. Give either this or `local`."""
+    local: bool = False
+    """The command runs on your own machine. Only `shoal play --allow-local` plays such a step."""
+    folder: str = ""
+    """The working directory of a local command, relative to the scenario file; by default Shoal's own."""
     command: tuple[str, ...]
     """The program and its arguments."""
     code: int = 0
@@ -263,6 +269,15 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """A command that takes longer has failed. Without this and `within`, the run is undecided after 60 s."""
     background: bool = False
     """Later steps keep their times, and do not wait for the command. The end of the run does."""
+    blocks: bool = False
+    """The timeline stands still until the step has ended, also with `within`."""
+    may_fail: bool = False
+    """Its result is not checked, as for tests that only make requests during a fault."""
+
+
+def is_local(step: Step) -> bool:
+    """Return whether a step runs a command on the user's own machine."""
+    return isinstance(step, ExecStep) and step.local
 
 
 class WaitStep(Step, tag="wait", frozen=True, kw_only=True):

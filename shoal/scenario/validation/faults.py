@@ -28,6 +28,10 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield key, f"write either flip, with 1 to {FLIPS_MAX:,} bits, or truncate, with a number of bytes"
         if not step.file.startswith("/") or "/../" in step.file:
             yield (*key, "file"), "write an absolute path in a data folder, as in /data/log"
+    if isinstance(step, model.KillStep) and step.new_address and (step.node or step.nodes):
+        yield (*key, "new_address"), "only a container gets a new address: write container, not node"
+    if isinstance(step, model.ExecStep):
+        yield from _wrong_exec(step, key)
     timeout = step.timeout if isinstance(step, model.ExecStep | model.CommandStep) else None
     if timeout is not None and not 0 < timeout <= model.DURATION_S_MAX:
         yield (*key, "timeout"), "the timeout of a command is more than 0s, and at most 24h"
@@ -36,6 +40,19 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield (*key, "command"), "a command has at least the name of a program"
         if bool(step.undo) != bool(step.lasts):
             yield key, "undo runs after the time in for: write both, or neither"
+
+
+def _wrong_exec(step: model.ExecStep, key: Key) -> Iterator[Problem]:
+    if bool(step.container) == step.local:
+        yield key, "this step needs either a container, or local: true for your own machine"
+    if step.folder and not step.local:
+        yield (*key, "folder"), "only a local command has a folder"
+    if step.local and not step.command:
+        yield (*key, "command"), "a command has at least the name of a program"
+    if step.blocks and step.background:
+        yield key, "say either blocks or background"
+    if step.may_fail and (step.code or step.prints or step.prints_exactly is not None):
+        yield (*key, "may_fail"), "the result would not be checked: leave out may_fail, or what it expects"
 
 
 def wrong_chaos(chaos: ScenarioChaos, key: Key) -> Iterator[Problem]:

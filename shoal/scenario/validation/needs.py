@@ -36,6 +36,7 @@ class Feature(Enum):
     DAMAGE = "`damage`"
     STORE_MEMBERS = "`store-member-lost`"
     CLOCKS = "`clock-skew` for real programs"
+    LOCAL = "`exec` with `local`"
     MANY_NODES = f"more than {REAL_NODES_MAX} nodes"
     WHOLE_DISK = "`disk` without a `data` folder"
 
@@ -43,7 +44,7 @@ class Feature(Enum):
 _SIMULATED = frozenset({Feature.MANY_NODES, Feature.WHOLE_DISK})
 OFFERS: dict[EngineName, frozenset[Feature]] = {
     "simulator": _SIMULATED,
-    "guest": frozenset(Feature) - _SIMULATED,
+    "guest": frozenset(Feature) - _SIMULATED - {Feature.LOCAL},
     "live": frozenset(Feature) - _SIMULATED - {Feature.CLOCKS},
 }
 
@@ -75,6 +76,8 @@ def needs(scenario: Scenario) -> Iterator[Need]:
             )
     for number, step in enumerate(scenario.timeline):
         key = "timeline", number, "do"
+        if model.is_local(step):
+            yield Need(Feature.LOCAL, key, "a command on your own machine runs in real time")
         if isinstance(step, model.DamageStep):
             yield Need(Feature.DAMAGE, key, "only the data folders of real programs can be damaged")
         if isinstance(step, StoreMemberLostStep):

@@ -125,7 +125,7 @@ class _Names:
             yield from self._each((*key, "containers"), step.containers, self._containers, "container")
         elif isinstance(step, model.LifecycleStep | model.DiskStep):
             yield from self._subject(key, step)
-        elif isinstance(container := getattr(step, "container", None), str):
+        elif isinstance(container := getattr(step, "container", None), str) and not model.is_local(step):
             yield from self._one((*key, "container"), container, self._containers, "container")
         if isinstance(step, model.RunStep):
             yield from self._program((*key, "container"), step.container)

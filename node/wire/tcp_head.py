@@ -1,0 +1,35 @@
+"""Reads the TCP header of a frame that may be truncated, or a super-frame. No checksum is verified."""
+
+from __future__ import annotations
+
+import struct
+from typing import NamedTuple, TypeAlias
+
+from . import ethernet, ip, ipv4, tcp
+
+End: TypeAlias = tuple[bytes, int]
+"""An IP address and a port."""
+
+
+class TcpHead(NamedTuple):
+    """The ends and flags of a segment. ``data`` is as much of its payload as the frame has."""
+
+    source: End
+    destination: End
+    sequence: int
+    acknowledgment: int
+    flags: int
+    data: bytes
+
+
+def peek_tcp(frame: bytes) -> TcpHead | None:
+    """Return the head of the TCP segment in a frame; None if it has none."""
+    head = ip.peek_frame(frame)
+    if head is None or head.protocol != ipv4.PROTOCOL_TCP or head.ports is None:
+        return None
+    segment = frame[ethernet.HEADER_BYTES + head.payload_at : ethernet.HEADER_BYTES + head.total_bytes]
+    if len(segment) < tcp.HEADER_BYTES:
+        return None
+    sequence, acknowledgment, offset, flags = struct.unpack_from("!IIBB", segment, 4)
+    source, destination = (head.source, head.ports[0]), (head.destination, head.ports[1])
+    return TcpHead(source, destination, sequence, acknowledgment, flags, segment[4 * (offset >> 4) :])

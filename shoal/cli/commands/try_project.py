@@ -1,0 +1,98 @@
+"""shoal try: finds out which faults break a Compose project."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from shoal.cli.output import json_option, print_error, python_option
+from shoal.cli.parameter_types import SPAN
+from shoal.cli.scenario_results import FILE
+
+
+class _WithTests(click.Command):
+    """A command whose words after `--` are the parameter ``tests``. click would add them to the files."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        end = args.index("--") if "--" in args else len(args)
+        rest = super().parse_args(ctx, args[:end])
+        ctx.params["tests"] = tuple(args[end + 1 :])
+        return rest
+
+
+@click.command("try", cls=_WithTests)
+@click.argument("files", nargs=-1, type=click.Path(path_type=Path), metavar="[FILE]... [-- COMMAND...]")
+@click.option("--in", "tester", default="", metavar="SERVICE", help="Run the command in this service.")
+@click.option(
+    "--service",
+    "services",
+    multiple=True,
+    metavar="NAME",
+    help="Only this service and its links; repeat it for more.",
+)
+@click.option(
+    "--fail-on",
+    type=click.Choice(["broken", "hangs", "fails"]),
+    default="broken",
+    show_default=True,
+    help="The mildest result that fails the run.",
+)
+@click.option(
+    "--settle", "settle_s", type=SPAN, default="30s", show_default=True, help="Time to recover from a fault."
+)
+@click.option(
+    "--budget",
+    "budget_s",
+    type=SPAN,
+    default="1h",
+    show_default=True,
+    help="Begin no experiment after this time.",
+)
+@click.option(
+    "--scenarios",
+    type=click.Path(file_okay=False, writable=True, path_type=Path),
+    default="shoal-try",
+    show_default=True,
+    metavar="FOLDER",
+    help="Write a scenario for each bad row here.",
+)
+@python_option
+@click.option("--report", type=FILE, help="Write the call graph and the table as HTML.")
+@click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
+@json_option
+def command(
+    files: tuple[Path, ...],
+    tests: tuple[str, ...],
+    scenarios: Path,
+    report: Path | None,
+    junit: Path | None,
+    as_json: bool,
+    python: dict[str, str],
+    **options: Any,
+) -> int:
+    """Find out which faults break a Compose project, with the tests that it has.
+
+    \b
+    shoal try compose.yaml -- pytest tests/    tests on this machine
+    shoal try --in tests -- npm test           tests in a service
+    shoal try                                  only health checks and HTTP ports
+    shoal try --service db --fail-on hangs -- ./smoke.sh
+
+    Shoal learns who calls whom, breaks each service and each link in turn, and runs the command during each
+    fault and after it. Exit code 0: passed; 1: failed; 2: wrong input; 3: undecided.
+    """
+    from shoal.cli.try_runs import Outputs, prepare, run
+    from shoal.scenario.planner.planner import TryOptions
+    from shoal.scenario.worlds.testbed import Unsupported
+
+    for option, file in (("--report", report), ("--junit", junit)):
+        if file is not None and not file.parent.is_dir():
+            raise click.BadParameter(f"there is no folder {file.parent}", param_hint=option)
+    try:
+        planner, output = prepare(files, TryOptions(command=tests, folder=str(Path.cwd()), **options), python)
+        return run(planner, output, Outputs(scenarios, report, junit, as_json))
+    except Unsupported as error:
+        print_error(str(error))
+        return 2

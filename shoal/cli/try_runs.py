@@ -1,0 +1,156 @@
+"""Checks the input of `shoal try`, shows its progress, and writes its results."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+from msgspec.structs import replace
+
+from shoal.cli.output import print_error, print_json
+from shoal.cli.start_progress import StartProgress
+from shoal.cli.terminal import live_line
+from shoal.cluster.record import ClusterError
+from shoal.cluster.testbed.compose import ComposeOutput, read_model, variables_of
+from shoal.cluster.testbed.compose_files import find_files
+from shoal.cluster.testbed.stages import check_ports, try_live
+from shoal.report.experiment_formats import as_json, as_junit
+from shoal.report.experiment_table import duration, text
+from shoal.scenario.compose.project import Project
+from shoal.scenario.files.load import with_relative_folders, written
+from shoal.scenario.planner.layout import base_scenario
+from shoal.scenario.planner.planner import Planner, TryOptions
+from shoal.scenario.results.experiments import Row
+from shoal.scenario.schema.model import Scenario, is_local
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.suggestions import suggested
+
+
+@dataclass(frozen=True, slots=True)
+class Outputs:
+    """Where the user wants the results."""
+
+    scenarios: Path
+    report: Path | None
+    junit: Path | None
+    as_json: bool
+
+
+class TerminalProgress:
+    """Prints a line on stderr for each experiment. A terminal also shows the one that is running."""
+
+    def __init__(self) -> None:
+        self._running = ""
+
+    def say(self, text: str) -> None:
+        live_line("")
+        click.echo(text, err=True)
+        live_line(self._running)
+
+    def begins(self, name: str, number: int, count: int, left_s: float) -> None:
+        self._running = f"[{number}/{count}, about {duration(max(10, round(left_s, -1)))} left] {name}"
+        live_line(self._running)
+
+    def ends(self, row: Row) -> None:
+        ended, self._running = self._running, ""
+        self.say(f"{ended}: {row.effect}")
+
+
+def prepare(
+    given: Sequence[Path], options: TryOptions, settings: dict[str, str]
+) -> tuple[Planner, ComposeOutput]:
+    """Read the project, and refuse what cannot work before anything starts. Raises Unsupported."""
+    _check_options(given, options)
+    progress = TerminalProgress()
+    files, output = find_files(given), ComposeOutput(progress.say)
+    model = read_model(files, output.warn)
+    scenario = replace(base_scenario(model, files), settings=settings)
+    project = Project.of(model, scenario)
+    started = [name for name in project.services if project.hosts_of(name)]
+    for name in (*options.services, options.tester):
+        if name and name not in started:
+            raise Unsupported(
+                f'there is no service "{name}": the project starts {", ".join(started)}. '
+                "If it has a profile, set COMPOSE_PROFILES"
+            )
+    for _, reason in project.problems(scenario):
+        raise Unsupported(f"this project cannot be tried: {reason}")
+    planner = Planner(scenario, project, options, progress)
+    planner.note(*project.notes(scenario))
+    if options.command and not options.tester:
+        check_ports(project, planner.note)
+    progress.say(f"Trying {', '.join(map(os.path.relpath, files))}")
+    return planner, output
+
+
+def _check_options(files: Sequence[Path], options: TryOptions) -> None:
+    for file in files:
+        if shutil.which(file):
+            raise Unsupported(f"{file} is a program, not a Compose file: write -- before your command")
+    if options.tester and not options.command:
+        raise Unsupported("--in needs a command: write it after --")
+    if options.command and not options.tester and not shutil.which(options.command[0]):
+        raise Unsupported(
+            f'this machine has no program "{options.command[0]}": for a line of shell, write -- sh -c LINE'
+        )
+    if min(options.settle_s, options.budget_s) <= 0:
+        raise Unsupported("--settle and --budget are longer than 0s")
+
+
+def run(planner: Planner, output: ComposeOutput, outputs: Outputs) -> int:
+    """Make the experiments, write the results, also after Ctrl-C, and return the exit code."""
+    try:
+        try_live(planner, output, StartProgress().show)
+    except KeyboardInterrupt:
+        planner.result = replace(planner.result, stopped="it was interrupted")
+        _write(planner, outputs)
+        raise
+    except (ClusterError, Unsupported) as error:
+        if isinstance(error, Unsupported) and not planner.result.rows:
+            raise
+        planner.result = replace(planner.result, stopped=f"Shoal could not go on: {error}")
+    _write(planner, outputs)
+    return planner.result.verdict.exit_code
+
+
+def _write(planner: Planner, outputs: Outputs) -> None:
+    live_line("")
+    variables, rows = variables_of(planner.scenario.compose_files), list(planner.result.rows)
+    for place, row in enumerate(rows):
+        if row.is_bad:
+            rows[place] = _with_scenario(row, planner.scenarios[row.name], outputs.scenarios, variables)
+    result = replace(planner.result, rows=tuple(rows))
+    if outputs.junit is not None and _save(outputs.junit, as_junit(result)):
+        click.echo(f"The report is in {outputs.junit}.", err=True)
+    if outputs.as_json:
+        print_json(as_json(result))
+    else:
+        click.echo("\n".join(("", *text(result))))
+
+
+def _with_scenario(row: Row, scenario: Scenario, folder: Path, variables: Sequence[str]) -> Row:
+    """Write the scenario of a bad row, and return the row with the command that plays it."""
+    words = re.findall(r"[\w.-]+", row.name.partition(" (")[0].replace("->", "to"))
+    file = folder / f"{'-'.join(words)}.yaml"
+    if not _save(file, written(with_relative_folders(scenario, folder), is_compact=True)):
+        return row
+    allowance = " --allow-local" if any(map(is_local, scenario.timeline)) else ""
+    play = suggested(f"play {shlex.quote(str(file))}{allowance}")
+    return replace(row, scenario=str(file), again=" ".join([*variables, play]))
+
+
+def _save(file: Path, content: str) -> bool:
+    """Write a file. An error is only printed, so that it does not cost the table of a long run."""
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(content, "utf-8")
+    except OSError as error:
+        print_error(f"{file} cannot be written: {error.strerror}")
+        return False
+    return True

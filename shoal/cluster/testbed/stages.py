@@ -1,0 +1,108 @@
+"""Gives the planner of `shoal try` a live cluster, and starts the project on it as often as it asks."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import socket
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from functools import partial
+
+from shoal.cluster import lifecycle
+from shoal.cluster.testbed.compose import ComposeOutput, RunningProject
+from shoal.cluster.testbed.packet_observers import PacketObservers
+from shoal.cluster.testbed.play import cancel_on_signals, own_cluster
+from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.node.model.capture import CapturedFrames, CaptureFilter
+from shoal.scenario.compose.names import CLIENT, NAME
+from shoal.scenario.compose.project import Project
+from shoal.scenario.docker.set_up import set_up
+from shoal.scenario.observers.calls import FRAME_BYTES, Calls
+from shoal.scenario.planner.layout import published_ports
+from shoal.scenario.planner.planner import Planner
+from shoal.scenario.planner.stage import Stage, Stopped
+from shoal.scenario.play.run import Run
+from shoal.scenario.results.experiments import TESTS
+from shoal.scenario.worlds.testbed import Unsupported
+
+LINES_MAX = 30
+"""How many log lines of a project that does not start are shown."""
+
+
+def try_live(planner: Planner, output: ComposeOutput, progress: lifecycle.Progress) -> None:
+    """Run a planner on a cluster of its own. Raises Unsupported, ClusterError and KeyboardInterrupt."""
+
+    async def run(cluster: str) -> None:
+        cancel_on_signals()
+        await planner.run(partial(_stage, cluster, planner, output))
+
+    with own_cluster(planner.scenario, progress) as cluster:
+        try:
+            asyncio.run(run(cluster))
+        except asyncio.CancelledError:  # by SIGTERM or SIGHUP
+            raise KeyboardInterrupt from None
+
+
+def check_ports(project: Project, warn: Callable[[str], None]) -> None:
+    """Raise Unsupported if another program has a published port: the tests would pass against that one."""
+    for port in published_ports(project):
+        with socket.socket() as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                probe.bind(("127.0.0.1", port.outside))
+            except OSError as error:
+                what = f"{port.service} publishes port {port.outside}"
+                if error.errno == errno.EADDRINUSE:
+                    raise Unsupported(
+                        f"{what}, but another program of this machine has it: stop that one, "
+                        "for example with docker compose down"
+                    ) from None
+                warn(f"{what}, which needs root on this machine: if the tests use it, publish one above 1023")
+
+
+@asynccontextmanager
+async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> AsyncIterator[Stage]:
+    """Start the project, and remove it with its volumes at the end. Raises Stopped."""
+    project, calls = planner.project, Calls()
+    scenario, is_first = project.completed(planner.scenario), not planner.result.graph.services
+    async with LiveTestbed(cluster, observes=False, is_new=is_first) as testbed:
+        running = RunningProject(project, testbed, output.log if is_first else lambda _: None, output.warn)
+        testbed.undo_first.append(running.down)
+        run, observers = Run(scenario, testbed, allow_local=True), PacketObservers(testbed)
+        try:
+            # Pools connect while the project starts.
+            await observers.follow(
+                CaptureFilter(frame_bytes_max=FRAME_BYTES),
+                partial(_learn, calls, _services(project), testbed),
+            )
+            if problem := await set_up(scenario, testbed, run.docker, running.up):
+                lines = (await testbed.output()).lines[-LINES_MAX:]
+                printed = "\n".join(f"{line.who}  {line.what}" for line in lines)
+                raise Stopped(f"the project does not start: {problem}", printed)
+            await run.recovery.spread()
+            calls.restart_clock(testbed.now())
+            testbed.begin()
+            await run.begin()
+            yield Stage(run, calls)
+        finally:
+            await observers.close()
+            await run.tasks.close()
+
+
+def _services(project: Project) -> dict[str, str]:
+    """Return the service of each container, also under the name that Compose gives it at first."""
+    services = {CLIENT: TESTS}
+    for service in project.services:
+        for number, name in enumerate(project.containers_of(service), start=1):
+            services[name] = services[f"{NAME}-{service}-{number}"] = service
+    return services
+
+
+def _learn(calls: Calls, services: dict[str, str], testbed: LiveTestbed, caught: CapturedFrames) -> None:
+    calls.is_complete &= not caught.left_out
+    for at, point, _, frame in caught.rows():
+        if point.stage in ("transmit", "deliver") and (
+            service := services.get(point.interface.partition(" ")[0])
+        ):
+            calls.add(testbed.since_start(at), service, frame, is_outgoing=point.is_outgoing)

@@ -1,0 +1,35 @@
+"""Writes the result of `shoal try` for programs: as JSON, and as JUnit XML."""
+
+from __future__ import annotations
+
+import xml.etree.ElementTree as ElementTree
+from typing import Any
+
+import msgspec
+
+from shoal.report.experiment_table import details
+from shoal.report.junit import UNDECIDED, Case, as_xml, suite
+from shoal.scenario.results.experiments import TryResult
+
+
+def as_json(result: TryResult) -> dict[str, Any]:
+    """Return the fields of `--json`."""
+    return {**result.verdict.as_json(), **msgspec.to_builtins(result)}
+
+
+def as_junit(result: TryResult) -> str:
+    """Return XML with a test case for each experiment. Those that were left out are skipped."""
+    cases = []
+    for row in result.rows:
+        case = Case(row.name, row.took_s, lines=[row.effect, *details(row, output_lines=len(row.output))])
+        if row.is_bad:
+            case.element = "failure"
+        elif row.effect == "undecided":
+            case.element = "error"
+        cases.append(case)
+    cases += [Case(name, 0.0, "skipped", [result.stopped]) for name in result.left_out]
+    if result.stopped:
+        cases.append(Case(UNDECIDED, 0.0, "error", [result.stopped, result.output]))
+    root = ElementTree.Element("testsuites")
+    root.append(suite(f"shoal try: {result.title}", result.title, cases, result.lasted_s))
+    return as_xml(root)

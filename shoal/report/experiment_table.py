@@ -1,0 +1,107 @@
+"""Writes the result of `shoal try` as text: the call graph, the bad rows, the table, and the verdict last."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from shoal.judge.values import counted
+from shoal.scenario.results.experiments import Link, Row, TryResult
+
+OUTPUT_LINES = 12
+NAMES_WIDTH = 60
+HEADINGS = "TARGET", "FAULT", "RESULT", "RECOVERY", "FAILED TESTS"
+
+
+def text(result: TryResult) -> Iterator[str]:
+    """Yield the lines for the terminal."""
+    shown: set[tuple[str, ...]] = set()
+    for row in result.rows:
+        if row.is_bad or row.effect == "undecided":
+            yield f"{row.name}: {row.effect}"
+            is_repeated = bool(row.failed_tests) and row.failed_tests in shown
+            yield from _indented(list(details(row, output_lines=0 if is_repeated else OUTPUT_LINES)))
+            yield ""
+            shown.add(row.failed_tests)
+    sections = {
+        "The last output:": result.output.splitlines(),
+        "Who calls whom:": _columns([_link(link) for link in result.graph.links]),
+    }
+    yield from _sections(sections)
+    if result.rows:
+        yield from _columns([HEADINGS, *map(_cells, result.rows)])
+        yield ""
+    yield from _sections({"Left out:": _left_out(result), "Notes:": result.notes})
+    yield verdict_line(result)
+
+
+def details(row: Row, output_lines: int) -> Iterator[str]:
+    """Yield the evidence of a row, with so many lines of the tests' output."""
+    yield from row.reasons
+    if row.failed_tests:
+        yield f"Failed: {', '.join(row.failed_tests)}"
+    if row.output.strip() and output_lines:
+        yield "The tests printed:"
+        yield from _indented([line for line in row.output.splitlines() if line.strip()][-output_lines:])
+    if row.new_lines:
+        yield "New in the logs:"
+        yield from _indented(_columns([(f"{line.at:4.1f} s", line.who, line.what) for line in row.new_lines]))
+    if row.again:
+        yield f"Play it again: {row.again}"
+
+
+def verdict_line(result: TryResult) -> str:
+    """Return the verdict in one line."""
+    verdict, made = result.verdict, counted(len(result.rows), "experiment")
+    if verdict.findings:
+        stopped = f"; then it stopped: {result.stopped}" if result.stopped else ""
+        return f"FAILED: {len(verdict.findings)} of {made}, in {duration(result.lasted_s)}{stopped}"
+    if verdict.undecided:
+        return f"UNDECIDED: {result.stopped or f'{len(verdict.undecided)} of {made} could not be judged'}"
+    hangs = sum(row.effect == "hangs meanwhile" for row in result.rows)
+    hint = f"; requests hung during {hangs}" if hangs else ""
+    return f"PASSED: nothing stayed broken in {made}, in {duration(result.lasted_s)}{hint}"
+
+
+def duration(seconds: float) -> str:
+    """Format a time for people: "40 s", "3 min 10 s"."""
+    minutes, rest = divmod(round(seconds), 60)
+    return f"{minutes} min {rest} s" if minutes else f"{rest} s"
+
+
+def _cells(row: Row) -> tuple[str, ...]:
+    recovery = "" if row.recovered_s is None else f"{row.recovered_s:.1f} s" if row.recovered_s else "at once"
+    names = list(row.failed_tests)
+    while names[1:] and len(", ".join(names)) > NAMES_WIDTH:
+        names.pop()
+    more = len(row.failed_tests) - len(names)
+    failed = ", ".join(names) + (f" and {more} more" if more else "")
+    return row.target, row.fault, row.effect.upper() if row.is_bad else row.effect, recovery, failed
+
+
+def _link(link: Link) -> tuple[str, ...]:
+    ports = ", ".join([*map(str, link.ports), *(f"{port}/udp" for port in link.udp_ports)])
+    manner = "only at the start" if not link.is_used else "kept open" if link.is_kept_open else ""
+    return f"{link.caller} -> {link.callee}", f"port {ports}", counted(link.connections, "connection"), manner
+
+
+def _left_out(result: TryResult) -> list[str]:
+    faults: dict[str, list[str]] = {}
+    for name in result.left_out:
+        target, _, fault = name.partition(": ")
+        faults.setdefault(target, []).append(fault)
+    return [f"{target}: {', '.join(names)}" for target, names in faults.items()]
+
+
+def _sections(sections: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    for heading, lines in sections.items():
+        if lines:
+            yield from (heading, *_indented(lines), "")
+
+
+def _columns(rows: Sequence[Sequence[str]]) -> list[str]:
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+
+
+def _indented(lines: Sequence[str]) -> list[str]:
+    return [f"  {line}" for line in lines]

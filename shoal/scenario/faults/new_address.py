@@ -1,0 +1,52 @@
+"""Keeps a killed container from getting its addresses back, for `new_address`.
+
+A network gives out the lowest free address, or the next in turn. So other containers are started until one
+gets the old address or a higher one, as happens in a deployment.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from shoal.node.errors import Failed
+from shoal.scenario.compose.names import CLIENT
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.container_body import FOREVER
+from shoal.scenario.schema.containers import ScenarioContainer
+
+PLACEHOLDERS_MAX = 32
+
+
+async def dynamic_addresses(docker: DockerClient, name: str) -> dict[str, int]:
+    """Return by network the addresses of a container that its user has not fixed. Raises Failed if none."""
+    if not ok(answer := await docker.ask(name, "GET", "/json")):
+        raise Failed(error_message(answer))
+    addresses = {}
+    for network, endpoint in json.loads(answer.text)["NetworkSettings"]["Networks"].items():
+        address = endpoint["IPAddress"] or endpoint["GlobalIPv6Address"]
+        if address and address not in (endpoint.get("IPAMConfig") or {}).values():
+            addresses[network] = int(ip_address(address))
+    if not addresses:
+        raise Failed(f"{name} cannot get a new address: it has none of its own, or only fixed ones")
+    return addresses
+
+
+async def occupy(docker: DockerClient, name: str, addresses: dict[str, int], numbers: Iterator[int]) -> None:
+    """Start placeholders until the old addresses of a container are out of its reach. Raises Failed."""
+    placed = docker.containers[name]
+    # Beside a project's client, they do not race with the service for addresses when its host restarts.
+    host = docker.containers.get(CLIENT, placed).node if placed.service else placed.node
+    for _ in range(PLACEHOLDERS_MAX):
+        placeholder = f"placeholder-{next(numbers)}"
+        spec = ScenarioContainer(
+            on=host, image="alpine:built-in", command=FOREVER, networks=tuple(addresses), restart="always"
+        )
+        if not ok(outcome := await docker.run(placeholder, spec)):
+            raise Failed(f"no container can take the address of {name}: {error_message(outcome)}")
+        taken = await dynamic_addresses(docker, placeholder)
+        addresses = {network: old for network, old in addresses.items() if taken[network] < old}
+        if not addresses:
+            return
+    raise Failed(f"more than {PLACEHOLDERS_MAX} addresses below that of {name} are free: use a plain kill")

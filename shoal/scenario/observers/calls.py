@@ -1,0 +1,158 @@
+"""Learns who calls whom from the frames at the ports of containers.
+
+A connection is followed at its callee's port, whose frames are in order. Its caller is the container that has
+sent a SYN with the same sequence number, which NAT keeps. Without one, the caller is outside the project.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Iterator
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from shoal.node.chaos.lost_replies import SEARCHED_BYTES, word_pattern
+from shoal.node.wire import ip, ipv4, tcp
+from shoal.node.wire.tcp_head import End, TcpHead, peek_tcp
+from shoal.scenario.results.experiments import TESTS, Link
+
+CONNECTIONS_MAX = 50_000
+"""Beyond this number, the oldest connection is forgotten."""
+FRAME_BYTES = 128 + SEARCHED_BYTES
+"""How much of each frame is needed."""
+WRITES = (
+    *("POST", "PATCH", "COMMIT", "INSERT", "UPDATE"),
+    *("EVAL", "EVALSHA", "EXEC", "RPUSH", "LPUSH", "XADD", "INCR", "INCRBY", "HINCRBY", "DECR", "DECRBY"),
+)
+"""The requests of HTTP, SQL and Redis that may not be idempotent, the most telling first."""
+_VERB = word_pattern(*WRITES, "GET", "HEAD", "PUT", "DELETE", "SELECT", "SET")
+"""The first verb counts: `SELECT ... FOR UPDATE` is no update."""
+
+Key = TypeVar("Key", bound=Hashable)
+Value = TypeVar("Value")
+
+
+@dataclass(slots=True)
+class _Connection:
+    callee: str
+    port: int
+    opening: Hashable
+    """What its first packet had at the caller's port, too."""
+    opened: float
+    is_udp: bool = False
+    used: float | None = None
+    """When it last carried data."""
+    asked: float | None = None
+    """Since when the caller waits for a reply."""
+    closed: float | None = None
+    writes: dict[str, float] = field(default_factory=dict)
+    """When each word of WRITES was last seen."""
+
+
+class Calls:
+    """The connections between the services of a project. All times are seconds of one clock."""
+
+    def __init__(self) -> None:
+        self.is_complete = True
+        """False once a frame was missed, or a connection forgotten."""
+        self._callers: dict[Hashable, str] = {}
+        self._connections: dict[tuple[str, int, End, End], _Connection] = {}
+        """By the callee, the protocol, the caller's end and the callee's end."""
+
+    def add(self, at: float, service: str, frame: bytes, *, is_outgoing: bool) -> None:
+        """Take a frame that a container of a service has sent or received."""
+        if (segment := peek_tcp(frame)) is not None:
+            (self._sent if is_outgoing else self._received)(at, service, segment)
+            return
+        head = ip.peek_frame(frame)
+        if head is None or head.protocol != ipv4.PROTOCOL_UDP or head.ports is None:
+            return
+        source, destination = (head.source, head.ports[0]), (head.destination, head.ports[1])
+        if is_outgoing:
+            if (service, head.protocol, destination, source) not in self._connections:
+                self._keep(self._callers, (source, destination), service)
+        elif (destination, source) not in self._callers:
+            flow = _Connection(service, destination[1], (source, destination), at, is_udp=True, used=at)
+            self._keep(self._connections, (service, head.protocol, source, destination), flow)
+
+    def restart_clock(self, now: float) -> None:
+        """Count times from this moment on."""
+        for connection in self._connections.values():
+            connection.opened -= now
+            connection.asked, connection.writes = None, {}
+            if connection.used is not None:
+                connection.used -= now
+
+    def _sent(self, at: float, service: str, segment: TcpHead) -> None:
+        if _opens(segment):
+            self._keep(self._callers, segment.sequence, service)
+            return
+        connection = self._connections.get((service, ipv4.PROTOCOL_TCP, segment.destination, segment.source))
+        if connection is None or connection.closed is not None:
+            return
+        if segment.data:
+            connection.used, connection.asked = at, None
+        if segment.flags & (tcp.FIN | tcp.RST):
+            connection.closed, connection.asked = at, None
+
+    def _received(self, at: float, service: str, segment: TcpHead) -> None:
+        key = service, ipv4.PROTOCOL_TCP, segment.source, segment.destination
+        if _opens(segment):
+            self._keep(
+                self._connections, key, _Connection(service, segment.destination[1], segment.sequence, at)
+            )
+        connection = self._connections.get(key)
+        if connection is None or connection.closed is not None:
+            return
+        if segment.data:
+            connection.used = at
+            if connection.asked is None:
+                connection.asked = at
+                if verb := _VERB.search(segment.data, 0, SEARCHED_BYTES):
+                    connection.writes[verb[1].decode().upper()] = at
+        if segment.flags & (tcp.FIN | tcp.RST):
+            connection.closed = at
+
+    def _keep(self, table: dict[Key, Value], key: Key, value: Value) -> None:
+        if key not in table and len(table) >= CONNECTIONS_MAX:
+            del table[next(iter(table))]
+            self.is_complete = False
+        table[key] = value
+
+    def _caller_of(self, connection: _Connection) -> str:
+        return self._callers.get(connection.opening, TESTS)
+
+    def links(self, since: float, last_run: float) -> tuple[Link, ...]:
+        """Return the links. The tests have run from ``since`` on, and for the last time from ``last_run``."""
+        by_pair: dict[tuple[str, str], list[_Connection]] = {}
+        for connection in self._connections.values():
+            if connection.used is not None:
+                by_pair.setdefault((self._caller_of(connection), connection.callee), []).append(connection)
+        return tuple(_link(*pair, by_pair[pair], since, last_run) for pair in sorted(by_pair))
+
+    def unanswered(
+        self, callers: Collection[str], since: float, until: float
+    ) -> Iterator[tuple[str, float, bool]]:
+        """Yield each request of this time without a reply: its callee, the wait, and if it was given up."""
+        for connection in self._connections.values():
+            asked, closed = connection.asked, connection.closed
+            if asked is not None and since <= asked <= until and self._caller_of(connection) in callers:
+                yield connection.callee, (until if closed is None else closed) - asked, closed is not None
+
+
+def _opens(segment: TcpHead) -> bool:
+    return segment.flags & (tcp.SYN | tcp.ACK) == tcp.SYN
+
+
+def _link(caller: str, callee: str, connections: list[_Connection], since: float, last_run: float) -> Link:
+    used = [flow for flow in connections if flow.used is not None and flow.used >= since]
+    words = {word for flow in used for word, at in flow.writes.items() if at >= since}
+    return Link(
+        caller=caller,
+        callee=callee,
+        ports=tuple(sorted({flow.port for flow in used or connections if not flow.is_udp})),
+        udp_ports=tuple(sorted({flow.port for flow in used or connections if flow.is_udp})),
+        connections=len(connections),
+        is_used=bool(used),
+        is_kept_open=any(flow.opened < last_run and flow.closed is None and not flow.is_udp for flow in used),
+        writes=tuple(word for word in WRITES if word in words),
+    )

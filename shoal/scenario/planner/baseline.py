@@ -1,0 +1,80 @@
+"""Runs the tests without a fault, and keeps what is normal for the application."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from shoal import timeouts
+from shoal.scenario.planner.stage import Attempt, Stage, Stopped, Tests
+from shoal.scenario.results.experiments import TESTS, Link
+from shoal.scenario.results.output_excerpt import line_pattern
+
+RUNS_MIN = 3
+WATCHED_S = 3.0
+"""Quick tests are repeated for this time, so that the calls of a worker that polls are seen, too."""
+RUN_S_MAX = 600.0
+PAUSE_S = 0.3
+"""The time between two runs of the tests. The frames of the first have arrived by then."""
+GAVE_UP_S = 1.0
+"""A client that closes a connection after so long without a reply has timed out."""
+
+
+@dataclass(frozen=True, slots=True)
+class Baseline:
+    """What the runs without a fault have shown."""
+
+    tests: Tests
+    took_s: float
+    """The longest run."""
+    start_s: dict[str, float]
+    """For each container, the time from its start until the tests passed."""
+    links: tuple[Link, ...]
+    log_forms: set[str]
+    jobs: set[str]
+    """The containers that have ended."""
+    waiting_callers: tuple[str, ...]
+    """The callers whose unanswered requests show a hang; none if the tests always leave some."""
+
+
+async def first_pass(stage: Stage, tests: Tests, within_s: float) -> Attempt:
+    """Repeat the tests until they pass, for a service may need time to open its port. Raises Stopped."""
+    deadline, may_repeat = timeouts.Deadline(within_s), True
+    while (attempt := await stage.test(tests, RUN_S_MAX)).problem:
+        if not may_repeat or attempt.ended - attempt.began >= RUN_S_MAX:
+            raise Stopped(f"the tests fail without a fault: {attempt.problem}", attempt.output)
+        may_repeat = not deadline.is_over()
+        await stage.sleep(PAUSE_S)
+    return attempt
+
+
+async def measure(stage: Stage, tests: Tests, within_s: float, tester: str) -> Baseline:
+    """Run the tests several times. ``tester`` is the service that they run in, or "". Raises Stopped."""
+    attempts = [first := await first_pass(stage, tests, within_s)]
+    while len(attempts) < RUNS_MIN or stage.now() < first.ended + WATCHED_S:
+        attempts.append(attempt := await stage.test(tests, RUN_S_MAX))
+        if attempt.problem:
+            raise Stopped(
+                f"the tests are flaky without a fault, or stumble over data of their own: "
+                f"they passed, and then failed in run {len(attempts)} ({attempt.problem})",
+                attempt.output,
+            )
+        await stage.sleep(PAUSE_S)
+    for finding in (await stage.run.result()).verdict.findings:
+        raise Stopped(f"the project fails without a fault: {finding.sentence}")
+    links, printed = stage.calls.links(first.ended, attempts[-1].began), await stage.run.testbed.output()
+    # The timeouts of a service that also serves others are the application's, and no hangs.
+    callers = (TESTS,) if any(link.callee == tester for link in links) else (TESTS, tester)
+    unanswered = stage.calls.unanswered(callers, first.began, stage.now())
+    return Baseline(
+        tests=tests,
+        took_s=max(attempt.ended - attempt.began for attempt in attempts),
+        start_s={
+            program.container: first.began - program.running_since
+            for program in printed.programs
+            if program.running_since is not None
+        },
+        links=links,
+        log_forms={line_pattern(line.what) for line in printed.lines},
+        jobs=await stage.exited(),
+        waiting_callers=() if any(waited_s >= GAVE_UP_S for _, waited_s, _ in unanswered) else callers,
+    )

@@ -1,0 +1,59 @@
+"""Places a Compose project on hosts, so that each service can lose its host alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from shoal.node.state.ipam import SERIAL_OPTION
+from shoal.scenario.compose import deploy, placement
+from shoal.scenario.compose.names import NAME, Model
+from shoal.scenario.compose.project import Project
+from shoal.scenario.schema.model import Scenario
+
+HOSTS_MAX = 6
+"""Each host is a process. Further services share hosts."""
+
+
+class PublishedPort(NamedTuple):
+    """A TCP port of a service. ``outside`` is 0 if the host chooses it."""
+
+    service: str
+    inside: int
+    outside: int
+
+
+def base_scenario(model: Model, files: Sequence[Path]) -> Scenario:
+    """Return a scenario without steps. Where it can, it leaves node-1 to Shoal's `client`."""
+    count = min(HOSTS_MAX, len(placement.groups(model)) + 1)
+    for service in model["services"].values():
+        count = max(count, int(deploy.first_host(service).removeprefix("node-")))
+        if deploy.spreads(service):
+            count = max(count, deploy.replicas(service))
+    nodes = [f"node-{number + 1}" for number in range(count)]
+    scenario = Scenario(
+        title=model["name"],
+        nodes=count,
+        compose=tuple(map(str, files)) if files[1:] else str(files[0]),
+        place=placement.spread(model, nodes[1:] or nodes),
+    )
+    # On an overlay, each restart would bring a new address. On the user's bridge it does not.
+    networks = Project.of(model, scenario).completed(scenario).networks
+    like_bridges = {}
+    for key, written in model.get("networks", {}).items():
+        network = networks.get(f"{NAME}_{key}")
+        if network is not None and network.driver == "overlay" and written.get("driver") != "overlay":
+            like_bridges[f"{NAME}_{key}"] = replace(network, ipam_options={SERIAL_OPTION: "false"})
+    return replace(scenario, networks=like_bridges)
+
+
+def published_ports(project: Project) -> Iterator[PublishedPort]:
+    """Yield the TCP ports that the project publishes."""
+    for name, service in project.services.items():
+        for port in service.get("ports", ()):
+            if port.get("protocol", "tcp") == "tcp" and project.hosts_of(name):
+                outside = str(port.get("published", ""))
+                yield PublishedPort(name, int(port["target"]), int(outside) if outside.isdecimal() else 0)

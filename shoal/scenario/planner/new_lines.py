@@ -1,0 +1,34 @@
+"""Picks the log lines that a fault has caused: those of a form that the runs without faults lack."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable
+
+from shoal.judge.verdict import Line
+from shoal.scenario.results.output_excerpt import line_pattern
+from shoal.scenario.worlds.last_error import last_error
+
+LINES_MAX, CONTAINER_LINES_MAX = 10, 4
+LENGTH_MAX = 240
+_TROUBLE = re.compile(r"timed? ?out|retry|again|reset|closed|lost|terminat|warn|\bE[A-Z]{5,}", re.IGNORECASE)
+
+
+def new_lines(lines: Iterable[Line], usual: set[str], since: float) -> tuple[Line, ...]:
+    """Return the first line of each new form after a time. If there are too many, errors are preferred."""
+    first: dict[str, Line] = {}
+    counts: Counter[str] = Counter()
+    for line in lines:
+        if line.at >= since and (form := line_pattern(line.what)).strip() and form not in usual:
+            first.setdefault(form, line)
+            counts[form] += 1
+    errors = {form: line for form, line in first.items() if last_error([line.what]) or _TROUBLE.search(form)}
+    chosen: list[Line] = []
+    for form, line in sorted((errors or first).items(), key=lambda item: -counts[item[0]]):
+        if sum(other.who == line.who for other in chosen) < CONTAINER_LINES_MAX:
+            times = f" ({counts[form]:,} times)" if counts[form] > 1 else ""
+            chosen.append(
+                Line(at=round(line.at - since, 3), who=line.who, what=line.what[:LENGTH_MAX] + times)
+            )
+    return tuple(sorted(chosen[:LINES_MAX], key=lambda line: line.at))

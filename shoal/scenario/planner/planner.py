@@ -1,0 +1,238 @@
+"""Makes all experiments in turn, and confirms each bad one from a fresh start.
+
+start --> baseline --> plan --> trial --good--> the next trial, on the same stage
+                                  '--bad--> fresh start --> the same trial --> fresh start --> the next
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack
+from dataclasses import dataclass
+from typing import Literal, Protocol, TypeAlias
+
+from msgspec.structs import replace
+
+from shoal.node.chaos.durations import span
+from shoal.scenario.compose.project import Project
+from shoal.scenario.planner.baseline import Baseline, first_pass, measure
+from shoal.scenario.planner.plan import Experiment, plan
+from shoal.scenario.planner.probes import find_probes
+from shoal.scenario.planner.stage import Stage, Stopped, Tests
+from shoal.scenario.planner.trial import FAULT_S_MIN, Trial
+from shoal.scenario.results.experiments import TESTS, CallGraph, Row, TryResult
+from shoal.scenario.schema import model
+from shoal.scenario.schema.background import SETTLE_S
+from shoal.scenario.schema.values import Seconds
+
+FailOn: TypeAlias = Literal["broken", "hangs", "fails"]
+BRIEF_S = 3.0
+"""Once the run has failed, a first trial waits only so long. The second one has the whole time."""
+ROUNDS_MAX = 3
+"""How often a fault is repeated to confirm it: a leak shows only after several."""
+OWN_S = 3.0
+"""Shoal's share of an experiment, for the first estimate of the time left."""
+LASTING = ("stays broken", "crashes")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TryOptions:
+    """What the user has asked for."""
+
+    command: tuple[str, ...] = ()
+    folder: str = ""
+    """The working directory of the command on her machine."""
+    tester: str = ""
+    """The service in which it runs instead."""
+    services: tuple[str, ...] = ()
+    fail_on: FailOn = "broken"
+    settle_s: float = SETTLE_S
+    budget_s: float = math.inf
+
+
+class Progress(Protocol):
+    """Learns what the planner is doing."""
+
+    def say(self, text: str) -> None:
+        """Show a line."""
+
+    def begins(self, name: str, number: int, count: int, left_s: float) -> None:
+        """Show that an experiment begins, and an estimate of the time that all the rest will take."""
+
+    def ends(self, row: Row) -> None:
+        """Show its result."""
+
+
+class Planner:
+    """Tries one project. ``result`` and ``scenarios`` are up to date whenever it is interrupted."""
+
+    def __init__(
+        self, scenario: model.Scenario, project: Project, options: TryOptions, progress: Progress
+    ) -> None:
+        self.scenario, self.project, self._options, self._progress = scenario, project, options, progress
+        self.result = TryResult(title=scenario.title, command=options.command)
+        self.scenarios: dict[str, model.Scenario] = {}
+        """What repeats each bad row, by the row's name."""
+        self._began = time.monotonic()
+        self._stage: Stage | None = None
+        """None if the next trial needs a fresh start."""
+        self._running = AsyncExitStack()
+        self._start: Callable[[], AbstractAsyncContextManager[Stage]]
+        self._baseline: Baseline
+
+    async def run(self, start: Callable[[], AbstractAsyncContextManager[Stage]]) -> None:
+        """Make all experiments. ``start`` runs the project with empty volumes, or raises Stopped."""
+        self._start = start
+        async with self._running:
+            try:
+                await self._try_all(await self._learn())
+            except Stopped as error:
+                self.result = replace(self.result, stopped=str(error), output=error.output)
+            finally:
+                self.result = replace(self.result, lasted_s=round(time.monotonic() - self._began, 1))
+
+    def note(self, *notes: str) -> None:
+        """Add notes to the result."""
+        self.result = replace(self.result, notes=(*self.result.notes, *notes))
+
+    async def _learn(self) -> list[Experiment]:
+        options, project = self._options, self.project
+        self._stage = stage = await self._running.enter_async_context(self._start())
+        self._progress.say("Running the tests without a fault")
+        self._baseline = baseline = await measure(
+            stage, await self._tests(stage), options.settle_s, options.tester
+        )
+        hosts = {name: tuple(project.hosts_of(name)) for name in project.services if project.hosts_of(name)}
+        graph = CallGraph(services=hosts, links=baseline.links)
+        self.result = replace(self.result, graph=graph)
+        unseen = [name for name in hosts if project.services[name].get("network_mode") == "host"]
+        self.note(
+            *(f"the calls of {name} are not seen, because it uses its host's network" for name in unseen)
+        )
+        if not stage.calls.is_complete:
+            self.note("there were too many packets to see all, so the call graph may lack a link")
+        is_reached = any(link.caller == TESTS and link.is_used for link in graph.links)
+        if options.command and not (is_reached or options.tester or unseen):
+            raise Stopped(
+                "the tests pass, but they have not reached a published port of the project each time: "
+                "point them at localhost:PORT, switch off their cache, or run them in a service with --in"
+            )
+        jobs = [name for name in hosts if baseline.jobs.issuperset(project.containers_of(name))]
+        experiments, notes = plan(project, graph, jobs=jobs, chosen=options.services, tester=options.tester)
+        self.note(*notes)
+        if not experiments:
+            raise Stopped("no service is left that could get a fault")
+        self.result = replace(self.result, left_out=tuple(experiment.row.name for experiment in experiments))
+        return experiments
+
+    async def _tests(self, stage: Stage) -> Tests:
+        options = self._options
+        step = model.ExecStep(at=Seconds(), command=options.command)
+        if options.tester:
+            return {"": replace(step, container=next(iter(self.project.containers_of(options.tester))))}
+        if options.command:
+            return {"": replace(step, local=True, folder=options.folder)}
+        probes = await find_probes(stage, self.project, options.settle_s)
+        self.note(f"without your tests, this checks less; it has used only: {', '.join(probes)}")
+        return probes
+
+    async def _try_all(self, experiments: list[Experiment]) -> None:
+        began, budget_s = time.monotonic(), self._options.budget_s
+        guess_s = FAULT_S_MIN + 2 * self._baseline.took_s + OWN_S
+        for done, experiment in enumerate(experiments):
+            now = time.monotonic()
+            left_s = self._began + budget_s - now
+            if left_s < guess_s:
+                raise Stopped(
+                    f"the time budget of {span(budget_s)} is spent: raise --budget, or choose with --service"
+                )
+            each_s = (now - began + 3 * guess_s) / (done + 3)  # the guess counts as three experiments
+            left_s = min(left_s, each_s * (len(experiments) - done))
+            self._progress.begins(experiment.row.name, done + 1, len(experiments), left_s)
+            self._progress.ends(await self._try(experiment))
+
+    async def _try(self, experiment: Experiment) -> Row:
+        is_brief, earlier = bool(self.scenarios), self.result.rows
+        _, row = await self._trial(experiment, is_brief=is_brief)
+        self.result = replace(self.result, left_out=self.result.left_out[1:])
+        if row.is_bad or row.effect == "undecided":
+            self.result = replace(self.result, rows=(*earlier, _unconfirmed(row)))
+            self._progress.say(f"{row.name}: {'; '.join(row.reasons)}. Repeating it from a fresh start")
+            row = await self._confirm(experiment, row, was_brief=is_brief)
+        self.result = replace(self.result, rows=(*earlier, row))
+        return row
+
+    async def _confirm(self, experiment: Experiment, first: Row, *, was_brief: bool) -> Row:
+        rounds: list[tuple[Trial, Row]] = []
+        for _ in range(ROUNDS_MAX):
+            trial, row = await self._trial(experiment)
+            rounds.append((trial, row))
+            if row.is_bad:
+                self.scenarios[row.name] = _scenario_of(self.scenario, self._baseline, rounds)
+                repeated = (f"it took this fault {len(rounds)} times",) if rounds[1:] else ()
+                return replace(row, reasons=(*row.reasons, *repeated))
+            if "undecided" in (first.effect, row.effect) or (was_brief and row.recovered_s):
+                return row
+        return row if was_brief else _unconfirmed(first)
+
+    async def _trial(self, experiment: Experiment, *, is_brief: bool = False) -> tuple[Trial, Row]:
+        settle_s = self._options.settle_s
+        if self._stage is None:
+            await self._running.aclose()
+            self._stage = await self._running.enter_async_context(self._start())
+            try:
+                await first_pass(self._stage, self._baseline.tests, settle_s)
+            except Stopped as error:
+                reason = f"after a fresh start, {error}. Bind mounts and external volumes keep their data"
+                raise Stopped(reason, error.output) from None
+        trial = Trial(
+            self._stage,
+            self._baseline,
+            experiment,
+            min(BRIEF_S, settle_s) if is_brief else settle_s,
+            is_brief,
+        )
+        row = await trial.play()
+        row = replace(row, is_bad=is_bad(row, self._options, self.result.graph))
+        if row.is_bad and row.effect not in LASTING and (excuses := trial.excuses()):
+            row = replace(row, effect="undecided", is_bad=False, reasons=excuses)
+        if row.is_bad or row.effect == "undecided":
+            self._stage = None
+        return trial, row
+
+
+def is_bad(row: Row, options: TryOptions, graph: CallGraph) -> bool:
+    """Return whether a row fails the run."""
+    if options.fail_on == "fails":
+        return row.effect not in ("unaffected", "undecided")
+    if options.fail_on == "hangs" and row.effect == "hangs meanwhile":
+        # No timeout of the application helps if the service that the tests call is itself away.
+        testers = TESTS, options.tester
+        if row.caller:
+            return row.caller not in testers
+        return not any(link.caller in testers and link.callee == row.service for link in graph.links)
+    return row.effect in LASTING
+
+
+def _unconfirmed(row: Row) -> Row:
+    if not row.is_bad:
+        return row
+    reason = f'it was "{row.effect}" once, but no fresh start has confirmed that'
+    return replace(row, effect="undecided", is_bad=False, reasons=(reason, *row.reasons))
+
+
+def _scenario_of(base: model.Scenario, baseline: Baseline, rounds: list[tuple[Trial, Row]]) -> model.Scenario:
+    """Return the scenario that repeats the trials since a fresh start."""
+    last, bad = rounds[-1]
+    ready = Seconds(math.ceil(last.settle_s + baseline.took_s))
+    steps: list[model.AnyStep] = [
+        replace(step, within=ready, blocks=True) for step in baseline.tests.values()
+    ]
+    at = 0.0
+    for trial, row in rounds:
+        steps += trial.steps(at, is_strict=bad.effect not in LASTING)
+        at += math.ceil(row.took_s)
+    settle = None if last.settle_s == SETTLE_S else Seconds(last.settle_s)
+    return replace(base, title=f"{base.title}, {bad.name}", timeline=tuple(steps), settle=settle)

@@ -1,0 +1,102 @@
+"""Defines Stage: a freshly started project with its Run, on which the planner runs tests and makes faults."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+import random
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Any, TypeAlias
+
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.docker.client import ok
+from shoal.scenario.observers.calls import Calls
+from shoal.scenario.play.run import Run, at_one_instant
+from shoal.scenario.results.failed_tests import failed_tests
+from shoal.scenario.results.result import StepResult
+from shoal.scenario.schema import model
+from shoal.scenario.schema.targets import singles
+from shoal.scenario.schema.values import Seconds
+
+Tests: TypeAlias = Mapping[str, model.ExecStep]
+"""The commands that say whether the application works, by name. The user's own has the name ""."""
+
+
+class Stopped(Exception):
+    """No further experiment can be made. ``output`` is that of the tests, if they are the reason."""
+
+    def __init__(self, reason: str, output: str = "") -> None:
+        super().__init__(reason)
+        self.output = output
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """One run of the tests. Times are seconds of the stage's testbed."""
+
+    began: float
+    ended: float
+    steps: tuple[model.ExecStep, ...]
+    problem: str = ""
+    """Empty if they passed."""
+    failed_tests: tuple[str, ...] = ()
+    output: str = ""
+    found: Verdict = field(default_factory=Verdict)
+    """The failure as the run has recorded it. It is not part of the run's verdict."""
+
+
+class Stage:
+    """Numbers the planner's steps, and hands them to ``run``."""
+
+    def __init__(self, run: Run, calls: Calls) -> None:
+        self.run, self.calls, self.now = run, calls, run.testbed.now
+        self._numbers = itertools.count()
+
+    async def sleep(self, seconds: float) -> None:
+        """Let time pass."""
+        await self.run.testbed.sleep_until(self.now() + seconds)
+
+    async def do(self, step: model.AnyStep) -> list[StepResult]:
+        """Execute a step, on all its targets at once."""
+        steps = singles(step, self.run.testbed.nodes(), random.Random(0))
+        return await at_one_instant(self.run, {next(self._numbers): single for single in steps})
+
+    async def test(self, tests: Tests, limit_s: float, without: Collection[str] = ()) -> Attempt:
+        """Run the tests, except for those in the containers ``without``."""
+        began, timeout = self.now(), Seconds(round(limit_s))
+        steps = {
+            name: replace(step, timeout=timeout)
+            for name, step in tests.items()
+            if step.container not in without
+        }
+        results = await asyncio.gather(*(self.run.do(next(self._numbers), step) for step in steps.values()))
+        failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
+        output = "\n".join(done.said.rstrip() for done in failed.values())
+        return Attempt(
+            began,
+            self.now(),
+            tuple(steps.values()),
+            problem=next((done.problem for done in failed.values()), ""),
+            failed_tests=tuple(failed_tests(output) if "" in failed else failed),
+            output=output,
+            found=sum((self.run.log.excuse(done.number) for done in failed.values()), Verdict()),
+        )
+
+    async def inspect(self) -> dict[str, Any]:
+        """Return `docker inspect` of each container of the project whose host answers."""
+        docker = self.run.docker
+        names = [name for name, placed in docker.containers.items() if placed.service]
+        answers = await asyncio.gather(*(docker.ask(name, "GET", "/json") for name in names))
+        return {
+            name: json.loads(answer.text) for name, answer in zip(names, answers, strict=True) if ok(answer)
+        }
+
+    async def exited(self) -> set[str]:
+        """Return the containers that have ended, and that no restart policy will start."""
+        return {
+            name for name, shown in (await self.inspect()).items() if shown["State"]["Status"] == "exited"
+        }

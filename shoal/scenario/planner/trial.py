@@ -1,0 +1,217 @@
+"""Makes one experiment once, and says what it has shown.
+
+fault --> the tests, until they end or hang --> heal --> the tests, until they pass --> the checks of the Run
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from shoal import timeouts
+from shoal.judge.verdict import Verdict
+from shoal.node.chaos.faults import FAULT_S_MAX
+from shoal.scenario.planner.baseline import GAVE_UP_S, PAUSE_S, Baseline
+from shoal.scenario.planner.new_lines import new_lines
+from shoal.scenario.planner.plan import Experiment
+from shoal.scenario.planner.stage import Attempt, Stage
+from shoal.scenario.results.experiments import Effect, Row
+from shoal.scenario.schema import model
+from shoal.scenario.schema.values import Seconds
+
+FAULT_S_MIN, RUNS_MAX = 2.0, 4
+"""A fault lasts at least this long. Quick tests run several times in it."""
+HANG_S = 8.0
+"""A request hangs if it waits this much longer than all tests take without a fault."""
+SLOWDOWN, GRACE_S = 3, 30.0
+"""The tests hang if they take so many times as long as without a fault, and this time."""
+IDLE_S_MAX = 20.0
+"""How long a fault of a link waits for its first packet."""
+QUICK_S = 1.0
+"""Tests that take less always have to pass twice after a fault."""
+_FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
+"""Matches the end of a finding: a row names its fault itself, and has no keys to set."""
+
+
+@dataclass(slots=True)
+class Trial:
+    """One experiment on a stage whose tests pass. The application gets ``settle_s`` to recover.
+
+    With ``is_brief``, a failure is only a suspicion, for which the automatic checks are not awaited.
+    """
+
+    stage: Stage
+    baseline: Baseline
+    experiment: Experiment
+    settle_s: float
+    is_brief: bool = False
+    _during: list[Attempt] = field(default_factory=list)
+    _after: list[Attempt] = field(default_factory=list)
+    _hang: str = ""
+    _began: float = 0.0
+    _heal_at: float = 0.0
+    _healed: float = 0.0
+    _own_s: float = 0.0
+
+    @property
+    def _limit_s(self) -> float:
+        return GRACE_S + SLOWDOWN * self.baseline.took_s
+
+    @property
+    def _fault(self) -> model.AnyStep:
+        """The experiment's step. `heal` ends it, long before its time."""
+        minutes = (self._limit_s + IDLE_S_MAX) // 60 + 2
+        return replace(self.experiment.step, lasts=Seconds(min(FAULT_S_MAX, 60 * minutes)))
+
+    @property
+    def _patience_s(self) -> float:
+        """The time to recover. A container that needed longer than ``settle_s`` to start gets more."""
+        if self.is_brief or not isinstance(self.experiment.step, model.KillStep):
+            return self.settle_s
+        return max(
+            self.settle_s, *(2 * self.baseline.start_s.get(name, 0.0) for name in self.experiment.away)
+        )
+
+    async def play(self) -> Row:
+        """Make the experiment, and return its row."""
+        stage, run = self.stage, self.stage.run
+        self._began = stage.now()
+        results = await stage.do(self._fault)
+        self._own_s = stage.now() - self._began
+        for done in results:
+            if done.problem:
+                return replace(self.experiment.row, reasons=(f"the fault could not be made: {done.problem}",))
+        testing = asyncio.ensure_future(self._test_during())
+        try:
+            await self._hold(testing)
+            self._heal_at = stage.now()
+            await stage.do(model.HealStep(at=Seconds()))
+            await run.recover()
+            self._healed = stage.now()
+            self._own_s += self._healed - self._heal_at
+            await testing  # tests that are killed could not remove their data
+        finally:
+            testing.cancel()
+            await asyncio.wait([testing])
+        await self._test_after()
+        judged_at = stage.now()
+        row = self._row((await run.result()).verdict)
+        if row.effect != "unaffected":
+            lines = (await run.testbed.output()).lines
+            row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._began))
+        own_s = self._own_s + stage.now() - judged_at
+        return replace(row, took_s=round(stage.now() - self._began, 3), own_s=round(own_s, 3))
+
+    async def _test_during(self) -> None:
+        stage, until = self.stage, self.stage.now() + FAULT_S_MIN
+        while stage.now() < until:
+            attempt = await stage.test(self.baseline.tests, self._limit_s + HANG_S, self.experiment.away)
+            self._during.append(attempt)
+            await stage.run.testbed.sleep_until(attempt.began + FAULT_S_MIN / RUNS_MAX)
+
+    async def _hold(self, testing: asyncio.Future[None]) -> None:
+        """Wait until the tests have ended or hang, and until the fault has touched something."""
+        stage, began = self.stage, self.stage.now()
+        while not (await asyncio.wait([testing], timeout=PAUSE_S))[0]:
+            waited_s = stage.now() - began
+            if waited_s >= HANG_S + self.baseline.took_s:
+                self._hang = self._unanswered(stage.now())
+            if waited_s >= self._limit_s and not self._hang:
+                self._hang = f"the tests had not ended after {waited_s:.0f} s"
+            if self._hang:
+                return
+        while stage.now() < began + IDLE_S_MAX and (await stage.run.effects())[-1].idle:
+            await stage.sleep(PAUSE_S)
+
+    def _unanswered(self, until: float) -> str:
+        """Describe a request of the tests that hangs, or that they have given up; "" without one."""
+        requests = self.stage.calls.unanswered(self.baseline.waiting_callers, self._began, until)
+        for callee, waited_s, has_given_up in requests:
+            if waited_s >= (GAVE_UP_S if has_given_up else HANG_S + self.baseline.took_s):
+                return f"{callee} left a request without a reply for {waited_s:.0f} s"
+        return ""
+
+    async def _test_after(self) -> None:
+        stage, run = self.stage, self.stage.run
+        began = timeouts.now() - (stage.now() - self._healed)  # this clock is slower on a busy machine
+        while not (has_passed := await self._passes()):
+            if timeouts.now() - began >= self._patience_s or await stage.exited() - self.baseline.jobs:
+                break
+            await stage.sleep(PAUSE_S)
+        if self.is_brief and not has_passed:
+            return
+        left_s = max(PAUSE_S, self._patience_s - (timeouts.now() - began))
+        run.scenario = replace(run.scenario, settle=Seconds(left_s))
+        await run.finish()
+        if not has_passed:  # only a run that begins after the time is over shows that it was not enough
+            await self._passes()
+
+    async def _passes(self) -> bool:
+        """Run the tests. After a failure they must pass twice: one replica of two may still be broken."""
+        for _ in range(2 if self._after or self.baseline.took_s < QUICK_S else 1):
+            self._after.append(await self.stage.test(self.baseline.tests, self._limit_s))
+            if self._after[-1].problem:
+                return False
+        return True
+
+    def _row(self, verdict: Verdict) -> Row:
+        last = self._after[-1]
+        reasons = [_FOR_SCENARIOS.sub("", finding.sentence) for finding in verdict.findings]
+        of_tests = self.stage.run.parties.attributed(last.found)
+        failures = [attempt for attempt in self._during if attempt.problem]
+        shown = last if last.problem else next(iter(failures), last)
+        row = replace(self.experiment.row, failed_tests=shown.failed_tests, output=shown.output)
+        if of_tests.findings:
+            reasons.append(
+                f"the tests still fail {last.began - self._healed:.0f} s after the end of the fault"
+            )
+        if of_tests.findings or any(finding.kind != "exit" for finding in verdict.findings):
+            return replace(row, effect="stays broken", reasons=tuple(reasons))
+        if not reasons and (undecided := (verdict + of_tests).undecided):
+            return replace(row, reasons=undecided)
+        failed_until = max(
+            (attempt.ended for attempt in self._after if attempt.problem), default=self._healed
+        )
+        effect: Effect = "fails meanwhile"
+        if reasons:
+            effect = "crashes"
+        elif hang := self._hang or (self._unanswered(self._heal_at) if failures else ""):
+            effect, reasons = "hangs meanwhile", [hang]
+        elif failures:
+            reasons = [f"the tests fail during the fault: {shown.problem}"]
+        elif late := next((attempt for attempt in self._after if attempt.problem), None):
+            row = replace(row, failed_tests=late.failed_tests, output=late.output)
+            reasons = ["the tests pass during the fault, but fail just after it"]
+        else:
+            return replace(row, effect="unaffected")
+        recovered_s = None if last.problem else round(failed_until - self._healed, 1)
+        return replace(row, effect=effect, reasons=tuple(reasons), recovered_s=recovered_s)
+
+    def excuses(self) -> tuple[str, ...]:
+        """Return why the machine, and not the fault, may have made the tests fail for a while."""
+        found = sum((attempt.found for attempt in (*self._during, *self._after)), Verdict())
+        verdict = self.stage.run.parties.attributed(found)
+        return () if verdict.findings else verdict.undecided
+
+    def steps(self, at: float, *, is_strict: bool) -> Iterator[model.AnyStep]:
+        """Yield the steps that repeat this trial from ``at`` on. ``is_strict``: no test may fail."""
+
+        def due(moment: float) -> Seconds:
+            return Seconds(round(at + moment - self._began, 1))
+
+        yield replace(self._fault, at=due(self._began))
+        for attempt in self._during:
+            has_hung = attempt.ended > self._heal_at
+            for step in attempt.steps:
+                timed = replace(step, at=due(attempt.began), may_fail=not is_strict, background=has_hung)
+                if has_hung and is_strict:
+                    timed = replace(timed, timeout=Seconds(int(self._heal_at - attempt.began)))
+                yield timed
+        yield model.HealStep(at=due(self._heal_at))
+        within = Seconds(0 if is_strict else round(self._patience_s))
+        for step in self._after[0].steps:
+            yield replace(step, at=due(self._after[0].began), within=within)

@@ -1,0 +1,39 @@
+"""Finds the names of failed tests in the output of common test runners."""
+
+from __future__ import annotations
+
+import re
+
+NAMES_MAX = 20
+LINE_MAX = 300
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+_DURATION = r"(?: \([\d.]+ ?m?s\))?$"
+_FORMS = tuple(
+    re.compile(form)
+    for form in (
+        r"(?:FAILED|ERROR) \S+?::(.+?)(?: - .*)?$",  # pytest
+        r"(?:FAIL|ERROR): (\w+) \(",  # unittest
+        r"--- FAIL: (\S+)",  # go test
+        r"not ok (?:\d+ )?(?:- )?(?!.*# TODO)(.+)",  # TAP: node --test, bats
+        rf"[\u2716\u2715\u2717\u00d7] (?!failing tests:)(.+?){_DURATION}",  # node --test, Jest, Vitest
+        r"test (\S+) \.\.\. FAILED",  # cargo test
+        r"rspec \S+ # (.+)",
+        r"\[ERROR\] (\S+) .*<<< (?:FAILURE|ERROR)!$",  # Maven
+        r"(\S+ > .+) FAILED$",  # Gradle
+        r"FAIL(?:ED)?:? +(?!\()(.+?)(?:: .*)?$",  # scripts
+    )
+)
+
+
+def failed_tests(output: str) -> dict[str, str]:
+    """Return the names of the first failed tests, each with the line that names it."""
+    found: dict[str, str] = {}
+    for printed in output.splitlines():
+        line = _COLOUR.sub("", printed[:LINE_MAX]).strip()
+        for form in _FORMS:
+            if match := form.match(line):
+                found.setdefault(match[1], line)
+                break
+        if len(found) >= NAMES_MAX:
+            break
+    return found
