@@ -146,7 +146,9 @@ class Trial:
             return
         left_s = max(PAUSE_S, self._patience_s - (timeouts.now() - began))
         run.scenario = replace(run.scenario, settle=Seconds(left_s))
+        checks_began = stage.now()
         await run.finish()
+        self._own_s += stage.now() - checks_began
         if not has_passed:  # only a run that begins after the time is over shows that it was not enough
             await self._passes()
 

@@ -70,7 +70,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """The command that plays that file."""
     took_s: float = 0.0
     own_s: float = 0.0
-    """The part of ``took_s`` in which Shoal made the fault, ended it, and checked its own hosts."""
+    """The part of ``took_s`` in which Shoal made the fault, ended it, and ran the automatic checks."""
 
     @property
     def target(self) -> str:

@@ -8,6 +8,7 @@ from tests.tools.bench import (
     bench_seeds,
     bench_start,
     bench_switchboard,
+    bench_try,
     bench_workload,
 )
 
@@ -21,4 +22,5 @@ SECTIONS = (
     bench_disks.SECTION,
     bench_workload.SECTION,
     bench_grading.SECTION,
+    bench_try.SECTION,
 )

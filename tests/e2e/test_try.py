@@ -1,0 +1,114 @@
+"""`shoal try` with real programs: a proxy that resolves its backend once."""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from tests.support.waiting import TIMEOUT_S
+
+pytestmark = [pytest.mark.exhaustive, pytest.mark.alone, pytest.mark.usefixtures("crun")]
+
+PROJECT = """
+services:
+  web: {image: "nginx:built-in", restart: always}
+  proxy:
+    image: nginx:built-in
+    restart: always
+    depends_on: [web]
+    volumes: ["./conf:/etc/nginx/conf.d:ro"]
+"""
+
+
+class User:
+    def __init__(self, folder):
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.folder, self.port = folder, free.getsockname()[1]
+        self.tests = "curl", "-sSf", "--noproxy", "*", "-m", "3", f"localhost:{self.port}"
+        (folder / "conf").mkdir()
+        (folder / "conf/default.conf").write_text(
+            "server { listen 80; location / { proxy_pass http://web; } }"
+        )
+        (folder / "compose.yaml").write_text(PROJECT)
+        (folder / "compose.override.yaml").write_text(f"services: {{proxy: {{ports: ['{self.port}:80']}}}}")
+
+    def start(self, *words):
+        environment = os.environ | {"SHOAL_HOME": str(self.folder / "home")}
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+        return subprocess.Popen(
+            [sys.executable, "-m", "shoal", *words], cwd=self.folder, env=environment, **pipes
+        )
+
+    def run(self, *words):
+        with self.start(*words) as process:
+            output = "".join(process.communicate())
+        return process.returncode, output
+
+    def rows_until(self, last, *words):
+        """Interrupt `shoal try` after an experiment, and return its rows by fault."""
+        with self.start("try", "--json", "--settle", "3s", *words) as process:
+            next(line for line in process.stderr if f"] {last}: " in line)
+            process.send_signal(signal.SIGTERM)
+            result = json.loads(process.communicate(timeout=TIMEOUT_S)[0])
+        assert (process.returncode, result["stopped"]) == (130, "it was interrupted")
+        assert "proxy -> web: lose replies" in result["left_out"]
+        assert list((self.folder / "home").glob("*play*/")) == []
+        return {row["fault"]: row for row in result["rows"]}
+
+
+@pytest.fixture
+def user():
+    with tempfile.TemporaryDirectory(prefix="shoal-") as name:
+        yield User(Path(name))
+
+
+def test_a_bad_row_is_found_and_played_again(user):
+    rows = user.rows_until(
+        "web: new address", "--junit", "try.xml", "--report", "try.html", "--", *user.tests
+    )
+    bad = rows["new address"]
+    if any("less load" in str(row["reasons"]) for row in rows.values()):
+        assert not rows["freeze"]["is_bad"]
+        return
+    assert (rows["freeze"]["effect"], rows["kill"]["is_bad"]) == ("hangs meanwhile", False)
+    assert (bad["effect"], "502" in bad["output"]) == ("stays broken", True)
+    assert "Connection refused" in str(bad["new_lines"])
+    assert 'failures="1"' in (user.folder / "try.xml").read_text()
+    assert "stays broken" in (user.folder / "try.html").read_text()
+    assert user.run("play", bad["scenario"])[0] == 2
+    code, output = user.run("play", bad["scenario"], "--allow-local")
+    assert code == 1 or "less load" in output
+    assert "returned error: 502" in output
+
+
+@pytest.mark.further
+@pytest.mark.parametrize("words", [(), ("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])
+def test_probes_and_tests_in_a_service(user, words):
+    assert user.rows_until("web: freeze", *words)["freeze"]["effect"] == "hangs meanwhile"
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [("mkdir once", "are flaky"), pytest.param("false", "fail without a fault", marks=pytest.mark.further)],
+)
+def test_tests_that_fail_by_themselves_stop_it(user, line, reason):
+    code, output = user.run("try", "--settle", "1s", "--", "sh", "-c", line)
+    assert (code, f"UNDECIDED: the tests {reason}" in output) == (3, True)
+
+
+def test_wrong_input_is_refused_before_anything_starts(user):
+    with socket.create_server(("127.0.0.1", user.port)):
+        for words, error in {
+            "-- true": "another program of this machine has it",
+            "--service db": 'no service "db"',
+            "compose.yaml curl": "write -- before",
+            "-- no-such-program": "has no program",
+        }.items():
+            code, output = user.run("try", *words.split())
+            assert (code, error in output) == (2, True), output

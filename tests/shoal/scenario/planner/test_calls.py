@@ -1,0 +1,124 @@
+"""The call graph is that of the connections that a seed has drawn, and its experiments are valid steps."""
+
+import random
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Line
+from shoal.node.wire import ethernet, ipv4, tcp
+from shoal.scenario.compose.project import Project
+from shoal.scenario.files.load import parse, written
+from shoal.scenario.observers.calls import Calls
+from shoal.scenario.planner.layout import base_scenario
+from shoal.scenario.planner.new_lines import new_lines
+from shoal.scenario.planner.plan import plan
+from shoal.scenario.results.experiments import TESTS, CallGraph, Link
+from shoal.scenario.results.failed_tests import failed_tests
+from shoal.scenario.results.output_excerpt import line_pattern
+from shoal.scenario.schema.values import Seconds
+
+REQUESTS = {
+    b"POST /pay HTTP/1.1": ("POST",),
+    b"GET /update HTTP/1.1": (),
+    b"Q\0\0\0Kinsert into t": ("INSERT",),
+    b"Q\0\0\0\x20SELECT 1 FOR UPDATE": (),
+    b"*2\r\n$6\r\nINCRBY\r\n": ("INCRBY",),
+    b"user\0postgres\0": (),
+}
+
+
+def frame(source_port, port, flags, data=b"", sequence=1):
+    address = bytes((10, 0, 0, 1))
+    segment = tcp.Segment(source_port, port, sequence, 0, flags, 0, data).emit(address, address)
+    return bytes(12) + ethernet.IPV4 + ipv4.Packet(address, address, ipv4.PROTOCOL_TCP, segment).emit()
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_links_and_requests_without_a_reply(seed):
+    rng, calls, links, hung = random.Random(seed), Calls(), set(), []
+    pairs = [(caller, callee) for caller in (TESTS, "web", "api") for callee in ("api", "db")]
+    for number, (caller, callee) in enumerate(rng.sample(pairs, 4), start=40_000):
+        request, at = rng.choice(list(REQUESTS)), rng.choice((0, 6))
+        is_answered, is_closed = rng.random() < 0.5, rng.random() < 0.5
+        calls.add(0, callee, frame(number, 80, tcp.SYN, sequence=number), is_outgoing=False)
+        calls.add(at, callee, frame(number, 80, tcp.ACK, request), is_outgoing=False)
+        calls.add(at, callee, frame(80, number, tcp.ACK, b"ok" if is_answered else b""), is_outgoing=True)
+        if is_closed:
+            calls.add(at + 2, callee, frame(number, 80, tcp.FIN), is_outgoing=False)
+        if caller != TESTS:  # the caller's host reports late, and NAT has changed the ports
+            calls.add(0, caller, frame(999, 8080, tcp.SYN, sequence=number), is_outgoing=True)
+        elif at and not is_answered:
+            hung.append((callee, 2 if is_closed else 3, is_closed))
+        links.add(
+            (caller, callee, (80,), bool(at), bool(at) and not is_closed, REQUESTS[request] if at else ())
+        )
+    found = calls.links(since=5, last_run=6)
+    assert {
+        (link.caller, link.callee, link.ports, link.is_used, link.is_kept_open, link.writes) for link in found
+    } == links
+    assert list(calls.unanswered([TESTS], 5, 9)) == hung
+
+
+def planned(chosen=(), tester=""):
+    plain = {"image": "alpine", "networks": {"default": None}}
+    services = {"web": plain | {"scale": 2}, "db": plain, "migrate": plain, "config": plain}
+    services["agent"] = {"image": "alpine", "network_mode": "service:config"}
+    model = {"name": "app", "services": services, "networks": {"default": {"name": "app_default"}}}
+    scenario = base_scenario(model, [Path("compose.yaml")])
+    project = Project.of(model, scenario)
+    links = (
+        Link(caller=TESTS, callee="web", ports=(80,)),
+        Link(caller="web", callee="db", ports=(5432,), writes=("COMMIT",), is_kept_open=True),
+        Link(caller="migrate", callee="db", ports=(5432,), is_used=False),
+        Link(caller="web", callee="config", ports=(80,), is_used=False),
+    )
+    graph = CallGraph(services=dict.fromkeys(services, ()), links=links)
+    experiments, notes = plan(project, graph, jobs=["migrate"], chosen=chosen, tester=tester)
+    faults = {}
+    for experiment in experiments:
+        whole = replace(scenario, timeline=(replace(experiment.step, lasts=Seconds(5), id="step-0"),))
+        assert parse(written(whole, is_compact=True)) == whole
+        assert list(project.problems(whole)) == []
+        faults.setdefault(experiment.row.target, []).append(experiment.fault)
+    return faults, notes
+
+
+def test_each_service_and_link_gets_its_faults_or_a_note():
+    faults, notes = planned()
+    assert faults == {
+        "db": ["freeze", "kill", "new address", "lose host"],
+        "web -> db": ["slow", "drop everything", "reset connections", "lose replies", "lose reply to COMMIT"],
+        "web": ["freeze", "kill", "kill one replica", "new address", "lose host"],
+        "config": ["freeze", "kill", "new address", "lose host (with agent)"],
+        "agent": ["freeze", "kill"],
+    }
+    assert [note.split()[0] for note in notes] == ["web", "migrate", "agent"]
+
+
+def test_a_choice_of_services_and_the_service_of_the_tests():
+    assert list(planned(chosen=["db"])[0]) == ["db", "web -> db"]
+    assert planned(["config", "agent"], tester="agent")[0] == {"config": ["freeze", "kill", "new address"]}
+
+
+@pytest.mark.parametrize(
+    "output",
+    [
+        "FAILED tests/test_a.py::pays - assert 1 == 2\n1 failed",
+        "FAIL: pays (test_a.Shop.pays)\nFAILED (failures=1)",
+        "--- FAIL: pays (0.01s)\nFAIL\nFAIL\tshop\t0.1s",
+        "ok 1 - greets\nnot ok 2 - pays",
+        "\x1b[31m\u2716 pays (3.2ms)\x1b[0m\n\u2716 failing tests:",
+        "test pays ... FAILED",
+    ],
+)
+def test_the_failed_test_is_named(output):
+    assert list(failed_tests(output)) == ["pays"]
+
+
+def test_only_new_errors_of_this_fault_are_shown():
+    texts = ["error of an earlier row", "error 7 as always", "started", "job 1 failed", "job 2 failed"]
+    lines = [Line(at=at, who="web", what=text) for at, text in enumerate(texts)]
+    shown = new_lines(lines, {line_pattern("error 1 as always")}, since=1)
+    assert shown == (Line(at=2, who="web", what="job 1 failed (2 times)"),)

@@ -1,0 +1,88 @@
+"""The planner blames a fault only for what it does from a fresh start. The application here is a model."""
+
+from contextlib import asynccontextmanager
+from pathlib import Path
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from msgspec.structs import replace
+
+from shoal.report.experiment_formats import as_json, as_junit
+from shoal.report.experiment_table import text
+from shoal.scenario.compose.project import Project
+from shoal.scenario.planner import planner
+from shoal.scenario.planner.baseline import Baseline
+from shoal.scenario.planner.layout import base_scenario
+from shoal.scenario.results.experiments import TESTS, Link
+
+MODEL = {"name": "app", "services": {"db": {"image": "alpine"}, "web": {"image": "alpine"}}}
+LINKS = (Link(caller=TESTS, callee="web"),)
+
+
+@pytest.fixture
+def tried(monkeypatch):
+    """Try an application whose ``effect`` follows from the faults since its start."""
+
+    async def run(effect, links=LINKS, **options):
+        @asynccontextmanager
+        async def start():
+            yield Mock(history=[])
+
+        def trial(stage, _baseline, experiment, settle_s, _is_brief):
+            stage.history.append(experiment.row.name)
+            row = replace(experiment.row, effect=effect(stage.history) or "unaffected")
+            play, steps = AsyncMock(return_value=row), Mock(return_value=[experiment.step])
+            return Mock(play=play, steps=steps, excuses=tuple, settle_s=settle_s)
+
+        monkeypatch.setattr(planner, "Trial", trial)
+        monkeypatch.setattr(planner, "first_pass", AsyncMock())
+        monkeypatch.setattr(
+            planner, "measure", AsyncMock(return_value=Baseline({}, 1, {}, links, set(), set(), ()))
+        )
+        scenario = base_scenario(MODEL, [Path("compose.yaml")])
+        made = planner.Planner(
+            scenario, Project.of(MODEL, scenario), planner.TryOptions(command=("t",), **options), Mock()
+        )
+        await made.run(start)
+        return made.result, {name: len(scenario.timeline) for name, scenario in made.scenarios.items()}
+
+    return run
+
+
+async def test_damage_does_not_reach_the_next_row(tried):
+    result, bad = await tried(lambda faults: "db: kill" in faults and "stays broken")
+    assert bad == {"db: kill": 1}
+    assert [row.effect for row in result.rows].count("unaffected") == 5
+    assert list(text(result))[-1].startswith("FAILED: 1 of 6 experiments")
+    assert 'tests="6" failures="1" errors="0"' in as_junit(result)
+
+
+async def test_a_row_that_a_fresh_start_does_not_confirm_is_undecided(tried):
+    result, bad = await tried(lambda faults: faults == ["db: freeze", "db: kill"] and "stays broken")
+    assert (bad, as_json(result)["verdict"], result.rows[1].effect) == ({}, "undecided", "undecided")
+
+
+async def test_a_leak_is_confirmed_by_repeating_its_fault(tried):
+    _, bad = await tried(lambda faults: len(faults) >= 3 and "stays broken", services=("db",))
+    assert bad == {"db: lose host": 3}
+
+
+@pytest.mark.parametrize(
+    ("fail_on", "expected"),
+    [("broken", []), ("hangs", ["db: freeze"]), ("fails", ["db: freeze", "web: freeze"])],
+)
+async def test_stricter_runs(tried, fail_on, expected):
+    _, bad = await tried(lambda faults: "freeze" in faults[-1] and "hangs meanwhile", fail_on=fail_on)
+    assert list(bad) == expected
+
+
+async def test_a_spent_budget_is_no_pass(tried):
+    result, _ = await tried(lambda _: "", budget_s=1)
+    assert result.verdict.exit_code == 3
+    assert "  db: freeze, kill, lose host" in text(result)
+    assert 'errors="1" skipped="6"' in as_junit(result)
+
+
+async def test_tests_that_never_reach_the_project_are_no_pass(tried):
+    result, _ = await tried(lambda _: "", links=())
+    assert "have not reached a published port" in result.verdict.undecided[0]
