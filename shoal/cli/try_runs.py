@@ -6,6 +6,7 @@ import os
 import re
 import shlex
 import shutil
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,6 +31,7 @@ from shoal.scenario.results.experiments import Row
 from shoal.scenario.schema.model import Scenario, is_local
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.suggestions import suggested
+from shoal.web.try_page import try_page
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,6 +128,9 @@ def _write(planner: Planner, outputs: Outputs) -> None:
         if row.is_bad:
             rows[place] = _with_scenario(row, planner.scenarios[row.name], outputs.scenarios, variables)
     result = replace(planner.result, rows=tuple(rows))
+    again = " ".join([*variables, suggested(shlex.join(sys.argv[1:]))])
+    if outputs.report is not None and _save(outputs.report, try_page(result, again)):
+        click.echo(f"The report is in {outputs.report}.", err=True)
     if outputs.junit is not None and _save(outputs.junit, as_junit(result)):
         click.echo(f"The report is in {outputs.junit}.", err=True)
     if outputs.as_json:

@@ -153,6 +153,8 @@ class Session:
         """Run a scenario step. ``options`` are its fields. Raises ValueError, and as ``play`` does."""
         steps = steps_for(_step(action, options), replicas_of(self.docker.containers))
         step = steps[0]
+        if model.is_local(step):
+            raise ValueError("exec: local is for scenario files; a script can use subprocess.run")
         for _, reason in wrong_step(step):
             raise ValueError(f"{action}: {reason}")
         if has_several(step):

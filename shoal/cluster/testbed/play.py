@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import dataclasses
 import signal
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
@@ -90,8 +89,6 @@ def own_cluster(
         temporary=True,
         broker="",  # nobody subscribes to it, and it takes a second of processor time to start
     )
-    if scenario.compose:  # a worker hides an unused overlay, which Compose must find
-        options = dataclasses.replace(options, managers=scenario.nodes)
     lifecycle.start(options, progress)
     try:
         yield name

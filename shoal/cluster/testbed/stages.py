@@ -37,7 +37,7 @@ def try_live(planner: Planner, output: ComposeOutput, progress: lifecycle.Progre
         cancel_on_signals()
         await planner.run(partial(_stage, cluster, planner, output))
 
-    with own_cluster(planner.scenario, progress) as cluster:
+    with own_cluster(planner.scenario, progress, planner.project.model) as cluster:
         try:
             asyncio.run(run(cluster))
         except asyncio.CancelledError:  # by SIGTERM or SIGHUP

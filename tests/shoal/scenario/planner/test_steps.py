@@ -23,7 +23,7 @@ def test_a_file_alone_runs_nothing_on_this_machine(tmp_path, engine):
 
 
 def test_neither_does_a_step_of_a_script():
-    with shoal.simulated(nodes=1) as swarm, pytest.raises(Exception, match="--allow-local"):
+    with shoal.simulated(nodes=1) as swarm, pytest.raises(ValueError, match="subprocess"):
         swarm.do("exec", local=True, command=["true"])
 
 
