@@ -20,6 +20,7 @@ Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any t
 
 from __future__ import annotations
 
+from shoal.judge.by_model.table import judge
 from shoal.judge.history import Call, History, HistoryFull, Operation, Outcome
 from shoal.judge.isolation.levels import Isolation, judge_isolation
 from shoal.judge.linearizability import linearizable
@@ -51,6 +52,7 @@ __all__ = [
     "Verdict",
     "at_least",
     "at_most",
+    "judge",
     "judge_isolation",
     "judge_lists",
     "judge_registers",

@@ -179,7 +179,10 @@ class Verdict:
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:
-        messages = [f"{finding.kind}: {finding.sentence}" for finding in self.findings]
+        messages = [
+            f"{finding.kind}: {finding.sentence.removeprefix(f'the {finding.kind}: ')}"
+            for finding in self.findings
+        ]
         messages += [f"not decided: {reason}" for reason in self.undecided]
         if len(messages) > MESSAGES_MAX:
             messages[MESSAGES_MAX:] = [f"and {len(messages) - MESSAGES_MAX} more"]

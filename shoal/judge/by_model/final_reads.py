@@ -55,6 +55,8 @@ def with_final_reads(model: Judge, whole: Operations, terms: Terms, ending: Endi
         reasons.append(lost.doubt)
         lost = None
     differences: list[Finding] = []
+    if model.has_lists and not _has_invented(judged):
+        differences += itertools.islice(_inventions_while_lagging(history, final), 1)
     if not terms.may_differ and not ending.unsettled:
         orders = other_orders(final, names) if model.has_order else ()
         differences += itertools.islice(
@@ -105,6 +107,19 @@ def _has_invented(judged: Judged) -> bool:
     if kinds and judged.isolation:
         kinds.update(anomaly.name for anomaly in judged.isolation.anomalies)
     return not kinds.isdisjoint(INVENTIONS)
+
+
+def _inventions_while_lagging(history: Operations, final: Round) -> Iterator[Finding]:
+    """Yield the values that nobody wrote in the replicas that lack writes, whose reads no model judges."""
+    known = {pair for operation in history for pair in written(operation)}
+    for name, reads in final.answers.items():
+        if not final.missing[name].number:
+            continue
+        for key, read in reads.items():
+            for value in read.result:
+                if (key, value) not in known:
+                    sentence = f"the final read in {name} has {value}, which nobody wrote"
+                    yield Finding("value from nowhere", sentence, read.end, (read,))
 
 
 def _incomplete(final: Round, ending: Ending) -> Iterator[str]:

@@ -131,7 +131,7 @@ def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> I
         sentence = (
             f"the replicas differ: {name} shows a marker that was written at {markers[-1].end:.2f} s, but "
             f"after {settle_s:g} s still lacks {counted(hole.number, 'earlier confirmed write')} that "
-            f"{witness} has{which_writes(hole)}; {ALLOW}"
+            f"{witness} has{which_writes(hole)}; if it only catches up later, make `settle` longer; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read))
 

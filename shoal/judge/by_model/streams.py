@@ -76,7 +76,7 @@ def _never_read(writes: Operations, values: Counter[Hashable]) -> Verdict:
     """Return "undecided" if confirmed values were not read. Only final reads can tell that they are lost."""
     if unseen := (Counter(write.argument for write in writes) - values).total():
         return Verdict(
-            undecided=(f"no read has {counted(unseen, 'confirmed value')}: they are late, or lost",)
+            undecided=(f"the reads lack {counted(unseen, 'confirmed value')}, which may be late or lost",)
         )
     return Verdict()
 

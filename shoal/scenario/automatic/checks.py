@@ -53,11 +53,6 @@ class AutomaticChecks:
     _of_end: Verdict = field(default_factory=Verdict)
     _notes: list[str] = field(default_factory=list)
 
-    @property
-    def is_broken(self) -> bool:
-        """Whether the user's system was seen not to recover."""
-        return bool(self._of_end.findings or self._of_traffic.findings)
-
     def add(self, disturbance: disturbances.Disturbance) -> None:
         """Learn of a disturbance that is no step of the run."""
         self._by_script.append(disturbance)

@@ -75,7 +75,7 @@ class Comeback:
                 verdict += Verdict(undecided=(f"{name} has not come back yet: {text}. Make `settle` longer",))
             elif word == "down":
                 sentence = (
-                    f"{name} did not come back: {text}. {fault_before(facts.disturbances, since)}. "
+                    f"{name} did not come back: {text}. {fault_before(facts.disturbances, since, name)}. "
                     f"`may_stay_down: [{name}]` allows this"
                 )
                 finding = Finding("recovery", sentence, since, subject=name)
@@ -153,7 +153,9 @@ class Comeback:
         text = f"it was healthy, but its health check now fails ({last_line(outcome.text)[:LENGTH_MAX]})"
         if facts.lasting:
             return Standing("excused", f"{text}; the scenario has not undone {facts.lasting[-1]}")
-        if began < self._overdue_at or shown["State"].get("Health", {}).get("Status") == "starting":
+        if shown["State"].get("Health", {}).get("Status") == "starting":
+            return Standing("pending", f"{text}, and Docker still counts it as starting", began)
+        if began < self._overdue_at:
             return Standing("pending", text, began)
         if error := last_error(program.last_lines):
             text += f', and its last error is "{error}"'

@@ -139,7 +139,7 @@ def crashes(facts: Facts, parties: Parties) -> tuple[Verdict, list[tuple[str, st
             ):
                 notes.append((name, sentence))
             else:
-                before = fault_before(facts.disturbances, crashed[0].at)
+                before = fault_before(facts.disturbances, crashed[0].at, name)
                 failed = _failure(
                     name, f"{sentence}. {before}. `may_crash: [{name}]` allows this", crashed[0]
                 )

@@ -24,6 +24,9 @@ STOPS_PROGRAM = re.compile(
 KILLS_PROCESS = re.compile(r"(^|-c |[;&|] *)(p?kill|killall) ")
 STOPPING_S = 10.0
 """How long a program may need to obey such a command."""
+CLOCK_ERROR_S = 0.01
+"""An exit can have a slightly earlier time than the fault that caused it."""
+TOGETHER_S = 0.5
 
 
 @dataclass(slots=True)
@@ -111,12 +114,17 @@ def of_steps(
     return disturbances
 
 
-def fault_before(disturbances: Sequence[Disturbance], at: float) -> str:
-    """Return a sentence that names the last disturbance before a time. They are in the order of time."""
-    for disturbance in reversed(disturbances):
-        if disturbance.began <= at:
-            return f"The fault before it: {disturbance}"
-    return "No fault came before it"
+def fault_before(disturbances: Sequence[Disturbance], at: float, container: str = "") -> str:
+    """Return a sentence that names the last disturbance before a time. They are in the order of time.
+
+    Of several disturbances that began together, it names the disturbance of ``container``.
+    """
+    earlier = [disturbance for disturbance in disturbances if disturbance.began <= at + CLOCK_ERROR_S]
+    if not earlier:
+        return "No fault came before it"
+    together = [disturbance for disturbance in earlier if disturbance.began >= earlier[-1].began - TOGETHER_S]
+    own = [disturbance for disturbance in together if container in re.findall(r"[\w.-]+", disturbance.what)]
+    return f"The fault before it: {(own or together)[-1]}"
 
 
 def _named(step: model.ExecStep | model.CommandStep) -> tuple[str, ...]:

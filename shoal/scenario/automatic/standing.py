@@ -5,7 +5,14 @@ from __future__ import annotations
 import itertools
 from typing import Literal, NamedTuple
 
-from shoal.scenario.automatic.crashes import AT_START, blames_dependency, error_exits, is_ordered, is_repeated
+from shoal.scenario.automatic.crashes import (
+    AT_ONCE_S,
+    AT_START,
+    blames_dependency,
+    error_exits,
+    is_ordered,
+    is_repeated,
+)
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.worlds.exits import Exit
 from shoal.scenario.worlds.last_error import last_error
@@ -73,10 +80,19 @@ def _is_job(facts: Facts, program: Program) -> bool:
     last = program.exits[-1]
     if last.code != 0 or last.is_stopped:
         return False
-    first = program.exits[0]
+    if not facts.is_server(program):
+        return True
+    names, first = facts.names_of(program), program.exits[0]
+    has_served = program.was_healthy or not names.isdisjoint(facts.first_served)
+    # A batch that its restart policy repeats can have less to do each time, but it serves nobody.
     was_cut_short = first.is_stopped and last.ran_s < first.ran_s / 2
-    has_given_up = last_error([last.message]) and any(fault.began <= last.at for fault in facts.disturbances)
-    return not ((was_cut_short or has_given_up) and facts.is_server(program))
+    if was_cut_short and (has_served or last.ran_s < AT_ONCE_S):
+        return False
+    faults = [fault for fault in facts.disturbances if fault.began <= last.at]
+    if faults and last_error([last.message]):
+        return False
+    is_during_fault = any(last.at <= fault.ended + AT_ONCE_S for fault in faults if not fault.is_lasting)
+    return not (has_served and is_during_fault)
 
 
 def _has_never_been_up(facts: Facts, program: Program) -> bool:

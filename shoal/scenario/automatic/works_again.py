@@ -11,6 +11,7 @@ import itertools
 import math
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import NamedTuple
 
 from shoal import timeouts
@@ -57,7 +58,7 @@ class WorksAgain:
         facts, target = self.facts, host_of(spec.to)
         samples = [sample for sample in traffic.samples if sample.traffic == number]
         attempts = sorted(Attempt(sample.at, sample.ok, sample.said) for sample in samples)
-        if spec.may_lose is not None or spec.may_stay_broken:
+        if isinstance(spec.may_lose, int) or spec.may_stay_broken:
             return Verdict()
         if (
             target in facts.expected_down
@@ -187,6 +188,8 @@ class WorksAgain:
             latest = await attempt()
             earlier.append(latest)
             after.append(latest)
+            if http_status(latest.said) == HTTPStatus.TOO_MANY_REQUESTS:
+                needed = 1  # a rate limit lets no series through
             if is_last and not latest.ok:
                 successes = sum(tried.ok for tried in after)
                 return (

@@ -97,7 +97,7 @@ class Settling:
     async def _write_markers(self, final: Round) -> bool:
         """Write markers through each container that takes them. Return False if too few were confirmed.
 
-        One is too few: a replica can show its own writes at once, and get those of the others late.
+        One container is not enough: a replica can show its own writes at once, and get the others late.
         """
         writers = [client for client in self._clients if client.name in final.answers]
         # A register keeps only the last marker, which must come from the replica that is furthest ahead.
