@@ -12,7 +12,7 @@ import click
 
 from shoal import descriptor_limit
 from shoal.cli.output import print_error
-from shoal.cli.overview import COMMANDS, EXAMPLES, SECTIONS, SUMMARY
+from shoal.cli.overview import COMMANDS, EXAMPLES, SUMMARY, help_sections
 from shoal.cli.terminal import guard_output
 from shoal.cluster.record import ClusterError, NoSuchNode, disk_is_full, home
 
@@ -36,10 +36,9 @@ class LazyGroup(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """List the subcommands under their headings, without importing any."""
-        width = max(map(len, COMMANDS))
-        for heading, commands in SECTIONS.items():
+        for heading, commands in help_sections().items():
             with formatter.section(heading):
-                formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
+                formatter.write_dl([*commands.items()])
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         """Import and return a subcommand; None if the name is unknown."""

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-SUMMARY = "Run a swarm of emulated Docker hosts on this machine."
+SUMMARY = "Test what faults do to your Compose application, on emulated Docker hosts."
 EXAMPLES = (
+    "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
     "shoal up -d                      start three hosts in the background",
     'eval "$(shoal env node-1)"       send docker commands to node-1',
     "docker network ls",
@@ -18,18 +19,18 @@ SECTIONS = {
         "status": "Show the nodes of a cluster.",
         "down": "Stop a cluster and delete its files.",
     },
+    "Test with scenarios and workloads": {
+        "sim": "Play a scenario in a simulation.",
+        "play": "Play a scenario on a live cluster.",
+        "judge": "Judge a kept history again, or one of Jepsen.",
+        "scenario": "Validate scenario files, and list their steps and invariants.",
+        "maelstrom": "Test programs that speak Maelstrom's protocol.",
+    },
     "See what happens": {
         "ps": "Show the containers of all nodes.",
         "web": "Show a cluster or a simulated run in the browser.",
         "trace": "Follow a ping or a connection, hop by hop.",
         "capture": "Capture the packets of all nodes for Wireshark.",
-        "tables": "Show the forwarding tables of a node.",
-        "drops": "Show which packets were dropped, and why.",
-        "logs": "Show the logs of the nodes.",
-        "events": "Show the latest events of the nodes.",
-        "mqtt": "Subscribe to the telemetry of the nodes over MQTT.",
-        "metrics": "Show the metrics of a node, or set up Prometheus.",
-        "etcdctl": "Run etcdctl against the cluster's etcd.",
     },
     "Break things": {
         "chaos": "Inject faults, such as partitions and packet loss.",
@@ -38,14 +39,16 @@ SECTIONS = {
         "resume": "Resume a frozen node.",
         "restart": "Restart a node.",
     },
-    "Test with scenarios and workloads": {
-        "sim": "Play a scenario in a simulation.",
-        "play": "Play a scenario on a live cluster.",
-        "judge": "Judge a kept history again, or one of Jepsen.",
-        "scenario": "Validate scenario files, and list their steps and invariants.",
-        "maelstrom": "Test programs that speak Maelstrom's protocol.",
+    "Look inside the hosts": {
+        "tables": "Show the forwarding tables of a node.",
+        "drops": "Show which packets were dropped, and why.",
+        "logs": "Show the logs of the nodes.",
+        "events": "Show the latest events of the nodes.",
+        "mqtt": "Subscribe to the telemetry of the nodes over MQTT.",
+        "metrics": "Show the metrics of a node, or set up Prometheus.",
+        "etcdctl": "Run etcdctl against the cluster's etcd.",
     },
-    "Control the time of `up --simulated`": {
+    "Control simulated time": {
         "wait": "Advance virtual time.",
         "save": "Save the current state under a name.",
         "rewind": "Go back to a saved state.",
@@ -66,17 +69,26 @@ SECTIONS = {
 }
 """All subcommands with their summaries, under the headings of `shoal --help`."""
 COMMANDS = {name: summary for commands in SECTIONS.values() for name, summary in commands.items()}
+DESCRIBED_SECTIONS = 4
+"""The help describes the commands of the first sections, and only names the others."""
 COLUMNS = 80
 """click lays the help out alike for all terminals of at least this width."""
 
 
+def help_sections() -> dict[str, dict[str, str]]:
+    """Return the rows under each heading of the help."""
+    sections = [*SECTIONS.items()]
+    others = {heading: ", ".join(commands) for heading, commands in sections[DESCRIBED_SECTIONS:]}
+    return {**dict(sections[:DESCRIBED_SECTIONS]), "More commands, each with its own --help": others}
+
+
 def help_text(program: str) -> str:
     """Return the help as click prints it for a wide terminal. tests/shoal/cli/test_start.py compares them."""
-    width = max(map(len, COMMANDS))
     lines = [f"Usage: {program} [OPTIONS] COMMAND [ARGS]...", "", f"  {SUMMARY}", ""]
     lines += [f"  {example}" for example in EXAMPLES]
     lines += ["", "Options:", "  --version   Show the version and exit."]
     lines += ["  -h, --help  Show this message and exit."]
-    for heading, commands in SECTIONS.items():
+    for heading, commands in help_sections().items():
+        width = max(map(len, commands))
         lines += ["", f"{heading}:", *(f"  {name:{width}}  {summary}" for name, summary in commands.items())]
     return "\n".join(lines) + "\n"

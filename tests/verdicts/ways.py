@@ -152,6 +152,11 @@ WAYS = {
         "probe",
         PAIR + "traffic: [{from: probe, to: web, every: 200ms, timeout: 200ms, may_lose: 0}]\n" + CUT,
     ),
+    "error rate": Way(
+        "failed",
+        "and only 1% may",
+        PAIR + "traffic: [{from: probe, to: web, every: 200ms, timeout: 200ms, may_lose: 1%}]\n" + CUT,
+    ),
     "rule on a dead host": Way(
         "failed", "PANIC", app("PANIC") + NO_PANIC + "timeline: [{at: 1s, do: kill, node: node-2, for: 1s}]"
     ),

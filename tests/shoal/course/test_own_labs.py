@@ -155,6 +155,7 @@ def test_an_undecided_check_is_undecided_in_each_output(tmp_path: Path) -> None:
     checked = shoal_in(tmp_path, lab, "lab", "check")
     assert checked.returncode == 3
     assert "0 of 1 points, undecided" in checked.stdout
+    assert "check 1 of 1" in checked.stderr, "a log shows the progress, too"
     graded = grade_class(tmp_path, "./own")
     assert graded["grades"]["ada"]["verdict"] == "undecided"
     out = tmp_path / "grades"
