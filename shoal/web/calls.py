@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import struct
 from ipaddress import ip_address
 
-from shoal.node.wire import ethernet, ipv4, tcp
+from shoal.node.wire import tcp
+from shoal.node.wire.tcp_head import TcpHead, peek_tcp
 from shoal.web.journal import Journal
 
 CALLS_MAX = 200
 """Beyond this number, a new call replaces the oldest."""
 EPHEMERAL_FROM = 32_768
 """The first port that Linux chooses for a client (ip_local_port_range in ip(7))."""
-_PORTS_AND_FLAGS = struct.Struct("!HH9xB")
 
 
 def record_call(journal: Journal, node: str, network: str, frame: bytes) -> None:
     """Record the call that a frame shows, if a container on ``node`` has sent it as a client."""
-    if (request := _request(frame)) is None:
+    if (segment := peek_tcp(frame)) is None or not _is_from_client(segment):
         return
-    source, destination, port = request
+    source, destination = (str(ip_address(address)) for address, _ in (segment.source, segment.destination))
+    _, port = segment.destination
     names = _names(journal, node, network)
     if source not in names:
         return
@@ -29,27 +29,11 @@ def record_call(journal: Journal, node: str, network: str, frame: bytes) -> None
         journal.set("call", next(iter(calls)), None)
 
 
-def _request(frame: bytes) -> tuple[str, str, int] | None:
-    """Return the addresses and the server's port of a client's segment. The frame may be truncated."""
-    packet = frame[ethernet.HEADER_BYTES :]
-    if len(packet) < 40:  # the least that has a TCP header
-        return None
-    if ethernet.ethertype(frame) == ethernet.TYPE_IPV4:
-        is_later_fragment = int.from_bytes(packet[6:8]) & 0x1FFF
-        if is_later_fragment:
-            return None
-        protocol, source, destination = packet[9], packet[12:16], packet[16:20]
-        segment = packet[4 * (packet[0] & 0xF) :]
-    elif ethernet.ethertype(frame) == ethernet.TYPE_IPV6:
-        protocol, source, destination, segment = packet[6], packet[8:24], packet[24:40], packet[40:]
-    else:
-        return None
-    if protocol != ipv4.PROTOCOL_TCP or len(segment) < _PORTS_AND_FLAGS.size:
-        return None
-    source_port, port, flags = _PORTS_AND_FLAGS.unpack_from(segment)
+def _is_from_client(segment: TcpHead) -> bool:
+    if segment.flags & tcp.SYN:
+        return not segment.flags & tcp.ACK
     # Only the ports tell the client of a connection that was open before the capture.
-    is_client = not flags & tcp.ACK if flags & tcp.SYN else port < EPHEMERAL_FROM <= source_port
-    return (str(ip_address(source)), str(ip_address(destination)), port) if is_client else None
+    return segment.destination[1] < EPHEMERAL_FROM <= segment.source[1]
 
 
 def _names(journal: Journal, node: str, network: str) -> dict[str, str]:
