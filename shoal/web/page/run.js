@@ -16,7 +16,7 @@ export function report(page) {
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); (document.getElementById("replay") ?? document.body).scrollIntoView(); }}>${at.toFixed(2)} s</button>`;
   const failure = (one, number) => html`<h3 class="bad">✕ ${prose(one.text)}</h3>
     <p class="controls">Go to ${(run.moments?.[number] ?? [[one.at, ""]]).map(([at, what]) => html`<span>${jump(at)} ${what}</span>`)}</p>
-    ${number ? nothing : lines("New in the logs since the first fault", run.result.new_output ?? [], true)}
+    ${number ? nothing : lines("New in the logs since the first fault", run.result.new_output, true)}
     ${lines("What happened before", story.filter((line) => line.at <= one.at + 1e-6).slice(-STORY_BEFORE), !run.system)}
     ${lines("The last changes of the store, and failed calls", run.system && one.kind !== "invariant" ? [] : one.exchanges)} ${lines("The last packets", one.packets)}
     ${lines("The last lines that containers printed", one.printed, !run.system)}`;
@@ -26,7 +26,7 @@ export function report(page) {
   const summary = () => html`<pre class="summary">${run.summary.join("\n")}</pre>`, allSteps = () => table(["At", "Step", "Result"], steps.map(step));
   const undecided = () => run.undecided.map((reason) => html`<p class="warning about">⚠ Not decided: ${prose(reason)}</p>`);
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2>
-    ${run.system ? undecided() : html`<p class="about">${prose(run.about)}</p>`}
+    ${run.system ? undecided() : html`<p class="about">${prose(run.about ?? "")}</p>`}
     ${run.system || run.summary.length > 2 * LINES_OPEN_MAX ? folded("The summary as text", summary) : summary()}<p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
     ${lines("This run does not repeat", differs ? [differs] : [], true)}
     ${failures.filter((one) => one.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
