@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from shoal.kvstore.store import Store
 
@@ -71,6 +71,19 @@ class Underlay(Protocol):
 
     def move(self, channel: Channel, udp_port: int) -> None:
         """Receive a channel at another port, and send to that port. On OSError, nothing has changed."""
+
+
+@runtime_checkable
+class TimedUnderlay(Protocol):
+    """An Underlay that takes a delayed datagram early, so that carrying it adds nothing to the delay."""
+
+    lead_s: float
+    """How long before its due time it takes a datagram."""
+
+    def send_at(
+        self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
+    ) -> bool:
+        """Like Underlay.send, but the peer gets the datagram no earlier than ``due``."""
 
 
 class Control(Protocol):

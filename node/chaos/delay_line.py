@@ -28,6 +28,10 @@ class DelayLine:
         if self._waiting[0][1] == self._added:
             self._arm()
 
+    def is_clear(self, due: float) -> bool:
+        """Return whether something with this due time may skip the line: it is due, and overtakes nothing."""
+        return not self._waiting and due <= self._clock.now()
+
     def _arm(self) -> None:
         if self._timer is not None:
             self._timer.cancel()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple, assert_never, get_args
 
 import msgspec
@@ -70,7 +70,8 @@ class Run(NamedTuple):
 class Impairment:
     """Applies one fault, and keeps the state that this needs. FaultCount (table.py) explains the counts."""
 
-    def __init__(self, fault: Fault, number: int) -> None:
+    def __init__(self, fault: Fault, number: int, sent_at: Callable[[float], float]) -> None:
+        self._sent_at = sent_at
         self.fault = fault
         self.number = number
         self.tells_segments_apart = not isinstance(fault.kind, kinds.Delay | kinds.Partition)
@@ -118,7 +119,10 @@ class Impairment:
         if isinstance(kind, kinds.Delay):  # it meets every frame, and a class pattern is slow
             wait = kind.delay_s + (rng.uniform(-kind.jitter_s, kind.jitter_s) if kind.jitter_s else 0.0)
             link = self._link(traffic)
-            due = max(comes + wait, self._links.get(link, 0.0))  # jitter must not reorder
+            due = max(self._sent_at(now), treatment.due) + wait
+            if wait > 0 and due <= now:  # overdue, but it must queue behind the packets before it
+                due = math.nextafter(now, math.inf)
+            due = max(due, self._links.get(link, 0.0))  # jitter must not reorder
             self._remember(link, due)
             return treatment.until(due, now)
         match kind:

@@ -105,6 +105,8 @@ class FaultTable:
         self.connections = Connections()
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
+        self.frame_sent_at: Callable[[float], float] = lambda now: now
+        """Returns when the frame that is being forwarded left its container. Its delay counts from then."""
         self._injected = 0
         self._next_end = math.inf
 
@@ -125,7 +127,7 @@ class FaultTable:
         )
         fault = Fault(identity, injection.kind, injection.scope, now, now + injection.duration_s)
         self._injected += 1
-        self._active[identity] = Impairment(fault, self._injected)
+        self._active[identity] = Impairment(fault, self._injected, self.frame_sent_at)
         self._next_end = min(self._next_end, fault.end)
         self.ways.update(_ways(fault.scope))
         if selects_flows(fault.kind):

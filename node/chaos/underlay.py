@@ -18,7 +18,7 @@ from typing import Protocol
 from ..config import DATA_PORT
 from ..datapath.drops import Drop
 from ..datapath.encryption import Encryption
-from ..interfaces import Channel, Clock, Underlay
+from ..interfaces import Channel, Clock, TimedUnderlay, Underlay
 from ..wire import esp, ethernet, ipv4
 from ..wire.super_frame import segments, strip
 from .connections import Tracked
@@ -76,6 +76,7 @@ class FaultyUnderlay:
         self._connections = self._table.connections
         self._encryption.accepted = lambda datagram: self._connections.note(datagram, self._clock.now())
         self._line = DelayLine(self._clock)
+        self._timed = self._inner if isinstance(self._inner, TimedUnderlay) else None
         self.senders = Senders()
         self._receive: Callable[[Channel, str, bytes], None] | None = None
         self.copied = 0
@@ -121,7 +122,7 @@ class FaultyUnderlay:
         if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
             carried = with_trailer(carried, self.senders.trailer())
         if treatment.delay_s > 0:
-            return self._later(treatment, carried, partial(self._send_late, channel, destination, flow_hash))
+            return self._send_delayed(flow, carried, treatment)
         for _ in range(treatment.copies - 1):
             self.copied += self._inner.send(channel, destination, flow_hash, carried)
         return self._inner.send(channel, destination, flow_hash, carried)
@@ -134,8 +135,21 @@ class FaultyUnderlay:
         if datagram[:2] != esp.LABEL:  # ESP is noted when the switchboard has opened it
             self._connections.note(datagram, self._clock.now())
 
-    def _send_late(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> None:
-        if not self._inner.send(channel, destination, flow_hash, datagram):
+    def _send_delayed(self, flow: tuple[Channel, str, int], datagram: bytes, treatment: Treatment) -> bool:
+        due = treatment.due
+        if self._timed is not None:
+            leaves = due - self._timed.lead_s
+            if treatment.copies == 1 and self._line.is_clear(leaves):
+                return self._timed.send_at(*flow, datagram, due)
+            treatment = treatment.until(leaves, self._clock.now())
+        return self._later(treatment, datagram, partial(self._send_late, flow, due))
+
+    def _send_late(self, flow: tuple[Channel, str, int], due: float, datagram: bytes) -> None:
+        if self._timed is None:
+            is_sent = self._inner.send(*flow, datagram)
+        else:
+            is_sent = self._timed.send_at(*flow, datagram, due)
+        if not is_sent:
             self._lose(datagram)
 
     def _lose(self, datagram: bytes) -> None:

@@ -63,6 +63,7 @@ from .telemetry.output_journal import OutputJournals
 from .tls.authorization import Admission
 from .tls.credentials import credentials_of
 from .tls.handshake_errors import check_store
+from .veth.frame_time import CURRENT_FRAME
 
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
@@ -184,6 +185,7 @@ async def _start(
     if not _is_open_to_all(config):  # otherwise any caller could reach all that this machine reaches
         deps = replace(deps, content=DiskContent(config, runtime), internet=RealInternet())
     agent = Agent(config, deps, _rng(config))
+    agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
     parts.push_async_callback(agent.stop)

@@ -1,11 +1,13 @@
-"""Carries super-frames between the nodes of one machine, over Unix sockets.
+"""Carries super-frames and delayed datagrams between the nodes of one machine, over Unix sockets.
 
-    node A --- "127.0.0.2" | size, datagram | size, datagram ... ---> @shoal-frames-1-127.0.0.3:4789, node B
+    node A --- "127.0.0.2" | header, datagram, header, datagram | ... ---> @shoal-frames-2-127.0.0.3:4789, node B
 
 UDP cannot: a datagram is too short for the largest super-frame, and an ordinary user's receive buffer drops
 what exceeds six of them. A Unix socket makes the sender wait instead. The name of the socket is abstract, so
 only a node in the same network namespace that knows this format has it. Every other peer gets wire frames.
 Both ends must belong to this user or to root, as in sender_check.py.
+
+Both ends have the same monotonic clock, so a delayed datagram can travel early and wait at its receiver.
 """
 
 from __future__ import annotations
@@ -16,7 +18,8 @@ import os
 import socket
 import struct
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from time import monotonic
 
 from ...wire import super_frame, vxlan
@@ -34,18 +37,24 @@ LINKS_MAX = 256
 RETRY_S = 1.0
 """How long a peer without a link is not asked again."""
 READ_MAX = 16
-"""Datagrams read in a row, before timers and other sockets get their turn."""
+"""Messages read in a row, before timers and other sockets get their turn."""
 MESSAGE_BYTES_MAX = 1 << 17
+TOGETHER_MAX = 64
+"""Datagrams in one message."""
+TOGETHER_BYTES_MAX = 16_384
+"""A message of this length takes no further datagram."""
 
-_SIZE_BYTES = 2
-"""Before each datagram: the payload of one segment, in bytes; 0 if it is no super-frame."""
+HEADER = struct.Struct("=IHd")
+"""Before each datagram: its length, the payload of one segment (0 if it is no super-frame), its due time."""
+Timed = tuple[bytes, float]
+"""A datagram, and the time of time.monotonic() at which it is due; 0 if it has no delay."""
 _CREDENTIALS = struct.Struct("iII")
 _KIND = socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK
 
 
 def socket_name(address: Address) -> str:
     """Return where the node with this UDP address takes links. The number is the format's version."""
-    return f"\0shoal-frames-1-{address[0]}:{address[1]}"
+    return f"\0shoal-frames-2-{address[0]}:{address[1]}"
 
 
 def _is_trusted(link: socket.socket) -> bool:
@@ -62,42 +71,59 @@ class Link:
         self._socket = connected
         self._lost = lost
         self._loop = asyncio.get_running_loop()
-        self._waiting: deque[bytes] = deque()
+        self._waiting: deque[Timed] = deque()
         self._waiting_bytes = 0
+        self._is_blocked = False
         self.is_open = True
         self._loop.add_reader(connected.fileno(), self.close)  # a peer never writes: it has gone
 
-    def send(self, datagram: bytes) -> bool:
-        """Send or queue a datagram; return False if the queue is full or the peer has gone."""
+    def send(self, datagram: bytes, due: float = 0.0) -> bool:
+        """Send or queue a datagram; return False if the queue is full or the peer has gone.
+
+        The short delayed datagrams of one iteration of the event loop share a message.
+        """
         if not self._waiting:
-            if self._write(datagram):
+            can_wait = due > 0 and type(datagram) is not SuperFrame
+            if not can_wait and self._write([(datagram, due)]):
                 return True
             if not self.is_open:
                 return False
-            self._loop.add_writer(self._socket.fileno(), self._go_on)
+            self._loop.call_soon(self._go_on)
         elif self._waiting_bytes >= QUEUE_BYTES_MAX:
             return False
-        self._waiting.append(datagram)
+        self._waiting.append((datagram, due))
         self._waiting_bytes += len(datagram) + QUEUED_COST_BYTES
         return True
 
-    def _write(self, datagram: bytes) -> bool:
-        size = datagram.layout.segment if type(datagram) is SuperFrame else 0
+    def _write(self, datagrams: Iterable[Timed]) -> int:
+        """Send the first datagrams as one message; return how many it had, or 0 if it was not sent."""
+        parts: list[bytes] = []
+        length = 0
+        for datagram, due in islice(datagrams, TOGETHER_MAX):
+            size = datagram.layout.segment if type(datagram) is SuperFrame else 0
+            parts += HEADER.pack(len(datagram), size, due), datagram
+            length += len(datagram)
+            if length >= TOGETHER_BYTES_MAX:
+                break
         try:
-            self._socket.sendmsg((size.to_bytes(_SIZE_BYTES, "big"), datagram), (), socket.MSG_NOSIGNAL)
+            self._socket.sendmsg(parts, (), socket.MSG_NOSIGNAL)
         except BlockingIOError:
-            return False
+            return 0
         except OSError:
             self.close()
-            return False
-        return True
+            return 0
+        return len(parts) // 2
 
     def _go_on(self) -> None:
-        while self._waiting:
-            if not self._write(self._waiting[0]):
-                return
-            self._waiting_bytes -= len(self._waiting.popleft()) + QUEUED_COST_BYTES
-        self._loop.remove_writer(self._socket.fileno())
+        while self._waiting and (written := self._write(self._waiting)):
+            for _ in range(written):
+                self._waiting_bytes -= len(self._waiting.popleft()[0]) + QUEUED_COST_BYTES
+        if self.is_open and self._is_blocked != bool(self._waiting):
+            self._is_blocked = bool(self._waiting)
+            if self._is_blocked:
+                self._loop.add_writer(self._socket.fileno(), self._go_on)
+            else:
+                self._loop.remove_writer(self._socket.fileno())
 
     def close(self) -> None:
         """Close the link, and count what still waits as lost."""
@@ -106,7 +132,7 @@ class Link:
             self._loop.remove_reader(self._socket.fileno())
             self._loop.remove_writer(self._socket.fileno())
             self._socket.close()
-            for _ in range(sum(map(super_frame.segments, self._waiting))):
+            for _ in range(sum(super_frame.segments(datagram) for datagram, _ in self._waiting)):
                 self._lost()
             self._waiting.clear()
 
@@ -164,7 +190,7 @@ class Links:
 class LinkListener:
     """Accepts the links of peers, and passes their datagrams to ``arrived(source, datagrams)``."""
 
-    def __init__(self, address: Address, arrived: Callable[[str, list[bytes]], None]) -> None:
+    def __init__(self, address: Address, arrived: Callable[[str, list[Timed]], None]) -> None:
         """Needs the running event loop. Raises OSError if another program has the name."""
         self._arrived = arrived
         self._loop = asyncio.get_running_loop()
@@ -202,14 +228,15 @@ class LinkListener:
         self._loop.add_reader(link.fileno(), self._read, link)
 
     def _read(self, link: socket.socket) -> None:
-        source, datagrams = self._sources[link], []
+        source = self._sources[link]
+        datagrams: list[Timed] = []
         try:
             for _ in range(READ_MAX):
                 message = self._buffer[: link.recv_into(self._buffer)]
                 if not message:
                     raise ConnectionResetError
                 if source:
-                    datagrams.append(_datagram(message))
+                    datagrams.extend(_datagrams(message))
                 else:
                     source = self._sources[link] = socket.inet_ntoa(socket.inet_aton(str(message, "ascii")))
         except BlockingIOError:
@@ -232,10 +259,15 @@ class LinkListener:
         self._socket.close()
 
 
-def _datagram(message: memoryview) -> bytes:
-    """Return a message's datagram. A false super-frame becomes empty, and so is counted as malformed."""
-    size, data = int.from_bytes(message[:_SIZE_BYTES], "big"), bytes(message[_SIZE_BYTES:])
+def _datagrams(message: memoryview) -> Iterator[Timed]:
+    """Yield a message's datagrams. What cannot be read becomes an empty one, and so counts as malformed."""
+    end = 0
     try:
-        return super_frame.parse(data, size, ethernet_at=vxlan.HEADER_BYTES) if size else data
-    except Malformed:
-        return b""
+        while end < len(message):
+            length, size, due = HEADER.unpack_from(message, end)
+            begin = end + HEADER.size
+            end = begin + length
+            data = bytes(message[begin:end])
+            yield super_frame.parse(data, size, ethernet_at=vxlan.HEADER_BYTES) if size else data, due
+    except (Malformed, struct.error):
+        yield b"", 0.0

@@ -29,11 +29,15 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
+from time import monotonic
 
+from ...chaos.delay_line import DelayLine
 from ...errors import Unavailable
 from ...interfaces import Channel
-from ...wire.super_frame import SuperFrame
-from .local_links import LinkListener, Links
+from ...wire.super_frame import SuperFrame, segments
+from ..clock import SystemClock
+from .local_links import LinkListener, Links, Timed
 from .send_batching import SendBatcher, send
 from .sender_check import Senders
 
@@ -50,6 +54,8 @@ FETCHED_MAX = 512
 """Reads from the socket that are queued ahead of delivery. Each has up to 64 datagrams, or 64 KB."""
 LINKED_FLOWS_MAX = 4096
 """The most flows remembered as having sent a super-frame. The one that was idle longest is evicted."""
+LEAD_S = 0.001
+"""A delayed datagram leaves this early. That also limits how many wait here: those of one millisecond."""
 
 _FIRST_SENDER_PORT = 49_152
 _SENDER_PORTS = (65_536 - _FIRST_SENDER_PORT) // SENDERS
@@ -69,7 +75,9 @@ Receive = Callable[[Channel, str, bytes], None]
 
 
 class UdpUnderlay:
-    """Sends and receives datagrams over UDP (see Underlay in node/interfaces.py)."""
+    """Sends and receives datagrams over UDP (see Underlay and TimedUnderlay in node/interfaces.py)."""
+
+    lead_s = LEAD_S
 
     def __init__(self, address: str, udp_ports: Mapping[Channel, int]) -> None:
         """Open all sockets. Raises Unavailable, with advice, if an address or port cannot be used."""
@@ -83,6 +91,8 @@ class UdpUnderlay:
         self._links = Links(address, BUFFER_BYTES, self._count_refused)
         self._listeners: dict[Channel, LinkListener] = {}
         self._receive: Receive | None = None
+        self._line = DelayLine(SystemClock())
+        """Delayed datagrams for peers without a link."""
         self._overrun_before = 0
         """The kernel's drops at ports that were given up."""
         self._linked: dict[tuple[str, int], None] = {}
@@ -116,6 +126,21 @@ class UdpUnderlay:
         if self._batcher is None:
             return send(sender, address, datagram)
         return self._batcher.send(sender, address, datagram)
+
+    def send_at(
+        self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
+    ) -> bool:
+        """Send a datagram that is due within LEAD_S. It waits at a peer with a link, or else here."""
+        if self._batcher is not None and (link := self._links.to((destination, self._udp_ports[channel]))):
+            self._batcher.flush()
+            return link.send(datagram, due)
+        self._line.add(due, partial(self._send_late, channel, destination, flow_hash, datagram))
+        return True
+
+    def _send_late(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> None:
+        if self._loop is None or not self.send(channel, destination, flow_hash, datagram):
+            for _ in range(segments(datagram)):
+                self.refused_late()
 
     def _count_refused(self) -> None:
         self.refused_late()
@@ -197,6 +222,7 @@ class Arrivals:
     _fetched: deque[tuple[bytes, int, str]] = field(init=False, default_factory=deque)
     """Data, the size of each datagram in it, and the sender."""
     _is_due: bool = field(init=False, default=False)
+    _line: DelayLine = field(init=False, default_factory=lambda: DelayLine(SystemClock()))
 
     def read(self) -> None:
         """Drain the socket, and deliver a batch of datagrams."""
@@ -204,15 +230,25 @@ class Arrivals:
         if not self._is_due:
             self._deliver()
 
-    def add(self, source: str, datagrams: list[bytes]) -> None:
-        """Deliver datagrams from a link, after those that were sent over UDP before them."""
+    def add(self, source: str, datagrams: list[Timed]) -> None:
+        """Deliver datagrams from a link when they are due, after those that were sent over UDP before them."""
         self._fetch()
-        self._fetched.extend((one, len(one), source) for one in datagrams)
+        for datagram, due in datagrams:
+            if not due or self._line.is_clear(due):
+                self._fetched.append((datagram, len(datagram), source))
+            else:
+                self._line.add(min(monotonic() + LEAD_S, due), partial(self._release, source, datagram))
         # A link is read only as fast as this delivers, so that the queue cannot grow.
         while len(self._fetched) > FETCHED_MAX:
             self._deliver()
         if not self._is_due:
             self._deliver()
+
+    def _release(self, source: str, datagram: bytes) -> None:
+        if self._receiver.fileno() >= 0:  # else the channel has moved or was closed
+            self._fetched.append((datagram, len(datagram), source))
+            if not self._is_due:
+                self._deliver()
 
     def _fetch(self) -> None:
         """Drain the socket's receive buffer into the queue.

@@ -38,8 +38,8 @@ _FREE = 0
 _READABLE, _HAS_LOST = 1, 4
 _SEND, _IS_WRONG = 1, 4
 
-_RECEIVED = struct.Struct("=IIIH22xI")
-"""tp_status, length on the wire, length in the slot, offset of the frame, and the interface index."""
+_RECEIVED = struct.Struct("=IIIH2xII12xI")
+"""tp_status, length on the wire, length in the slot, offset of the frame, _TIME, and the interface index."""
 _TIME = struct.Struct("=16xII")
 """tp_sec and tp_nsec: when the frame arrived."""
 _TO_SEND = struct.Struct("=I26xH")
@@ -47,6 +47,9 @@ _TO_SEND = struct.Struct("=I26xH")
 _SEND_VIRTIO_HEADER = 32
 _SEND_FRAME = _SEND_VIRTIO_HEADER + VIRTIO_HEADER_BYTES
 SENT_BYTES_MAX = SLOT_BYTES - _SEND_FRAME
+
+Arrival = tuple[int, bytes, bytes, float]
+"""Interface index, virtio header, frame, and its timestamp in seconds since 1970."""
 
 
 class _Received:
@@ -63,12 +66,13 @@ class _Received:
         """The offset of the slot to read next."""
         self._lost = lost
 
-    def take(self) -> tuple[int, bytes, bytes] | None:
+    def take(self) -> Arrival | None:
         """Return the next slot's frame, and give the slot back; None if the frame did not fit it."""
         memory, begin = self.memory, self.begin
-        status, size, captured, start, interface = _RECEIVED.unpack_from(memory, begin)
+        status, size, captured, start, seconds, nanoseconds, interface = _RECEIVED.unpack_from(memory, begin)
         start += begin
-        found = interface, memory[start - VIRTIO_HEADER_BYTES : start], memory[start : start + captured]
+        virtio_header = memory[start - VIRTIO_HEADER_BYTES : start]
+        found = interface, virtio_header, memory[start : start + captured], seconds + nanoseconds * 1e-9
         self.words[begin >> 2] = _FREE
         self.begin = next(self._slots)
         if status & _HAS_LOST:
@@ -111,8 +115,8 @@ class PacketRing:
         self._next_sent = 0
         self._waiting = 0
 
-    def read(self, most: int) -> Iterator[tuple[int, bytes, bytes]]:
-        """Yield up to ``most`` frames in the order of arrival, as (interface index, virtio header, frame)."""
+    def read(self, most: int) -> Iterator[Arrival]:
+        """Yield up to ``most`` frames in the order of arrival."""
         short, long = self._short, self._long
         for _ in range(most):
             # After a frame is seen in one ring, look at the other: it may just have got an older one.

@@ -23,6 +23,7 @@ from ...stack.interface import Interface, Transmit
 from ...wire.malformed import Malformed
 from ...wire.super_frame import SuperFrame, segments
 from ..sockets.send_batching import CLOSE_S
+from .frame_time import CURRENT_FRAME
 from .packet_ring import SENT_BYTES_MAX, PacketRing
 from .virtio import NOTHING_LEFT, VIRTIO_HEADER_BYTES, from_kernel, to_kernel
 
@@ -158,11 +159,13 @@ class Wires:
             for ring in self._rings:
                 self._read_frames(ring)
         finally:
+            CURRENT_FRAME.timestamp = 0.0
             self._is_reading = False
 
     def _read_frames(self, ring: PacketRing) -> None:
         now, ends, known = self._now(), self.ends, self.destinations
-        for number, virtio_header, frame in ring.read(READ_MAX):
+        for number, virtio_header, frame, timestamp in ring.read(READ_MAX):
+            CURRENT_FRAME.timestamp = timestamp
             end = ends.get(number)
             if end is None:
                 continue  # the interface is being made or removed

@@ -90,10 +90,10 @@ async def test_a_false_super_frame_of_a_peer_is_malformed(ends: SimpleNamespace)
         peer.connect(local_links.socket_name((ends.there, ends.port)))
         for message in (
             ends.here.encode(),
-            b"\0\1" + SMALL,
-            b"\4\0" + SMALL[:60],
+            local_links.HEADER.pack(len(SMALL), 1, 0) + SMALL,
+            local_links.HEADER.pack(60, 1024, 0) + SMALL[:60],
             b"\4",
-            b"\xff\xff" + SMALL,
+            local_links.HEADER.pack(len(SMALL), 65_535, 0) + SMALL,
         ):
             peer.send(message)
         await until(lambda: len(ends.heard) == 4)
