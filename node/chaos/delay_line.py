@@ -28,6 +28,11 @@ class DelayLine:
         if self._waiting[0][1] == self._added:
             self._arm()
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing waits."""
+        return not self._waiting
+
     def is_clear(self, due: float) -> bool:
         """Return whether something with this due time may skip the line: it is due, and overtakes nothing."""
         return not self._waiting and due <= self._clock.now()

@@ -17,6 +17,9 @@ AHEAD_S_MAX = 1.0
 """Later times get no alarm: a millisecond means little there, and most such timers are cancelled."""
 TIMES_MAX = 32_768
 """Further times are only as exact as the event loop."""
+WAKING_S = 0.00012
+"""About how long a sleeping process needs from an alarm to its callback."""
+SPINS_MAX = 4000
 
 _ABSOLUTE = 1
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -66,3 +69,11 @@ def wake_at(loop: asyncio.AbstractEventLoop, when: float) -> None:
     if alarm is None:
         alarm = _alarms[loop] = Alarm(loop)
     alarm.add(when)
+
+
+def spin_until(when: float) -> None:
+    """Busy-wait until a time of time.monotonic() that is at most WAKING_S ahead."""
+    for _ in range(SPINS_MAX):  # limited, because a virtual clock may stand still while a process computes
+        if time.monotonic() >= when:
+            return
+    time.sleep(max(0.0, when - time.monotonic()))

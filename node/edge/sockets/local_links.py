@@ -1,6 +1,6 @@
 """Carries super-frames and delayed datagrams between the nodes of one machine, over Unix sockets.
 
-    node A --- "127.0.0.2" | header, datagram, header, datagram | ... ---> @shoal-frames-2-127.0.0.3:4789, node B
+    node A --- "127.0.0.2" | header, datagram, header ... | ... ---> @shoal-frames-2-127.0.0.3:4789, node B
 
 UDP cannot: a datagram is too short for the largest super-frame, and an ordinary user's receive buffer drops
 what exceeds six of them. A Unix socket makes the sender wait instead. The name of the socket is abstract, so

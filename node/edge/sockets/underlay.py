@@ -36,6 +36,7 @@ from ...chaos.delay_line import DelayLine
 from ...errors import Unavailable
 from ...interfaces import Channel
 from ...wire.super_frame import SuperFrame, segments
+from ..alarm import WAKING_S, spin_until
 from ..clock import SystemClock
 from .local_links import LinkListener, Links, Timed
 from .send_batching import SendBatcher, send
@@ -231,20 +232,26 @@ class Arrivals:
             self._deliver()
 
     def add(self, source: str, datagrams: list[Timed]) -> None:
-        """Deliver datagrams from a link when they are due, after those that were sent over UDP before them."""
+        """Deliver datagrams from a link when they are due, after those sent over UDP before them."""
         self._fetch()
         for datagram, due in datagrams:
             if not due or self._line.is_clear(due):
                 self._fetched.append((datagram, len(datagram), source))
             else:
-                self._line.add(min(monotonic() + LEAD_S, due), partial(self._release, source, datagram))
+                self._hold(source, datagram, min(monotonic() + LEAD_S, due))
         # A link is read only as fast as this delivers, so that the queue cannot grow.
         while len(self._fetched) > FETCHED_MAX:
             self._deliver()
         if not self._is_due:
             self._deliver()
 
-    def _release(self, source: str, datagram: bytes) -> None:
+    def _hold(self, source: str, datagram: bytes, due: float) -> None:
+        # Only for the first in the line: a busy node is awake anyway, and has no time to spin.
+        wakes_at = due - WAKING_S if self._line.is_empty else due
+        self._line.add(wakes_at, partial(self._release, source, datagram, due))
+
+    def _release(self, source: str, datagram: bytes, due: float) -> None:
+        spin_until(due)
         if self._receiver.fileno() >= 0:  # else the channel has moved or was closed
             self._fetched.append((datagram, len(datagram), source))
             if not self._is_due:

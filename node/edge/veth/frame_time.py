@@ -11,7 +11,7 @@ AGE_S_MAX = 0.05
 
 @dataclass(slots=True)
 class FrameTime:
-    """The timestamp of one frame, in seconds since 1970; 0 while no frame of a real container is forwarded."""
+    """The timestamp of one frame, in seconds since 1970; 0 unless a real container has sent it."""
 
     timestamp: float = 0.0
 

@@ -7,6 +7,7 @@ import asyncio
 import pytest
 
 from shoal.node.model.network import NetworkSpec, Subnet
+from shoal.node.networks import docker_proxy
 from shoal.simulator import loop
 from shoal.simulator.world import World
 from tests.node.networks.test_port_mapper import LAN_1, ask, publish, sandbox, serving
@@ -68,3 +69,22 @@ def test_a_trusted_interface_reaches_only_published_ports_directly(trusted: str,
                 assert await ask(far, "10.61.0.2", 80) == "nothing", "the port has closed with its container"
 
     loop.run(main())
+
+
+def test_a_new_udp_client_of_a_full_proxy_replaces_the_idlest(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(docker_proxy, "CLIENTS_MAX", 3)
+
+    async def scenario(world: World) -> None:
+        await publish(world, "dns", {"53/udp": (("", "5353"),)})
+        server = serve_udp(sandbox(world, "node-1", "dns"), "0.0.0.0", 53, lambda _, peer: str(peer).encode())
+        host = world.agent("node-1").host
+        steady, seen_as = host.udp_socket(), set()
+        for _ in range(10):
+            for client in (host.udp_socket(), steady):
+                client.send(b"who am I?", ("127.0.0.1", 5353))
+                answer, _ = await asyncio.wait_for(client.receive(), 1.0)
+            seen_as.add(answer)
+        assert len(seen_as) == 1
+        server.close()
+
+    play(scenario, nodes=1, swarm=False)

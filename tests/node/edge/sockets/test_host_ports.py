@@ -7,11 +7,11 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 
-from shoal.node.edge.sockets import host_ports
+from shoal.node.edge.sockets import host_ports, port_forwarding
 from shoal.node.edge.sockets.host_ports import RealOutside
 from shoal.node.edge.sockets.stream import SocketStream
 from shoal.node.interfaces import HostPort
@@ -186,3 +186,15 @@ async def test_a_port_below_1024_needs_root_and_says_so() -> None:
             "port 97 is open to emulated hosts and containers alone: "
             "on your own machine, ports below 1024 need root"
         )
+
+
+async def test_a_full_udp_port_still_answers_new_clients(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(port_forwarding, "CLIENTS_MAX", 2)
+    own = some_address()
+    port = free_port(own, socket.SOCK_DGRAM)
+    with closing(host(own).open(published(port, protocol="udp"), connect)):
+        for _ in range(6):
+            with socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as client:
+                client.sendto(b"hello", (own, port))
+                async with asyncio.timeout(TIMEOUT_S):
+                    assert await asyncio.get_running_loop().sock_recv(client, 100) == b"hello"

@@ -8,6 +8,7 @@ import os
 import socket
 import time
 from collections.abc import AsyncIterator
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -136,3 +137,24 @@ async def test_a_busy_flow_keeps_its_order_while_many_others_come(ends: SimpleNa
         assert ends.send(sent[-1])
     await until(lambda: len(ends.heard) == 40)
     assert [one for one in ends.heard if one != SMALL] == sent
+
+
+@pytest.mark.parametrize("links_max", [0, 1])
+async def test_delayed_datagrams_keep_their_order_and_are_never_early(monkeypatch, links_max: int) -> None:
+    monkeypatch.setattr(local_links, "LINKS_MAX", links_max)
+    monkeypatch.setattr(underlay, "LEAD_S", 1.0)
+    monkeypatch.setattr(underlay, "WAKING_S", 0.02)
+    there, heard = some_address(), []
+    ports = {Channel.DATA: free_port(there, socket.SOCK_DGRAM)}
+    with (
+        closing(underlay.UdpUnderlay(some_address(), ports)) as sender,
+        closing(underlay.UdpUnderlay(there, ports)) as receiver,
+    ):
+        sender.listen(lambda *_: None)
+        receiver.listen(lambda _channel, _source, datagram: heard.append((int(datagram), time.monotonic())))
+        dues = [time.monotonic() + 0.05 + number / 5000 for number in range(100)]
+        for number, due in enumerate(dues):
+            assert sender.send_at(Channel.DATA, there, 1, b"%d" % number, due)
+        await until(lambda: len(heard) == len(dues))
+    assert [number for number, _ in heard] == list(range(100))
+    assert all(arrived >= dues[number] - 1e-6 for number, arrived in heard)
