@@ -92,12 +92,16 @@ class Connections:
         """Track a VXLAN datagram that no fault applies to. Nearly every packet passes here."""
         if datagram[20:23] == _PLAIN_IPV4 and len(datagram) >= 46:
             protocol = datagram[31]
+            if protocol == ipv4.PROTOCOL_TCP and not self.are_selected:
+                return
+            entry = None
             if protocol == ipv4.PROTOCOL_UDP:
                 entry = self._others.get(datagram[34:46])
-                if entry is not None and now - entry.used_at < IDLE_S:
-                    entry.used_at = now
-                    return
-            elif protocol == ipv4.PROTOCOL_TCP and not self.are_selected:
+            elif protocol == ipv4.PROTOCOL_ICMP and datagram[42] in (icmp.ECHO_REQUEST, icmp.ECHO_REPLY):
+                identifier = datagram[46:48]
+                entry = self._others.get(datagram[34:42] + identifier + identifier + datagram[31:32])
+            if entry is not None and now - entry.used_at < IDLE_S:
+                entry.used_at = now
                 return
         self.confirm(self.of_frame(datagram[8:_HEADERS_BYTES], now), now)
 
