@@ -47,17 +47,23 @@ async def first_pass(stage: Stage, tests: Tests, within_s: float) -> Attempt:
     return attempt
 
 
+async def pass_again(stage: Stage, tests: Tests) -> Attempt:
+    """Run tests that have passed, on a stage that has had no fault. Raises Stopped if they fail."""
+    attempt = await stage.test(tests, RUN_S_MAX)
+    if attempt.problem:
+        raise Stopped(
+            "the tests are flaky without a fault, or depend on what their earlier runs have left: "
+            f"they passed, and then failed in run {stage.passes + 1} ({attempt.problem})",
+            attempt.output,
+        )
+    return attempt
+
+
 async def measure(stage: Stage, tests: Tests, within_s: float, tester: str) -> Baseline:
     """Run the tests several times. ``tester`` is the service that they run in, or "". Raises Stopped."""
     attempts = [first := await first_pass(stage, tests, within_s)]
     while len(attempts) < RUNS_MIN or stage.now() < first.ended + WATCHED_S:
-        attempts.append(attempt := await stage.test(tests, RUN_S_MAX))
-        if attempt.problem:
-            raise Stopped(
-                f"the tests are flaky without a fault, or stumble over data of their own: "
-                f"they passed, and then failed in run {len(attempts)} ({attempt.problem})",
-                attempt.output,
-            )
+        attempts.append(await pass_again(stage, tests))
         await stage.sleep(PAUSE_S)
     for finding in (await stage.run.result()).verdict.findings:
         raise Stopped(f"the project fails without a fault: {finding.sentence}")

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
 from shoal.scenario.compose.project import Project
-from shoal.scenario.planner.baseline import Baseline, first_pass, measure
+from shoal.scenario.planner.baseline import Baseline, first_pass, measure, pass_again
 from shoal.scenario.planner.plan import Experiment, plan
 from shoal.scenario.planner.probes import find_probes
 from shoal.scenario.planner.stage import Stage, Stopped, Tests
@@ -78,6 +78,8 @@ class Planner:
         self._began = time.monotonic()
         self._stage: Stage | None = None
         """None if the next trial needs a fresh start."""
+        self._clean_runs = 0
+        """How often in a row the tests were seen to pass without a fault."""
         self._running = AsyncExitStack()
         self._start: Callable[[], AbstractAsyncContextManager[Stage]]
         self._baseline: Baseline
@@ -104,6 +106,7 @@ class Planner:
         self._baseline = baseline = await measure(
             stage, await self._tests(stage), options.settle_s, options.tester
         )
+        self._clean_runs = stage.passes
         hosts = {name: tuple(project.hosts_of(name)) for name in project.services if project.hosts_of(name)}
         graph = CallGraph(services=hosts, links=baseline.links)
         self.result = replace(self.result, graph=graph)
@@ -159,7 +162,7 @@ class Planner:
         self.result = replace(self.result, left_out=self.result.left_out[1:])
         if row.is_bad or row.effect == "undecided":
             self.result = replace(self.result, rows=(*earlier, _unconfirmed(row)))
-            self._progress.say(f"{row.name}: {'; '.join(row.reasons)}. Repeating it from a fresh start")
+            self._progress.say(f"{row.name}: {row.reasons[0]}. Repeating it from a fresh start")
             row = await self._confirm(experiment, row, was_brief=is_brief)
         self.result = replace(self.result, rows=(*earlier, row))
         return row
@@ -170,6 +173,7 @@ class Planner:
             trial, row = await self._trial(experiment)
             rounds.append((trial, row))
             if row.is_bad:
+                await self._rule_out_tests(1 + sum(made.runs for made, _ in rounds))
                 self.scenarios[row.name] = _scenario_of(self.scenario, self._baseline, rounds)
                 repeated = (f"it took this fault {len(rounds)} times",) if rounds[1:] else ()
                 return replace(row, reasons=(*row.reasons, *repeated))
@@ -177,22 +181,29 @@ class Planner:
                 return row
         return row if was_brief else _unconfirmed(first)
 
+    async def _rule_out_tests(self, runs: int) -> None:
+        """Raise Stopped unless the tests pass so often without a fault: their own data may pile up."""
+        if runs > self._clean_runs:
+            stage = await self._fresh_stage()
+            while stage.passes < runs:
+                await pass_again(stage, self._baseline.tests)
+            self._clean_runs = runs
+
+    async def _fresh_stage(self) -> Stage:
+        await self._running.aclose()
+        self._stage = await self._running.enter_async_context(self._start())
+        try:
+            await first_pass(self._stage, self._baseline.tests, self._options.settle_s)
+        except Stopped as error:
+            reason = f"after a fresh start, {error}. Bind mounts and external volumes keep their data"
+            raise Stopped(reason, error.output) from None
+        return self._stage
+
     async def _trial(self, experiment: Experiment, *, is_brief: bool = False) -> tuple[Trial, Row]:
         settle_s = self._options.settle_s
-        if self._stage is None:
-            await self._running.aclose()
-            self._stage = await self._running.enter_async_context(self._start())
-            try:
-                await first_pass(self._stage, self._baseline.tests, settle_s)
-            except Stopped as error:
-                reason = f"after a fresh start, {error}. Bind mounts and external volumes keep their data"
-                raise Stopped(reason, error.output) from None
+        stage = self._stage or await self._fresh_stage()
         trial = Trial(
-            self._stage,
-            self._baseline,
-            experiment,
-            min(BRIEF_S, settle_s) if is_brief else settle_s,
-            is_brief,
+            stage, self._baseline, experiment, min(BRIEF_S, settle_s) if is_brief else settle_s, is_brief
         )
         row = await trial.play()
         row = replace(row, is_bad=is_bad(row, self._options, self.result.graph))

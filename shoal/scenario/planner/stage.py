@@ -54,6 +54,8 @@ class Stage:
 
     def __init__(self, run: Run, calls: Calls) -> None:
         self.run, self.calls, self.now = run, calls, run.testbed.now
+        self.passes = 0
+        """How often the tests have passed."""
         self._numbers = itertools.count()
 
     async def sleep(self, seconds: float) -> None:
@@ -75,6 +77,7 @@ class Stage:
         }
         results = await asyncio.gather(*(self.run.do(next(self._numbers), step) for step in steps.values()))
         failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
+        self.passes += not failed
         output = "\n".join(done.said.rstrip() for done in failed.values())
         return Attempt(
             began,

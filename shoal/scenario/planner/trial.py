@@ -33,6 +33,7 @@ IDLE_S_MAX = 20.0
 """How long a fault of a link waits for its first packet."""
 QUICK_S = 1.0
 """Tests that take less always have to pass twice after a fault."""
+QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
 _FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
 """Matches the end of a finding: a row names its fault itself, and has no keys to set."""
 
@@ -56,6 +57,12 @@ class Trial:
     _heal_at: float = 0.0
     _healed: float = 0.0
     _own_s: float = 0.0
+
+    @property
+    def runs(self) -> int:
+        """How often the tests have run, without the repetitions of a lasting failure."""
+        passes = [number for number, attempt in enumerate(self._after, start=1) if not attempt.problem]
+        return len(self._during) + max(passes, default=0) + 1
 
     @property
     def _limit_s(self) -> float:
@@ -103,6 +110,10 @@ class Trial:
         if row.effect != "unaffected":
             lines = (await run.testbed.output()).lines
             row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._began))
+            last = self._after[-1]
+            is_quiet = not new_lines(lines, self.baseline.log_forms, last.began)
+            if row.effect == "stays broken" and last.problem and is_quiet and len(row.reasons) == 1:
+                row = replace(row, reasons=(*row.reasons, QUIET))
         own_s = self._own_s + stage.now() - judged_at
         return replace(row, took_s=round(stage.now() - self._began, 3), own_s=round(own_s, 3))
 

@@ -23,16 +23,21 @@ LINKS = (Link(caller=TESTS, callee="web"),)
 def tried(monkeypatch):
     """Try an application whose ``effect`` follows from the faults since its start."""
 
-    async def run(effect, links=LINKS, **options):
+    async def run(effect, links=LINKS, good_runs=99, **options):
         @asynccontextmanager
         async def start():
-            yield Mock(history=[])
+            async def test(*_):
+                stage.passes += 1
+                return Mock(problem="the table is full" if stage.passes > good_runs else "", output="")
+
+            stage = Mock(history=[], passes=3, test=test)
+            yield stage
 
         def trial(stage, _baseline, experiment, settle_s, _is_brief):
             stage.history.append(experiment.row.name)
-            row = replace(experiment.row, effect=effect(stage.history) or "unaffected")
+            row = replace(experiment.row, effect=effect(stage.history) or "unaffected", reasons=("seen",))
             play, steps = AsyncMock(return_value=row), Mock(return_value=[experiment.step])
-            return Mock(play=play, steps=steps, excuses=tuple, settle_s=settle_s)
+            return Mock(play=play, steps=steps, excuses=tuple, runs=2, settle_s=settle_s)
 
         monkeypatch.setattr(planner, "Trial", trial)
         monkeypatch.setattr(planner, "first_pass", AsyncMock())
@@ -65,6 +70,12 @@ async def test_a_row_that_a_fresh_start_does_not_confirm_is_undecided(tried):
 async def test_a_leak_is_confirmed_by_repeating_its_fault(tried):
     _, bad = await tried(lambda faults: len(faults) >= 3 and "stays broken", services=("db",))
     assert bad == {"db: lose host": 3}
+
+
+async def test_data_that_the_tests_pile_up_is_no_leak(tried):
+    result, bad = await tried(lambda faults: len(faults) >= 3 and "stays broken", good_runs=6)
+    assert (bad, result.verdict.word) == ({}, "undecided")
+    assert "the table is full" in result.stopped
 
 
 @pytest.mark.parametrize(
