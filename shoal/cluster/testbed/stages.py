@@ -26,6 +26,8 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.worlds.testbed import Unsupported
 
+SNAPSHOT_S = 3.0
+"""Snapshots cost CPU time that the tests need. Each experiment ends with one anyway."""
 LINES_MAX = 30
 """How many log lines of a project that does not start are shown."""
 
@@ -83,6 +85,7 @@ async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> Async
             await run.recovery.spread()
             calls.restart_clock(testbed.now())
             testbed.begin()
+            run.invariants.every_s = SNAPSHOT_S
             await run.begin()
             yield Stage(run, calls)
         finally:

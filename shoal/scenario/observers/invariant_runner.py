@@ -45,6 +45,8 @@ class InvariantRunner:
         self.packets = PacketLog(now)
         self.exchanges = ExchangeLog(now)
         self.broken: list[Finding] = []
+        self.every_s = INTERVAL_S
+        """The interval for a small swarm."""
         self.snapshots = 0
         """How many snapshots were checked."""
         self.has_events = True
@@ -67,7 +69,7 @@ class InvariantRunner:
 
     async def run_regularly(self, testbed: Testbed) -> None:
         """Take and check a snapshot at every interval, until cancelled."""
-        self._interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
+        self._interval_s = self.every_s * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
         while True:
             await testbed.sleep_until(testbed.now() + self._interval_s)
             self.snapshot(await testbed.snapshot())

@@ -33,6 +33,7 @@ IDLE_S_MAX = 20.0
 """How long a fault of a link waits for its first packet."""
 QUICK_S = 1.0
 """Tests that take less always have to pass twice after a fault."""
+UNTOUCHED = "the fault touched nothing: add a test that uses this link in each run"
 QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
 _FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
 """Matches the end of a finding: a row names its fault itself, and has no keys to set."""
@@ -106,7 +107,10 @@ class Trial:
             await asyncio.wait([testing])
         await self._test_after()
         judged_at = stage.now()
-        row = self._row((await run.result()).verdict)
+        result = await run.result()
+        row = self._row(result.verdict)
+        if not result.faults[-1].hits:
+            row = replace(row, effect="undecided", reasons=(UNTOUCHED,), recovered_s=None)
         if row.effect != "unaffected":
             lines = (await run.testbed.output()).lines
             row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._began))
@@ -135,7 +139,7 @@ class Trial:
                 self._hang = f"the tests had not ended after {waited_s:.0f} s"
             if self._hang:
                 return
-        while stage.now() < began + IDLE_S_MAX and (await stage.run.effects())[-1].idle:
+        while stage.now() < began + IDLE_S_MAX and not (await stage.run.effects())[-1].hits:
             await stage.sleep(PAUSE_S)
 
     def _unanswered(self, until: float) -> str:
