@@ -30,8 +30,8 @@ from shoal.scenario.schema.values import Seconds
 FailOn: TypeAlias = Literal["broken", "hangs", "fails"]
 BRIEF_S = 3.0
 """Once the run has failed, a first trial waits only so long. The second one has the whole time."""
-ROUNDS_MAX = 3
-"""How often a fault is repeated to confirm it: a leak shows only after several."""
+ROUNDS_MIN, ROUNDS_MAX = 3, 12
+"""How often a fault is repeated to confirm it: a leak may need as many faults as it had at first."""
 OWN_S = 3.0
 """Shoal's share of an experiment, for the first estimate of the time left."""
 LASTING = ("stays broken", "crashes")
@@ -78,6 +78,8 @@ class Planner:
         self._began = time.monotonic()
         self._stage: Stage | None = None
         """None if the next trial needs a fresh start."""
+        self._trials = 0
+        """How many the last stage has had."""
         self._clean_runs = 0
         """How often in a row the tests were seen to pass without a fault."""
         self._running = AsyncExitStack()
@@ -169,7 +171,7 @@ class Planner:
 
     async def _confirm(self, experiment: Experiment, first: Row, *, was_brief: bool) -> Row:
         rounds: list[tuple[Trial, Row]] = []
-        for _ in range(ROUNDS_MAX):
+        for _ in range(min(max(ROUNDS_MIN, self._trials), ROUNDS_MAX)):
             trial, row = await self._trial(experiment)
             rounds.append((trial, row))
             if row.is_bad:
@@ -179,7 +181,10 @@ class Planner:
                 return replace(row, reasons=(*row.reasons, *repeated))
             if "undecided" in (first.effect, row.effect) or (was_brief and row.recovered_s):
                 return row
-        return row if was_brief else _unconfirmed(first)
+        if not was_brief:
+            return _unconfirmed(first)
+        self.note(f"{row.name} was worse after earlier faults than from a fresh start: {first.reasons[0]}")
+        return row
 
     async def _rule_out_tests(self, runs: int) -> None:
         """Raise Stopped unless the tests pass so often without a fault: their own data may pile up."""
@@ -191,6 +196,7 @@ class Planner:
 
     async def _fresh_stage(self) -> Stage:
         await self._running.aclose()
+        self._trials = 0
         self._stage = await self._running.enter_async_context(self._start())
         try:
             await first_pass(self._stage, self._baseline.tests, self._options.settle_s)
@@ -206,6 +212,7 @@ class Planner:
             stage, self._baseline, experiment, min(BRIEF_S, settle_s) if is_brief else settle_s, is_brief
         )
         row = await trial.play()
+        self._trials += 1
         row = replace(row, is_bad=is_bad(row, self._options, self.result.graph))
         if row.is_bad and row.effect not in LASTING and (excuses := trial.excuses()):
             row = replace(row, effect="undecided", is_bad=False, reasons=excuses)

@@ -68,8 +68,8 @@ async def test_a_row_that_a_fresh_start_does_not_confirm_is_undecided(tried):
 
 
 async def test_a_leak_is_confirmed_by_repeating_its_fault(tried):
-    _, bad = await tried(lambda faults: len(faults) >= 3 and "stays broken", services=("db",))
-    assert bad == {"db: lose host": 3}
+    _, bad = await tried(lambda faults: len(faults) >= 5 and "stays broken")
+    assert bad == {"web: kill": 5}
 
 
 async def test_data_that_the_tests_pile_up_is_no_leak(tried):
