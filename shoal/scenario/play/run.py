@@ -252,7 +252,7 @@ class Run:
         await self._project.end()
         # Beside a user's system, this line would read as if that had recovered.
         if has_recovered and not self.parties.tests_programs:
-            self.log.say("Shoal's swarm has recovered")
+            self.log.say("Shoal's emulated hosts are in sync")
 
     async def effects(self) -> tuple[FaultEffect, ...]:
         """Return when each fault began and ended, and what it has affected so far."""
