@@ -1,0 +1,70 @@
+"""Generated network faults agree with their model on each data path. `make explore FAULTS=300` plays more."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import count
+
+import pytest
+
+from shoal.node.chaos.connections import Connections
+from tests.support.session import need_command
+from tests.tools.fault_model.cases import KINDS, drawn
+from tests.tools.fault_model.paths import explore
+from tests.tools.fault_model.routes import WAYS
+
+SAMPLE = range(1, 81)
+ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
+"""Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
+
+
+def disagreements(path: str, seeds: Iterable[int]) -> str:
+    found = explore(path, map(drawn, seeds)).disagreements
+    return "\n".join(f"{case}\n{difference}" for case, difference in found.items())
+
+
+def test_the_sample_has_every_kind_way_and_option() -> None:
+    cases = [drawn(seed) for seed in SAMPLE]
+    faults = [fault for case in cases for fault in case.faults]
+    assert {case.routes[0].way for case in cases} == set(WAYS)
+    assert {fault.do for fault in faults} == set(KINDS)
+    assert len({(fault.flows, fault.mode) for fault in faults}) == 8
+    assert {case.restart.is_under_fault for case in cases if case.restart} == {False, True}
+    assert (drawn(ESTABLISHED).faults[0].flows, drawn(ESTABLISHED).routes[0].way) == (
+        "established",
+        "overlay",
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_in_the_simulator(jails) -> None:
+    assert not disagreements("simulator", SAMPLE)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.alone
+@pytest.mark.parametrize("path", ["switchboard", "fast-path"])
+def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.MonkeyPatch, path: str) -> None:
+    need_command("crun", "crun")
+    need_command("nft", "nftables")
+    monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
+    assert not disagreements(path, [*range(1, 9), ESTABLISHED, ONE_WAY_NEW, RESTART])
+
+
+@pytest.mark.slow
+def test_it_finds_replies_that_count_as_new_connections(jails, monkeypatch: pytest.MonkeyPatch) -> None:
+    def without_replies(*arguments, of_frame=Connections.of_frame):
+        tracked = of_frame(*arguments)
+        return tracked and tracked._replace(is_reply=False)
+
+    assert not disagreements("simulator", [ONE_WAY_NEW])
+    monkeypatch.setattr(Connections, "of_frame", without_replies)
+    assert "new: lost, but must be answered" in disagreements("simulator", [ONE_WAY_NEW])
+
+
+@pytest.mark.slow
+def test_it_finds_a_host_that_restarts_with_another_mac(jails, monkeypatch: pytest.MonkeyPatch) -> None:
+    starts = count()
+    monkeypatch.setattr("shoal.node.drivers.machine.host_mac", lambda lan: bytes([2, next(starts)]) + lan)
+    assert "after the restart" in disagreements("simulator", [RESTART])
