@@ -34,7 +34,7 @@ from .impairments import DELIVER, Treatment
 from .kinds import ClockSkew, LostReply, Mode, Plane
 from .lost_replies import LostReplies
 from .places import NO_PLACE, Place, Places, names_of, namespace_owner
-from .refusals import refusal, reset_in_place_of
+from .refusals import is_error, refusal, reset_in_place_of
 from .runs import Treated
 from .senders import REFUSAL
 from .table import FaultTable
@@ -177,6 +177,8 @@ class ContainerFaults:
                     sent, peer=place.node, to=place.names, bytes=arrival.bytes, ports=both, tracked=tracked
                 )
             )
+        if self._table.rejects and is_error(frame):  # a fault between containers knows its own by REFUSAL
+            arrival = replace(arrival, is_error=True)
 
         def met_as(scope: Scope) -> Traffic | None:
             if not scope.is_between:

@@ -72,6 +72,8 @@ class Traffic(msgspec.Struct, frozen=True, gc=False):
     """Between hosts it is that of the outer packet, like ``ports``."""
     ports: tuple[int, ...] = ()
     """The ports of TCP or UDP."""
+    is_error: bool = False
+    """Whether it is an arriving reset or ICMP error, which a partition that rejects may have sent itself."""
 
 
 @dataclass(frozen=True, slots=True)

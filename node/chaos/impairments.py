@@ -127,7 +127,8 @@ class Impairment:
             return treatment.until(due, now)
         match kind:
             case kinds.Partition(mode, flows):
-                if self._selects(flows, traffic) and self.next_cut(now) <= now:
+                is_spared = traffic.is_error and mode is Mode.REJECT
+                if not is_spared and self._selects(flows, traffic) and self.next_cut(now) <= now:
                     return replace(treatment, mode=mode, resets_receiver=flows is not Flows.ALL)
             case kinds.MtuLimit(mtu):
                 if (run.longest if run else traffic.bytes) > mtu:

@@ -27,6 +27,20 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
     return None if only_tcp and segment is None else answer_to(frame, packet, segment)
 
 
+def is_error(frame: bytes) -> bool:
+    """Return whether a frame carries a reset or an ICMP error."""
+    if frame[12:14] == vlan.TYPE:
+        frame = frame[vlan.TAG_BYTES :]
+    head = ip.peek_frame(frame)
+    if head is None or not head.is_first:
+        return False
+    begin = ethernet.HEADER_BYTES + head.payload_at
+    header = frame[begin : begin + 14]
+    if head.protocol == ipv4.PROTOCOL_TCP:
+        return len(header) == 14 and bool(header[13] & tcp.RST)
+    return head.protocol == ipv4.PROTOCOL_ICMP and icmp.is_error(header, head.source)
+
+
 def reset_in_place_of(frame: bytes) -> bytes | None:
     """Return a reset for the receiver of a TCP segment; None unless the segment is of an open connection."""
     try:
@@ -62,7 +76,7 @@ def _is_unanswerable(packet: ipv4.Packet, segment: tcp.Segment | None) -> bool:
     """Return whether a packet is an error itself, or a later fragment (RFC 1122 section 3.2.2)."""
     if segment is not None:
         return bool(segment.flags & tcp.RST)
-    is_error = packet.protocol == ipv4.PROTOCOL_ICMP and not icmp.is_echo_request(
+    is_answer = packet.protocol == ipv4.PROTOCOL_ICMP and not icmp.is_echo_request(
         packet.payload, packet.source
     )
-    return is_error or packet.fragment_offset > 0
+    return is_answer or packet.fragment_offset > 0

@@ -19,7 +19,7 @@ from ..wire.super_frame import SuperFrame
 from .connections import Connections
 from .faults import Direction, Fault, Injection, Scope, Traffic
 from .impairments import DELIVER, Impairment, Treatment, apply_all
-from .kinds import BETWEEN_NODES, ClockSkew, Flows, Plane, StalledWatch, selects_flows
+from .kinds import BETWEEN_NODES, ClockSkew, Flows, Mode, Plane, StalledWatch, selects_flows
 from .runs import Treated, apply_to_runs
 
 FAULTS_MAX = 64
@@ -80,6 +80,10 @@ def _ways(scope: Scope) -> list[tuple[Plane, Direction]]:
     return list(product(planes, both if scope.direction is Direction.BOTH else (scope.direction,)))
 
 
+def _rejects(fault: Fault) -> bool:
+    return getattr(fault.kind, "mode", None) is Mode.REJECT
+
+
 def _draw_id(rng: random.Random, taken: Container[str]) -> str:
     while True:
         identity = "".join(rng.choice(_DIGITS) for _ in range(ID_LENGTH))
@@ -102,6 +106,8 @@ class FaultTable:
         """Fetches the counts of the losses that the kernel applies, which otherwise lag by a second."""
         self.ways: set[tuple[Plane, Direction]] = set()
         """The planes and directions that a fault may apply to. Other frames need not be described."""
+        self.rejects = False
+        """Whether a partition that rejects is in force. Otherwise, Traffic.is_error need not be set."""
         self.connections = Connections()
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
@@ -130,6 +136,7 @@ class FaultTable:
         self._active[identity] = Impairment(fault, self._injected, self.frame_sent_at)
         self._next_end = min(self._next_end, fault.end)
         self.ways.update(_ways(fault.scope))
+        self.rejects |= _rejects(fault)
         if selects_flows(fault.kind):
             self.connections.begin_fault(self._injected)
         self._notify()
@@ -256,6 +263,7 @@ class FaultTable:
             self._ended.append(_count(self._active.pop(identity), is_over=True))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
         self.ways = {way for active in self._active.values() for way in _ways(active.fault.scope)}
+        self.rejects = any(_rejects(active.fault) for active in self._active.values())
         kinds = (active.fault.kind for active in self._active.values())
         self.connections.are_selected = any(map(selects_flows, kinds))
 

@@ -26,7 +26,7 @@ from .delay_line import DelayLine
 from .faults import SWARM_PORT, Direction, IpProtocol, Traffic
 from .impairments import Treatment
 from .kinds import PLANE_OF, Mode
-from .refusals import refusal
+from .refusals import is_error, refusal
 from .runs import Treated
 from .senders import MARK, Senders, split_trailer, with_trailer
 from .table import FaultTable
@@ -224,6 +224,9 @@ class FaultyUnderlay:
     def _treat(self, channel: Channel, direction: Direction, address: str, datagram: bytes) -> Treated:
         vni = int.from_bytes(datagram[4:7], "big")
         protocol, ports, headers_bytes = _outer(channel, datagram, self._data_port)
+        may_be_refusal = (
+            self._table.rejects and direction is Direction.INCOMING and protocol is not IpProtocol.ESP
+        )
         traffic = Traffic(
             PLANE_OF[channel],
             direction,
@@ -235,6 +238,7 @@ class FaultyUnderlay:
             self._table.node,
             protocol=protocol,
             ports=ports,
+            is_error=may_be_refusal and is_error(datagram[ENCAPSULATION_BYTES:]),
         )
         return self._table.apply_to_frame(datagram, traffic, self._clock.now())
 

@@ -16,6 +16,8 @@ from tests.tools.fault_model.routes import WAYS
 SAMPLE = range(1, 81)
 ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
 """Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
+FOUND = (111, 1074)
+"""Seeds that have shown mistakes: rejecting in a VLAN, and at both ends."""
 
 
 def disagreements(path: str, seeds: Iterable[int]) -> str:
@@ -39,7 +41,7 @@ def test_the_sample_has_every_kind_way_and_option() -> None:
 @pytest.mark.slow
 @pytest.mark.long
 def test_in_the_simulator(jails) -> None:
-    assert not disagreements("simulator", SAMPLE)
+    assert not disagreements("simulator", [*SAMPLE, *FOUND])
 
 
 @pytest.mark.exhaustive

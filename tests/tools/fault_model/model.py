@@ -176,6 +176,8 @@ def _follow(exchange: Exchange, faults: Sequence[Active]) -> Expected:
             silence = UNANSWERED if packet.is_reply and packet.size else LOST
             for fault in stopping:
                 expected.outcomes.add(REFUSED if _tells_client(fault, point, exchange, packet) else silence)
+                if (fault.mode, silence, exchange.protocol) == ("reject", UNANSWERED, "tcp"):
+                    expected.outcomes.add(REFUSED)  # if the server was reset, and the client retransmits
             _add_effects(expected, [active.fault for active in met], packet)
             if stopping:
                 return expected
