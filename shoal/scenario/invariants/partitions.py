@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from shoal.judge.verdict import Finding
 from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.refusals import is_error
 from shoal.node.datapath.hop import Hop
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.invariants.invariant import Invariant
@@ -36,7 +37,7 @@ class Cuts(Invariant):
         plane = Plane.CABLE if on_lan else Plane.DATA
         network = LAN if on_lan else hop.segment.partition("/")[0]
         for fault in self._cuts[node]:
-            if plane.value not in fault.planes:
+            if plane.value not in fault.planes or (fault.rejects and is_error(hop.frame)):
                 continue
             if (not fault.peers or sender in fault.peers) and (
                 not fault.networks or network in fault.networks

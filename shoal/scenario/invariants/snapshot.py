@@ -133,6 +133,8 @@ class FaultSnapshot:
     networks: tuple[str, ...] = ()
     whole: bool = True
     """Whether it is a total partition: of all flows, and not flapping."""
+    rejects: bool = False
+    """Whether it answers with errors, which arrive as if from the peer."""
 
 
 @dataclass(frozen=True, slots=True)

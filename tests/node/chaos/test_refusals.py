@@ -7,6 +7,7 @@ import contextlib
 
 import pytest
 
+import shoal
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Mode, Partition, Plane
 from shoal.simulator.world import World
@@ -44,3 +45,19 @@ def test_an_open_connection_is_reset_and_a_new_one_refused(cut: str) -> None:
         assert [world.agent(one).counters.unaccounted() for one in ("node-1", "node-2")] == [0, 0]
 
     play(scenario, nodes=2)
+
+
+@pytest.mark.parametrize("direction", ["both", "incoming"])
+def test_the_errors_of_a_partition_do_not_break_the_invariant_cuts(tmp_path, direction: str) -> None:
+    (tmp_path / "reject.yaml").write_text(f"""
+title: refused
+nodes: 2
+networks: {{app: {{driver: overlay}}}}
+containers:
+  web: {{on: node-2, image: nginx, network: app}}
+  probe: {{on: node-1, network: app}}
+timeline:
+  - {{at: 1s, do: partition, mode: reject, direction: {direction}, for: 10s}}
+  - {{at: 4s, do: exec, container: probe, command: [sh, -c, "wget -T 1 web 2>&1 | grep refused"]}}
+""")
+    shoal.play(tmp_path / "reject.yaml").verdict.require()
