@@ -14,6 +14,7 @@ import asyncio
 import contextlib
 import errno
 
+from ..datapath.drops import Drop
 from ..interfaces import Clock, Conversation
 from ..model.address import parse_ip
 from ..stack.relay import join, relay
@@ -195,15 +196,26 @@ class UdpProxy:
             if client not in self._clients:
                 if len(self._clients) >= CLIENTS_MAX:
                     self._forget(next(iter(self._heard)))
-                self._open(client)
+                try:
+                    self._open(client)
+                except OSError:  # other proxies have the rest of the host's sockets
+                    self._sandbox.stack.counters.drop(Drop.TRANSLATION_FULL)
+                    if self._heard:
+                        self._forget(next(iter(self._heard)))
+                    continue
             self._heard.pop(client, None)
             self._heard[client] = self._clock.now()
             with contextlib.suppress(OSError):  # an ICMP error for an earlier datagram
                 self._clients[client][0].send(data)
 
     def _open(self, client: UdpClient) -> None:
+        """Open a client's socket towards the container. Raises OSError if the host has none left."""
         towards = self._sandbox.udp_socket()
-        towards.connect(*self._serving)
+        try:
+            towards.connect(*self._serving)
+        except OSError:
+            towards.close()
+            raise
         self._record(client, towards)
         task = self._tasks.start(self._answer(towards, client), f"proxy for {client[0][0]}/udp")
         self._clients[client] = towards, task

@@ -56,7 +56,7 @@ class Stack:
         self.routes = RouteTable(self.interfaces)
         self.protocols: dict[int, UpperProtocol] = {}
         """The protocols above IP, by protocol number."""
-        self._counters = counters
+        self.counters = counters
         self.own = OwnAddresses()
         self._index = 0
         self._reassembly = Reassembly()
@@ -108,7 +108,7 @@ class Stack:
         for route in self.routes.of_interface(name):
             self.routes.delete(route)
         for _ in range(self.resolution.neighbors.forget(name)):
-            self._counters.drop(Drop.NEIGHBOR_UNREACHABLE)
+            self.counters.drop(Drop.NEIGHBOR_UNREACHABLE)
         del self.interfaces[name]
 
     def forwards(self, version: int) -> bool:
@@ -128,7 +128,7 @@ class Stack:
         """Run the timers that are due. It is safe to call this early or late."""
         for unreachable in self.resolution.wake(now):
             for data in unreachable.packets:
-                self._counters.drop(Drop.NEIGHBOR_UNREACHABLE)
+                self.counters.drop(Drop.NEIGHBOR_UNREACHABLE)
                 packet = ip.parse(data)
                 self.icmp.refuse(packet, icmp.UNREACHABLE, icmp.HOST_UNREACHABLE, now)
         self.tcp.wake(now)
@@ -141,15 +141,15 @@ class Stack:
         """Process a frame that has arrived: deliver it, answer it, or count a drop."""
         interface = self.interfaces.get(interface_name)
         if interface is None:
-            self._counters.drop(Drop.NOT_FOR_ME, segments(frame))
+            self.counters.drop(Drop.NOT_FOR_ME, segments(frame))
             return
         interface.received.count_frame(frame)
         if len(frame) < ethernet.HEADER_BYTES:
-            self._counters.drop(Drop.MALFORMED_PACKET)
+            self.counters.drop(Drop.MALFORMED_PACKET)
             return
         is_group_frame = frame[0] & 1
         if not is_group_frame and frame[0:6] != interface.mac:
-            self._counters.drop(Drop.NOT_FOR_ME, segments(frame))
+            self.counters.drop(Drop.NOT_FOR_ME, segments(frame))
             return
         kind = frame[12:14]
         if kind == ethernet.IPV4:
@@ -165,7 +165,7 @@ class Stack:
             self._receive_ip(interface, data, now, bool(is_group_frame), ip.parse_ipv6)
         else:
             interface.received.dropped += segments(frame)
-            self._counters.drop(Drop.UNKNOWN_PROTOCOL, segments(frame))
+            self.counters.drop(Drop.UNKNOWN_PROTOCOL, segments(frame))
 
     def _receive_ip(
         self,
@@ -178,22 +178,22 @@ class Stack:
         try:
             packet = parse(data)
         except Malformed:
-            self._counters.drop(Drop.MALFORMED_PACKET, segments(data))
+            self.counters.drop(Drop.MALFORMED_PACKET, segments(data))
             return
         if interface.transmit is not None and self.own.is_martian(packet.source, packet.destination):
-            self._counters.drop(Drop.MARTIAN, packet.segments)
+            self.counters.drop(Drop.MARTIAN, packet.segments)
         elif self.own.is_group(packet.destination):
             self._deliver(packet, now)
         elif is_group_frame:
             # A unicast packet in a broadcast frame can start a broadcast storm (RFC 1122 section 3.3.6).
-            self._counters.drop(Drop.MARTIAN, packet.segments)
+            self.counters.drop(Drop.MARTIAN, packet.segments)
         elif not self.forwarding:
             if self.own.hold(packet.destination):
                 self._deliver(packet, now)
             elif self.forwards(4 if len(packet.source) == 4 else 6):
                 self._forwarder.forward(ArrivedPacket(packet), interface, self.rules, now)
             else:
-                self._counters.drop(Drop.FORWARDING_OFF, packet.segments)
+                self.counters.drop(Drop.FORWARDING_OFF, packet.segments)
         else:
             self._receive_as_router(packet, interface, now)
 
@@ -213,7 +213,7 @@ class Stack:
             try:
                 arrived = translator.arrive(packet, interface.name, now)
             except TranslationTableFull:
-                self._counters.drop(Drop.TRANSLATION_FULL, packet.segments)
+                self.counters.drop(Drop.TRANSLATION_FULL, packet.segments)
                 return
         if not self.own.hold(arrived.packet.destination):
             self._forwarder.forward(arrived, interface, self.rules, now)
@@ -228,7 +228,7 @@ class Stack:
         refusal = None if self.rules.admit is None else self.rules.admit(packet, now)
         if refusal is None:
             return True
-        self._counters.drop(refusal.drop, packet.segments)
+        self.counters.drop(refusal.drop, packet.segments)
         if refusal.sends_icmp and not self.tcp.reset_sender(packet, now):  # open TCP ignores ICMP errors
             # No rate limit: a resolver sends eight queries, and waits 5 s for each lost response.
             self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
@@ -247,7 +247,7 @@ class Stack:
         try:
             return translator.arrive(packet, LOOPBACK, now).packet
         except TranslationTableFull:
-            self._counters.drop(Drop.TRANSLATION_FULL, packet.segments)
+            self.counters.drop(Drop.TRANSLATION_FULL, packet.segments)
             return None
 
     def _deliver(self, packet: Packet, now: float) -> None:
@@ -260,7 +260,7 @@ class Stack:
             return
         upper = self.protocols.get(packet.protocol)
         if upper is None:
-            self._counters.drop(Drop.UNKNOWN_PROTOCOL)
+            self.counters.drop(Drop.UNKNOWN_PROTOCOL)
             self.icmp.refuse(packet, icmp.UNREACHABLE, icmp.PROTOCOL_UNREACHABLE, now)
         else:
             upper.receive(packet, now)
@@ -274,7 +274,7 @@ class Stack:
 
     def _give_up(self, given_up: DiscardedFragments) -> None:
         for _ in range(given_up.fragments):
-            self._counters.drop(Drop.REASSEMBLY_FAILED)
+            self.counters.drop(Drop.REASSEMBLY_FAILED)
 
     def _insert(self, name: str, mac: bytes, mtu: int, transmit: Transmit | None) -> Interface:
         self._index += 1

@@ -88,3 +88,20 @@ def test_a_new_udp_client_of_a_full_proxy_replaces_the_idlest(monkeypatch: pytes
         server.close()
 
     play(scenario, nodes=1, swarm=False)
+
+
+def test_a_udp_proxy_outlives_a_lack_of_sockets(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(world: World) -> None:
+        await publish(world, "dns", {"53/udp": (("", "5353"),)})
+        server = serve_udp(sandbox(world, "node-1", "dns"), "0.0.0.0", 53, lambda data, _: data)
+        client = world.agent("node-1").host.udp_socket()
+        client.connect("127.0.0.1", 5353)
+        with monkeypatch.context() as full:
+            full.setattr("shoal.node.stack.udptable.BINDINGS_MAX", 0)
+            client.send(b"dropped")
+            await asyncio.sleep(1)
+        client.send(b"answered")
+        assert (await asyncio.wait_for(client.receive(), 1.0))[0] == b"answered"
+        server.close()
+
+    play(scenario, nodes=1, swarm=False)
