@@ -21,7 +21,7 @@ from shoal.scenario.planner.baseline import Baseline, first_pass, measure, pass_
 from shoal.scenario.planner.plan import Experiment, plan
 from shoal.scenario.planner.probes import find_probes
 from shoal.scenario.planner.stage import Stage, Stopped, Tests
-from shoal.scenario.planner.trial import FAULT_S_MIN, Trial
+from shoal.scenario.planner.trial import FAULT_S_MIN, UNTOUCHED, Trial
 from shoal.scenario.results.experiments import TESTS, CallGraph, Row, TryResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import SETTLE_S
@@ -179,9 +179,10 @@ class Planner:
                 self.scenarios[row.name] = _scenario_of(self.scenario, self._baseline, rounds)
                 repeated = (f"it took this fault {len(rounds)} times",) if rounds[1:] else ()
                 return replace(row, reasons=(*row.reasons, *repeated))
-            if "undecided" in (first.effect, row.effect) or (was_brief and row.recovered_s):
+            is_only_slow = was_brief and row.recovered_s
+            if row.effect == "undecided" or first.reasons == (UNTOUCHED,) or is_only_slow:
                 return row
-        if not was_brief:
+        if first.is_bad and not was_brief:
             return _unconfirmed(first)
         self.note(f"{row.name} was worse after earlier faults than from a fresh start: {first.reasons[0]}")
         return row
