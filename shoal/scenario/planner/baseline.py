@@ -79,8 +79,8 @@ async def measure(stage: Stage, tests: Tests, within_s: float, tester: str) -> B
             for program in printed.programs
             if program.running_since is not None
         },
-        links=links,
+        links=tuple(link for link in links if link.is_used or link.caller != TESTS),
         log_forms={line_pattern(line.what) for line in printed.lines},
-        jobs=await stage.exited(),
+        jobs=set(await stage.exited()),
         waiting_callers=() if any(waited_s >= GAVE_UP_S for _, waited_s, _ in unanswered) else callers,
     )

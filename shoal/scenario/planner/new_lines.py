@@ -12,7 +12,9 @@ from shoal.scenario.worlds.last_error import last_error
 
 LINES_MAX, CONTAINER_LINES_MAX = 10, 4
 LENGTH_MAX = 240
-_TROUBLE = re.compile(r"timed? ?out|retry|again|reset|closed|lost|terminat|warn|\bE[A-Z]{5,}", re.IGNORECASE)
+_TROUBLE = re.compile(
+    r"(?i:timed? ?out|retry|again|reset|closed|lost|terminat|warn|error)|\bE[A-Z]{5,}|\" 5\d\d "
+)
 
 
 def new_lines(lines: Iterable[Line], usual: set[str], since: float) -> tuple[Line, ...]:
@@ -23,7 +25,7 @@ def new_lines(lines: Iterable[Line], usual: set[str], since: float) -> tuple[Lin
         if line.at >= since and (form := line_pattern(line.what)).strip() and form not in usual:
             first.setdefault(form, line)
             counts[form] += 1
-    errors = {form: line for form, line in first.items() if last_error([line.what]) or _TROUBLE.search(form)}
+    errors = {form: line for form, line in first.items() if _is_error(line.what)}
     chosen: list[Line] = []
     for form, line in sorted((errors or first).items(), key=lambda item: -counts[item[0]]):
         if sum(other.who == line.who for other in chosen) < CONTAINER_LINES_MAX:
@@ -32,3 +34,8 @@ def new_lines(lines: Iterable[Line], usual: set[str], since: float) -> tuple[Lin
                 Line(at=round(line.at - since, 3), who=line.who, what=line.what[:LENGTH_MAX] + times)
             )
     return tuple(sorted(chosen[:LINES_MAX], key=lambda line: line.at))
+
+
+def _is_error(text: str) -> bool:
+    """Indented lines are the frames of a stack trace."""
+    return not text[0].isspace() and bool(last_error([text]) or _TROUBLE.search(text))

@@ -34,6 +34,7 @@ ROUNDS_MIN, ROUNDS_MAX = 3, 12
 """How often a fault is repeated to confirm it: a leak may need as many faults as it had at first."""
 OWN_S = 3.0
 """Shoal's share of an experiment, for the first estimate of the time left."""
+BUSY = "this machine was too busy at times, so tests may have failed or hung meanwhile because of that"
 LASTING = ("stays broken", "crashes")
 
 
@@ -99,7 +100,7 @@ class Planner:
 
     def note(self, *notes: str) -> None:
         """Add notes to the result."""
-        self.result = replace(self.result, notes=(*self.result.notes, *notes))
+        self.result = replace(self.result, notes=tuple(dict.fromkeys((*self.result.notes, *notes))))
 
     async def _learn(self) -> list[Experiment]:
         options, project = self._options, self.project
@@ -215,8 +216,10 @@ class Planner:
         row = await trial.play()
         self._trials += 1
         row = replace(row, is_bad=is_bad(row, self._options, self.result.graph))
-        if row.is_bad and row.effect not in LASTING and (excuses := trial.excuses()):
-            row = replace(row, effect="undecided", is_bad=False, reasons=excuses)
+        if row.effect not in LASTING and (excuses := trial.excuses()):
+            self.note(BUSY)
+            if row.is_bad:
+                row = replace(row, effect="undecided", is_bad=False, reasons=excuses)
         if row.is_bad or row.effect == "undecided":
             self._stage = None
         return trial, row

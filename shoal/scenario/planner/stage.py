@@ -98,8 +98,7 @@ class Stage:
             name: json.loads(answer.text) for name, answer in zip(names, answers, strict=True) if ok(answer)
         }
 
-    async def exited(self) -> set[str]:
-        """Return the containers that have ended, and that no restart policy will start."""
-        return {
-            name for name, shown in (await self.inspect()).items() if shown["State"]["Status"] == "exited"
-        }
+    async def exited(self) -> dict[str, int]:
+        """Return the exit code of each container that has ended, and that no restart policy will start."""
+        states = {name: shown["State"] for name, shown in (await self.inspect()).items()}
+        return {name: state["ExitCode"] for name, state in states.items() if state["Status"] == "exited"}

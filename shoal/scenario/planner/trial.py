@@ -153,11 +153,14 @@ class Trial:
     async def _test_after(self) -> None:
         stage, run = self.stage, self.stage.run
         began = timeouts.now() - (stage.now() - self._healed)  # this clock is slower on a busy machine
+        is_down = False
         while not (has_passed := await self._passes()):
-            if timeouts.now() - began >= self._patience_s or await stage.exited() - self.baseline.jobs:
+            exits = await stage.exited()
+            is_down = any(code for name, code in exits.items() if name not in self.baseline.jobs)
+            if is_down or timeouts.now() - began >= self._patience_s:
                 break
             await stage.sleep(PAUSE_S)
-        if self.is_brief and not has_passed:
+        if self.is_brief and not (has_passed or is_down):
             return
         left_s = max(PAUSE_S, self._patience_s - (timeouts.now() - began))
         run.scenario = replace(run.scenario, settle=Seconds(left_s))

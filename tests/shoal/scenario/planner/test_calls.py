@@ -118,7 +118,13 @@ def test_the_failed_test_is_named(output):
 
 
 def test_only_new_errors_of_this_fault_are_shown():
-    texts = ["error of an earlier row", "error 7 as always", "started", "job 1 failed", "job 2 failed"]
+    texts = [
+        "error of an earlier row",
+        "error 7 as always",
+        "  in call_with_retry",
+        "job 1 failed",
+        "job 2 failed",
+    ]
     lines = [Line(at=at, who="web", what=text) for at, text in enumerate(texts)]
     shown = new_lines(lines, {line_pattern("error 1 as always")}, since=1)
     assert shown == (Line(at=2, who="web", what="job 1 failed (2 times)"),)
