@@ -14,7 +14,7 @@ _FORMS = tuple(
         r"(?:FAILED|ERROR) \S+?::(.+?)(?: - .*)?$",  # pytest
         r"(?:FAIL|ERROR): (\w+) \(",  # unittest
         r"--- FAIL: (\S+)",  # go test
-        r"not ok (?:\d+ )?(?:- )?(?!.*# TODO)(.+)",  # TAP: node --test, bats
+        r"not ok (?:\d+ )?(?:- )?(?!.* # [A-Z]{4})(.+)",  # TAP, without a directive: node --test, bats
         rf"[\u2716\u2715\u2717\u00d7] (?!failing tests:)(.+?){_DURATION}",  # node --test, Jest, Vitest
         r"test (\S+) \.\.\. FAILED",  # cargo test
         r"rspec \S+ # (.+)",
