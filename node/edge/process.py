@@ -168,11 +168,7 @@ async def _start(
     control = GrpcControl(clock, credentials, telemetry)
     parts.push_async_callback(control.close)
 
-    outside = RealOutside(
-        config.listens_at,
-        config.lan_address.partition("/")[0],
-        lambda port, reason: telemetry.emit("port.not_open", port=port, reason=reason),
-    )
+    outside = _outside(config, telemetry)
     plugins = HttpPlugins(config.plugin_directories)
     journals = OutputJournals(config.directory)
     parts.callback(journals.close)
@@ -218,6 +214,14 @@ async def _start(
     await engine.start()
     await _members_seen(agent, supervision.members)
     return store
+
+
+def _outside(config: NodeConfig, telemetry: Exporters) -> RealOutside:
+    return RealOutside(
+        config.listens_at,
+        config.lan_address.partition("/")[0],
+        lambda port, reason: telemetry.emit("port.not_open", port=port, reason=reason),
+    )
 
 
 def _configured_store(config: NodeConfig, credentials: Callable[[], Any], supervisor: int) -> Store | None:

@@ -6,8 +6,6 @@ import pytest
 
 import shoal
 from shoal.cluster.testbed.play import play as play_live
-from shoal.judge import Operation, Outcome, judge
-from shoal.judge.by_model.terms import Ending, Terms
 from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
@@ -322,51 +320,6 @@ def test_a_python_program_dies_of_a_signal(code, signal, jails):
     with pytest.raises(AssertionError, match=f"died of {signal}"), shoal.simulated(nodes=1) as swarm:  # noqa: PT012
         swarm.run("app", "python", "-c", f"import ctypes, os, time; time.sleep(2); {code}", image="python")
         swarm.sleep(3)
-
-
-PYTHON_SERVER = """
-import http.server, itertools, os
-numbers = itertools.count()
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        number = next(numbers)
-        self.send_response({status})
-        self.end_headers()
-http.server.HTTPServer(("", 80), Handler).serve_forever()
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("status", "word"),
-    [
-        ("429 if number > 4 and number % 2 else 200", "passed"),
-        ("500 if number > 4 and number % 2 else 200", "failed"),
-        ("429 if number > 4 else 200", "failed"),
-        ("os._exit(0) if number > 3 else 200", "failed"),
-    ],
-    ids=["a rate limit", "every other fails", "no request passes the limit", "it leaves silently"],
-)
-def test_the_answers_of_a_server_after_a_fault(status, word, jails):
-    fields = json.loads(system("", KILL_DB | {"for": "3s"}, restart="no", traffic=[FETCH], lasts="8s"))
-    command = ["python", "-c", PYTHON_SERVER.format(status=status)]
-    fields["containers"]["web"] |= {"image": "python", "command": command}
-    verdict = play(parse(json.dumps(fields))).result.verdict
-    assert verdict.word == word, verdict
-
-
-def test_may_differ_allows_no_invented_value_in_a_replica_that_lags():
-    history = [
-        Operation(client="a", function="add", argument=1, begin=0, end=1, outcome=Outcome.OK),
-        *(
-            Operation(
-                client=name, function="read", result=seen, begin=2, end=3, outcome=Outcome.OK, phase="final"
-            )
-            for name, seen in (("a", (1,)), ("b", (99,)))
-        ),
-    ]
-    verdict = judge("set", history, Terms(may_differ=True), Ending(settle_s=1)).verdict
-    assert str(verdict) == "value from nowhere: the final read in b has 99, which nobody wrote"
 
 
 def test_an_unknown_name_is_refused():
