@@ -16,8 +16,8 @@ from tests.tools.fault_model.routes import WAYS
 SAMPLE = range(1, 81)
 ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
 """Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
-FOUND = (111, 1074)
-"""Seeds that have shown mistakes: rejecting in a VLAN, and at both ends."""
+FOUND = (96, 111, 174, 1074)
+"""Seeds that have shown mistakes: flows on the plane cable, rejecting in a VLAN and at both ends."""
 
 
 def disagreements(path: str, seeds: Iterable[int]) -> str:
@@ -51,7 +51,7 @@ def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.Mon
     need_command("crun", "crun")
     need_command("nft", "nftables")
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
-    assert not disagreements(path, [*range(1, 9), ESTABLISHED, ONE_WAY_NEW, RESTART])
+    assert not disagreements(path, [*range(1, 5), *FOUND, ESTABLISHED, ONE_WAY_NEW, RESTART])
 
 
 @pytest.mark.slow
