@@ -35,7 +35,7 @@ from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, Transmit, is
 from .output import IpOutput
 from .resolution import AddressResolution
 from .routes import RouteTable, connected_routes
-from .tcp.protocol import Tcp
+from .tcp.protocol import Tcp, reset_sender
 from .translation.capacity import TranslationTableFull
 from .translation.translator import ArrivedPacket
 from .udp import Udp
@@ -229,7 +229,7 @@ class Stack:
         if refusal is None:
             return True
         self.counters.drop(refusal.drop, packet.segments)
-        if refusal.sends_icmp and not self.tcp.reset_sender(packet, now):  # open TCP ignores ICMP errors
+        if refusal.sends_icmp and not reset_sender(self.tcp, packet, now):  # open TCP ignores ICMP errors
             # No rate limit: a resolver sends eight queries, and waits 5 s for each lost response.
             self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
         return False

@@ -146,20 +146,6 @@ class Tcp:
         self._settle_pending(connection)
         self.flush(connection, now)
 
-    def reset_sender(self, packet: Packet, now: float) -> bool:
-        """Answer a rejected segment of an open connection with RST. Return False for any other packet."""
-        if packet.protocol != ipv4.PROTOCOL_TCP or not self._own.hold(packet.destination):
-            return False
-        try:
-            segment = tcp.parse(packet.payload, packet.source, packet.destination, with_checksum=False)
-        except Malformed:
-            return False
-        if segment.flags & (ACK | RST) != ACK:
-            return False
-        local, remote = (packet.destination, segment.destination_port), (packet.source, segment.source_port)
-        self._send_from(FourTuple(local, remote), arrival.reset_for(segment), now)
-        return True
-
     def refused(self, quotation: QuotedPacket, error: icmp.Error, source: bytes, now: float) -> None:
         """Handle an ICMP error about a segment that was sent."""
         local = (quotation.source, int.from_bytes(quotation.payload[0:2], "big"))
@@ -308,3 +294,18 @@ def _was_sent(connection: Connection, quoted: bytes) -> bool:
     block = connection.block
     sequence = from_wire(int.from_bytes(quoted[4:8], "big"), block.sending.unacknowledged)
     return block.first <= sequence < max(block.sending.highest, block.first + 1)
+
+
+def reset_sender(layer: Tcp, packet: Packet, now: float) -> bool:
+    """Answer a rejected segment of an open connection with RST. Return False for any other packet."""
+    if packet.protocol != ipv4.PROTOCOL_TCP or not layer._own.hold(packet.destination):
+        return False
+    try:
+        segment = tcp.parse(packet.payload, packet.source, packet.destination, with_checksum=False)
+    except Malformed:
+        return False
+    if segment.flags & (ACK | RST) != ACK:
+        return False
+    local, remote = (packet.destination, segment.destination_port), (packet.source, segment.source_port)
+    layer._send_from(FourTuple(local, remote), arrival.reset_for(segment), now)
+    return True

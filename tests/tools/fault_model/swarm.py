@@ -134,7 +134,7 @@ class Swarm:
             self._probes[name] = await self.testbed.attach(host, container, PROBE)
             self._busy.add(name)
         await self.tell({})
-        await _until(self._are_balancing, "the balancers do not learn of the task")
+        await _until(lambda: _are_balancing(self.testbed), "the balancers do not learn of the task")
         await _until(self._have_same_view, "the hosts do not learn of the containers")
 
     async def _task(self) -> str:
@@ -148,14 +148,6 @@ class Swarm:
     async def _is_released(self, host: str) -> bool:
         endpoints = (await self.testbed.snapshot()).endpoints
         return not any(endpoint.node == host and endpoint.name in CONTAINERS for endpoint in endpoints)
-
-    async def _are_balancing(self) -> bool:
-        """Whether each host has one task behind the service, in its network and in ingress."""
-        for node in (await self.testbed.snapshot()).nodes.values():
-            counts = [len(tasks) for services in node.back_ends.values() for tasks in services.values()]
-            if counts != [1, 1]:
-                return False
-        return True
 
     async def restart(self, restart: Restart) -> None:
         for name, probe in self._probes.items():
@@ -214,3 +206,12 @@ async def _until(look: Callable[[], Awaitable[Any]], why: str) -> Any:
         assert not deadline.is_over(), why
         await asyncio.sleep(timeouts.STEP_S)
     return found
+
+
+async def _are_balancing(testbed: Testbed) -> bool:
+    """Whether each host has one task behind the service, in its network and in ingress."""
+    for node in (await testbed.snapshot()).nodes.values():
+        counts = [len(tasks) for services in node.back_ends.values() for tasks in services.values()]
+        if counts != [1, 1]:
+            return False
+    return True
