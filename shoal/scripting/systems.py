@@ -48,7 +48,7 @@ class SystemCalls:
         if testbed.project:
             raise Refused("this swarm has a Compose project already: join the two with `include`")
         _check("compose", (f'it has no option "{key}"' for key in options if key not in ("place", "data")))
-        files = os.fspath(file) if isinstance(file, str | os.PathLike) else [*map(os.fspath, file)]
+        files = os.fspath(file) if isinstance(file, str | os.PathLike) else [os.fspath(path) for path in file]
         scenario = scenario_part("compose", {"compose": files, "nodes": len(testbed.nodes()), **options})
         output = ComposeOutput(None)
         try:
