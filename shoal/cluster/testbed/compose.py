@@ -23,6 +23,7 @@ from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text
+from shoal.scenario.compose.host_services import replica_for_host
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import overlap, subnets_of
 from shoal.scenario.compose.project import Project
@@ -334,7 +335,7 @@ class RunningProject:
         self._log(f"Starting {service} on {node}")
         for count, name in enumerate(here, start=1):
             # Each replica has a name of its own, so each needs its own file. The last call starts them all.
-            replica = self._project.replica(service, [*replicas].index(name) + 1)
+            replica = replica_for_host(self._project, service, [*replicas].index(name) + 1)
             options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
             options += ["--detach" if count == len(here) else "--no-start"]
             options += ["--no-recreate"] if count > 1 else []

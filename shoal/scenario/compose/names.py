@@ -6,7 +6,7 @@ find it by the name that `docker compose up` would give it: `shop-web-2`, `shop_
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, TypeAlias, TypeVar, cast
 
 from msgspec import Struct
@@ -74,3 +74,18 @@ def renamed(part: Part, names: Mapping[str, str], fields: tuple[str, ...], field
         case str() if field in fields and field != "to":  # a single `to` is a name for DNS
             changed = names.get(part, part)
     return cast(Part, changed)
+
+
+def image_of(model: Model, service: str) -> str:
+    """Return a service's image name. A built one keeps its name, since other services may refer to it."""
+    return str(model["services"][service].get("image") or f"{model['name']}-{service}")
+
+
+def links(model: Model) -> Iterator[tuple[str, str, str]]:
+    """Yield (network, alias, target service) for each `links` entry that has an alias."""
+    every = model["services"]
+    for service in every.values():
+        for target, _, alias in (link.partition(":") for link in service.get("links", ())):
+            for key in every.get(target, {}).get("networks", ()):
+                if alias not in ("", target) and key in service.get("networks", ()):
+                    yield key, alias, target

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import graphlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -93,34 +93,12 @@ class PlacedProject:
             restart="always",
         )
         containers = {} if CLIENT in self.services else {CLIENT: client}
-        scenario = self._with_run_names(scenario)
+        scenario = _with_run_names(self, scenario)
         return replace(
             scenario,
             networks=with_room(networks | scenario.networks),
             containers=containers | scenario.containers,
         )
-
-    def _with_run_names(self, scenario: Scenario) -> Scenario:
-        """Return the scenario with the run's name wherever it has Compose's, and means nothing else by it."""
-        containers = {name: short_name(name, 1) for name in self.services}
-        for service in self.services:
-            for number, name in enumerate(self.containers_of(service), start=1):
-                containers[name] = name
-                containers.setdefault(container_name(self.model, service, number), name)
-        networks = {network_name(self.model, key): run_name(key) for key in self.model.get("networks", ())}
-        made = [getattr(step, "name", "") for step in scenario.timeline]
-        containers = without(containers, CLIENT, *scenario.containers, *scenario.services, *made)
-        networks = without(networks, *PREDEFINED_NAMES, *scenario.networks, *made)
-        return renamed(renamed(scenario, containers, CONTAINER_FIELDS), networks, NETWORK_FIELDS)
-
-    def links(self) -> Iterator[tuple[str, str, str]]:
-        """Yield (network, alias, target service) for each `links` entry that has an alias."""
-        every = self.services
-        for service in every.values():
-            for target, _, alias in (link.partition(":") for link in service.get("links", ())):
-                for key in every.get(target, {}).get("networks", ()):
-                    if alias not in ("", target) and key in service.get("networks", ()):
-                        yield key, alias, target
 
     def hosts(self, scenario: Scenario) -> list[str]:
         """Return the hosts that have a container of the project or of the scenario."""
@@ -162,3 +140,17 @@ def listed(nodes: str | tuple[str, ...]) -> tuple[str, ...]:
 def without(mapping: Mapping[str, Any], *keys: str) -> dict[str, Any]:
     """Return a copy of a mapping without these keys."""
     return {key: value for key, value in mapping.items() if key not in keys}
+
+
+def _with_run_names(project: PlacedProject, scenario: Scenario) -> Scenario:
+    """Return the scenario with the run's name wherever it has Compose's, and means nothing else by it."""
+    containers = {name: short_name(name, 1) for name in project.services}
+    for service in project.services:
+        for number, name in enumerate(project.containers_of(service), start=1):
+            containers[name] = name
+            containers.setdefault(container_name(project.model, service, number), name)
+    networks = {network_name(project.model, key): run_name(key) for key in project.model.get("networks", ())}
+    made = [getattr(step, "name", "") for step in scenario.timeline]
+    containers = without(containers, CLIENT, *scenario.containers, *scenario.services, *made)
+    networks = without(networks, *PREDEFINED_NAMES, *scenario.networks, *made)
+    return renamed(renamed(scenario, containers, CONTAINER_FIELDS), networks, NETWORK_FIELDS)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from shoal.scenario.compose.names import NAME, network_name, run_name
+from shoal.scenario.compose.names import NAME, image_of, network_name, run_name
 from shoal.scenario.compose.placed import without
 from shoal.scenario.compose.project import Project
 from shoal.scenario.compose.volumes import for_run
@@ -14,7 +14,7 @@ from shoal.scenario.compose.volumes import for_run
 def portable_image_names(project: Project) -> dict[str, str]:
     """Return another name for each built image that is named after the project, and so after its folder."""
     unnamed = [name for name, service in project.services.items() if "image" not in service]
-    return {project.image_of(name): f"{NAME}-{name}" for name in unnamed}
+    return {image_of(project.model, name): f"{NAME}-{name}" for name in unnamed}
 
 
 def derived_names(project: Project) -> re.Pattern[bytes]:
@@ -29,7 +29,7 @@ def portable(project: Project, *, keeps_name: bool) -> dict[str, Any]:
     renamed, own_name = portable_image_names(project), project.model["name"]
     model = {**project.model, "name": own_name if keeps_name else NAME, "services": {}}
     for name, service in project.model["services"].items():
-        image = project.image_of(name)
+        image = image_of(project.model, name)
         model["services"][name] = without(
             service, "build", "pull_policy", "develop", "env_file", "label_file"
         )

@@ -13,7 +13,7 @@ from shoal.node.errors import NodeError
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.networks.validate_network import validate_network
 from shoal.scenario.compose import deploy
-from shoal.scenario.compose.names import CLIENT, run_name
+from shoal.scenario.compose.names import CLIENT, links, run_name
 from shoal.scenario.compose.networks import (
     UNUSABLE_ADDRESSES,
     block_of,
@@ -110,7 +110,7 @@ def _parted(project: PlacedProject) -> Iterator[str]:
 def _name_clashes(project: PlacedProject) -> Iterator[str]:
     services = project.services
     meant = {(key, name): name for name, service in services.items() for key in service.get("networks", ())}
-    for key, alias, target in project.links():
+    for key, alias, target in links(project.model):
         if (other := meant.setdefault((key, alias), target)) != target:
             yield f'"{alias}" means both {other} and {target}: give the link another name'
     for service in services:

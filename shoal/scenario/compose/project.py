@@ -10,24 +10,20 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from shoal.node.containers import log_drivers
-from shoal.node.model.ids import ALIAS_LABEL
 from shoal.scenario.compose import deploy
+from shoal.scenario.compose.host_services import missing_log_driver, service_for_host
 from shoal.scenario.compose.names import (
     CLIENT,
     NAME,
-    container_name,
-    replica_called,
+    image_of,
     run_name,
-    short_name,
 )
-from shoal.scenario.compose.placed import PlacedProject, without
+from shoal.scenario.compose.placed import PlacedProject
 from shoal.scenario.compose.problems import project_problems
-from shoal.scenario.compose.ties import NAMESPACE_KEYS, Tie, is_on_default_bridge, ties
+from shoal.scenario.compose.ties import Tie, ties
 from shoal.scenario.compose.volumes import for_run, named_volumes
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import node_names
-from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.problems import Problem
 
 _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
@@ -54,14 +50,8 @@ class Project(PlacedProject):
                 "files on different hosts, and neither a partition nor a lost host takes them away"
             )
         for tie in ties(self.model):
-            if tie.effect and len(self._hosts_in(tie, scenario)) > 1:
+            if tie.effect and len(_hosts_in(self, tie, scenario)) > 1:
                 yield f"{tie.cause}, and on several hosts {tie.effect}: if that matters, {tie.advice}"
-
-    def _hosts_in(self, tie: Tie, scenario: Scenario) -> set[str]:
-        """Return the hosts that count for a tie."""
-        if tie.needs_bridges:
-            return {*self.hosts(scenario)}
-        return {host for name in tie.services for host in self.hosts_of(name)}
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each key of a service that has no effect on the run, or another one."""
@@ -75,7 +65,7 @@ class Project(PlacedProject):
             for volume in named_volumes(service):
                 if len(hosts) > 1 and volume not in shared:
                     yield f"{name} runs on several hosts, and each has a volume {volume} of its own"
-            if driver := _missing_log_driver(service):
+            if driver := missing_log_driver(service):
                 yield f"{name} logs to json-file, because emulated hosts lack the log driver {driver}"
             if CLIENT not in self.services and CLIENT in (
                 service.get("container_name"),
@@ -89,7 +79,7 @@ class Project(PlacedProject):
             tag.removesuffix(":latest"): name
             for name, service in self.services.items()
             if "build" in service
-            for tag in (self.image_of(name), *service["build"].get("tags", ()))
+            for tag in (image_of(self.model, name), *service["build"].get("tags", ()))
         }
 
         def needed(image: str, seen: tuple[str, ...]) -> Iterator[str]:
@@ -99,56 +89,15 @@ class Project(PlacedProject):
                     yield from needed(base, (*seen, maker))
                 yield maker
 
-        images = (self.image_of(name) for name in self.services if node in self.hosts_of(name))
+        images = (image_of(self.model, name) for name in self.services if node in self.hosts_of(name))
         return list(dict.fromkeys(maker for image in images for maker in needed(image, ())))
-
-    def image_of(self, service: str) -> str:
-        """Return a service's image name. A built one keeps its name, since other services may refer to it."""
-        return str(self.services[service].get("image") or f"{self.model['name']}-{service}")
-
-    def replica(self, name: str, number: int) -> dict[str, Any]:
-        """Return the Compose service that creates one replica, with Compose's name for it as an alias."""
-        service, alias = self._service(name), container_name(self.model, name, number)
-        return service | {"labels": {**service.get("labels", {}), ALIAS_LABEL: alias}}
-
-    def _service(self, name: str) -> dict[str, Any]:
-        own = self.services[name]
-        service = without(own, "depends_on", "container_name", "profiles", "links")
-        if "build" in own:
-            service |= {"image": self.image_of(name), "build": without(own["build"], "cache_from")}
-        if "deploy" in own:
-            service["deploy"] = deploy.for_compose(own)
-        if _missing_log_driver(own):
-            del service["logging"]
-        if "links" in own and is_on_default_bridge(own):
-            service["links"] = [
-                link for link in own["links"] if not self.are_apart((name, link.partition(":")[0]))
-            ]
-        for key in own.keys() & NAMESPACE_KEYS:
-            service[key] = self._in_run(own[key])
-        if "volumes_from" in own:
-            service["volumes_from"] = [*map(self._in_run, own["volumes_from"])]
-        for key, options in own.get("networks", {}).items():
-            more = [link for network, link, target in self.links() if (network, target) == (key, name)]
-            more += [own["container_name"]] if "container_name" in own else []
-            if more:
-                aliases = list(dict.fromkeys([*(options or {}).get("aliases", ()), *more]))
-                service["networks"] = {**service["networks"], key: {**(options or {}), "aliases": aliases}}
-        return data_folders.with_data(service, data_folders.folders_of(self.services, self.data, name))
-
-    def _in_run(self, reference: str) -> str:
-        """Return `container:NAME` with the run's name: the user's own container may be on the host, too."""
-        match reference.split(":"):
-            case ["container", name, *mode] if replica := replica_called(self.model, name):
-                return ":".join(("container", short_name(*replica), *mode))
-        return reference
 
     def file(self) -> dict[str, Any]:
         """Return the Compose file for the hosts. The scenario creates networks and waits for dependencies."""
         return {
             **self.model,
             "name": NAME,
-            "services": {name: self._service(name) for name in self.services},
+            "services": {name: service_for_host(self, name) for name in self.services},
             "networks": {
                 key: {"name": run_name(key), "external": True} for key in self.model.get("networks", ())
             },
@@ -156,7 +105,8 @@ class Project(PlacedProject):
         }
 
 
-def _missing_log_driver(service: deploy.Service) -> str:
-    """Return the log driver of a service if emulated hosts lack it; else ""."""
-    driver = str(service.get("logging", {}).get("driver", ""))
-    return "" if driver in (*log_drivers.DRIVERS, log_drivers.NONE) else driver
+def _hosts_in(project: PlacedProject, tie: Tie, scenario: Scenario) -> set[str]:
+    """Return the hosts that count for a tie."""
+    if tie.needs_bridges:
+        return {*project.hosts(scenario)}
+    return {host for name in tie.services for host in project.hosts_of(name)}

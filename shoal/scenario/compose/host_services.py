@@ -1,0 +1,66 @@
+"""Rewrites a service of a Compose project for the host that starts it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from shoal.node.containers import log_drivers
+from shoal.node.model.ids import ALIAS_LABEL
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.names import (
+    container_name,
+    image_of,
+    links,
+    replica_called,
+    short_name,
+)
+from shoal.scenario.compose.placed import PlacedProject, without
+from shoal.scenario.compose.ties import NAMESPACE_KEYS, is_on_default_bridge
+from shoal.scenario.validation import data_folders
+
+
+def replica_for_host(project: PlacedProject, name: str, number: int) -> dict[str, Any]:
+    """Return the Compose service that creates one replica, with Compose's name for it as an alias."""
+    service, alias = service_for_host(project, name), container_name(project.model, name, number)
+    return service | {"labels": {**service.get("labels", {}), ALIAS_LABEL: alias}}
+
+
+def service_for_host(project: PlacedProject, name: str) -> dict[str, Any]:
+    """Return a service without what Shoal does itself, and with the names of the run."""
+    own = project.services[name]
+    service = without(own, "depends_on", "container_name", "profiles", "links")
+    if "build" in own:
+        service |= {"image": image_of(project.model, name), "build": without(own["build"], "cache_from")}
+    if "deploy" in own:
+        service["deploy"] = deploy.for_compose(own)
+    if missing_log_driver(own):
+        del service["logging"]
+    if "links" in own and is_on_default_bridge(own):
+        service["links"] = [
+            link for link in own["links"] if not project.are_apart((name, link.partition(":")[0]))
+        ]
+    for key in own.keys() & NAMESPACE_KEYS:
+        service[key] = _in_run(project, own[key])
+    if "volumes_from" in own:
+        service["volumes_from"] = [_in_run(project, source) for source in own["volumes_from"]]
+    for key, options in own.get("networks", {}).items():
+        more = [link for network, link, target in links(project.model) if (network, target) == (key, name)]
+        more += [own["container_name"]] if "container_name" in own else []
+        if more:
+            aliases = list(dict.fromkeys([*(options or {}).get("aliases", ()), *more]))
+            service["networks"] = {**service["networks"], key: {**(options or {}), "aliases": aliases}}
+    return data_folders.with_data(service, data_folders.folders_of(project.services, project.data, name))
+
+
+def _in_run(project: PlacedProject, reference: str) -> str:
+    """Return `container:NAME` with the run's name: the user's own container may be on the host, too."""
+    match reference.split(":"):
+        case ["container", name, *mode] if replica := replica_called(project.model, name):
+            return ":".join(("container", short_name(*replica), *mode))
+    return reference
+
+
+def missing_log_driver(service: deploy.Service) -> str:
+    """Return the log driver of a service if emulated hosts lack it; else ""."""
+    driver = str(service.get("logging", {}).get("driver", ""))
+    return "" if driver in (*log_drivers.DRIVERS, log_drivers.NONE) else driver
