@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -13,6 +15,13 @@ from shoal.cli.parameter_types import CLUSTER
 from shoal.cli.scenario_results import Reports, printed_result, report_options
 from shoal.cli.start_progress import StartProgress
 from shoal.suggestions import suggested
+
+
+def _command_line(file: Path, given: Mapping[str, object], *, allow_local: bool) -> str:
+    words = [str(word) for option, value in given.items() if value for word in (option, value)]
+    if allow_local:
+        words.append("--allow-local")
+    return suggested(f"play {shlex.join([str(file), *words])}")
 
 
 @click.command()
@@ -30,13 +39,7 @@ from shoal.suggestions import suggested
 @report_options
 @json_option
 def command(
-    file: Path,
-    name: str | None,
-    seed: int,
-    allow_local: bool,
-    as_json: bool,
-    reports: Reports,
-    python: dict[str, str],
+    file: Path, name: str | None, as_json: bool, reports: Reports, python: dict[str, str], **options: Any
 ) -> int:
     """Play a scenario on a live cluster, in real time.
 
@@ -60,7 +63,7 @@ def command(
     from shoal.scenario.results.result import Result
     from shoal.scenario.worlds.testbed import Unsupported
 
-    starting = StartProgress()
+    starting, seed = StartProgress(), options["seed"]
 
     def emit(at: float, what: str) -> None:
         starting.clear()
@@ -73,11 +76,8 @@ def command(
 
     def again() -> str:
         given = {"--name": name, "--seed": is_random(written) and str(seed), "--python": python.get("python")}
-        words = [word for option, value in given.items() if value for word in (option, value)]
-        if allow_local:
-            words.append("--allow-local")
         variables = variables_of(written.compose_files) if written.compose else ()
-        return " ".join([*variables, suggested(f"play {shlex.join([str(file), *words])}")])
+        return " ".join([*variables, _command_line(file, given, allow_local=options["allow_local"])])
 
     interrupted: list[Result] = []
     try:
@@ -90,13 +90,12 @@ def command(
         result = play(
             written,
             name or "",
-            seed=seed,
-            allow_local=allow_local,
             emit=emit,
             progress=starting.show,
             log=log,
             beside=partial(reports.record, scenario),
             on_interrupt=interrupted.append if reports.folder else None,
+            **options,
         )
     except KeyboardInterrupt:
         for result in interrupted:

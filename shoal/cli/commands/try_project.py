@@ -13,12 +13,12 @@ from shoal.cli.scenario_results import FILE
 
 
 class _WithTests(click.Command):
-    """A command whose words after `--` are the parameter ``tests``. click would add them to the files."""
+    """A command whose words after `--` are the parameter ``command``. click would add them to the files."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         end = args.index("--") if "--" in args else len(args)
         rest = super().parse_args(ctx, args[:end])
-        ctx.params["tests"] = tuple(args[end + 1 :])
+        ctx.params["command"] = tuple(args[end + 1 :])
         return rest
 
 
@@ -64,7 +64,7 @@ class _WithTests(click.Command):
 @json_option
 def command(
     files: tuple[Path, ...],
-    tests: tuple[str, ...],
+    *,
     scenarios: Path,
     report: Path | None,
     junit: Path | None,
@@ -91,7 +91,7 @@ def command(
         if file is not None and not file.parent.is_dir():
             raise click.BadParameter(f"there is no folder {file.parent}", param_hint=option)
     try:
-        planner, output = prepare(files, TryOptions(command=tests, folder=str(Path.cwd()), **options), python)
+        planner, output = prepare(files, TryOptions(folder=str(Path.cwd()), **options), python)
         return run(planner, output, Outputs(scenarios, report, junit, as_json))
     except Unsupported as error:
         print_error(str(error))

@@ -71,7 +71,8 @@ async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> Async
     async with LiveTestbed(cluster, observes=False, is_new=is_first) as testbed:
         running = RunningProject(project, testbed, output.log if is_first else lambda _: None, output.warn)
         testbed.undo_first.append(running.down)
-        run, observers = Run(scenario, testbed, allow_local=True), PacketObservers(testbed)
+        run, observers = Run(scenario, testbed), PacketObservers(testbed)
+        run.executor.allows_local = True  # her own command line has the command
         try:
             # Pools connect while the project starts.
             await observers.follow(

@@ -183,6 +183,8 @@ class Planner:
             is_only_slow = was_brief and row.recovered_s
             if row.effect == "undecided" or first.reasons == (UNTOUCHED,) or is_only_slow:
                 return row
+            if self._stage is None:  # nothing can pile up
+                break
         if first.is_bad and not was_brief:
             return _unconfirmed(first)
         self.note(f"{row.name} was worse after earlier faults than from a fresh start: {first.reasons[0]}")
@@ -222,6 +224,11 @@ class Planner:
                 row = replace(row, effect="undecided", is_bad=False, reasons=excuses)
         if row.is_bad or row.effect == "undecided":
             self._stage = None
+        elif callers := trial.silent_callers():
+            self._stage = None
+            self.note(
+                f'after "{row.name}" the tests passed, but {", ".join(callers)} was not yet seen to call it'
+            )
         return trial, row
 
 

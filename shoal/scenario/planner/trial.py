@@ -19,7 +19,7 @@ from shoal.scenario.planner.baseline import GAVE_UP_S, PAUSE_S, Baseline
 from shoal.scenario.planner.new_lines import new_lines
 from shoal.scenario.planner.plan import Experiment
 from shoal.scenario.planner.stage import Attempt, Stage
-from shoal.scenario.results.experiments import Effect, Row
+from shoal.scenario.results.experiments import TESTS, Effect, Row
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 
@@ -76,7 +76,7 @@ class Trial:
         return replace(self.experiment.step, lasts=Seconds(min(FAULT_S_MAX, 60 * minutes)))
 
     @property
-    def _patience_s(self) -> float:
+    def _recovery_limit_s(self) -> float:
         """The time to recover. A container that needed longer than ``settle_s`` to start gets more."""
         if self.is_brief or not isinstance(self.experiment.step, model.KillStep):
             return self.settle_s
@@ -157,12 +157,13 @@ class Trial:
         while not (has_passed := await self._passes()):
             exits = await stage.exited()
             is_down = any(code for name, code in exits.items() if name not in self.baseline.jobs)
-            if is_down or timeouts.now() - began >= self._patience_s:
+            is_over = len(self._after) > 1 and timeouts.now() - began >= self._recovery_limit_s
+            if is_down or is_over:
                 break
             await stage.sleep(PAUSE_S)
         if self.is_brief and not (has_passed or is_down):
             return
-        left_s = max(PAUSE_S, self._patience_s - (timeouts.now() - began))
+        left_s = max(PAUSE_S, self._recovery_limit_s - (timeouts.now() - began))
         run.scenario = replace(run.scenario, settle=Seconds(left_s))
         checks_began = stage.now()
         await run.finish()
@@ -211,6 +212,15 @@ class Trial:
         recovered_s = None if last.problem else round(failed_until - self._healed, 1)
         return replace(row, effect=effect, reasons=tuple(reasons), recovered_s=recovered_s)
 
+    def silent_callers(self) -> list[str]:
+        """Return the callers of the service that were not seen to use it again. A failover can hide that."""
+        since = self.stage.calls.links(self._healed, self._healed)
+        usual, seen = (
+            {link.caller for link in links if link.is_used and link.callee == self.experiment.service}
+            for links in (self.baseline.links, since)
+        )
+        return sorted(usual - seen - {TESTS})
+
     def excuses(self) -> tuple[str, ...]:
         """Return why the machine, and not the fault, may have made the tests fail for a while."""
         found = sum((attempt.found for attempt in (*self._during, *self._after)), Verdict())
@@ -232,6 +242,6 @@ class Trial:
                     timed = replace(timed, timeout=Seconds(int(self._heal_at - attempt.began)))
                 yield timed
         yield model.HealStep(at=due(self._heal_at))
-        within = Seconds(0 if is_strict else round(self._patience_s))
+        within = Seconds(0 if is_strict else round(self._recovery_limit_s))
         for step in self._after[0].steps:
             yield replace(step, at=due(self._after[0].began), within=within)

@@ -10,7 +10,7 @@ A front end calls ``begin``, then ``do`` for each step that it chooses, then ``f
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -56,41 +56,24 @@ NOT_DONE = "not done: "
 
 
 class Run:
-    """One experiment on a testbed. ``emit`` is called with the time and text of each progress line.
-
-    ``allow_local``: the user's command line lets steps run commands on her own machine.
-    """
+    """One experiment on a testbed. ``emit`` is called with the time and text of each progress line."""
 
     def __init__(
-        self,
-        scenario: model.Scenario,
-        testbed: Testbed,
-        seed: int = 0,
-        emit: Emit = ignore,
-        *,
-        allow_local: bool = False,
+        self, scenario: model.Scenario, testbed: Testbed, seed: int = 0, emit: Emit = ignore
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self.parties = Parties(scenario.invariants, testbed.troubles, tests_programs=has_programs(scenario))
-        self.invariants = InvariantRunner(
-            (),
-            self._broke,
-            testbed.now,
-            self.parties.is_troubled,
-            # While users' programs are under test, the swarm itself is only checked regularly.
-            each_change=lambda: not self.parties.tests_programs,
-        )
+        self.invariants = _invariant_runner(testbed, self.parties, self._broke)
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker, self._services = DockerClient(testbed), ServiceHistory(self.log.say)
         self.tasks = TaskScope(self._crashed)
         self.background = BackgroundSteps(self.tasks, self.do)
         self.faults = FaultRecord(testbed.now, self.docker.containers)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say, self.faults.is_away)
-        self._executor = StepExecutor(
+        self.executor = StepExecutor(
             testbed, self.docker, self.watches, self.faults, self.tasks, partial(_not_returned, self.log)
         )
-        self._executor.allows_local = allow_local
-        self.lifecycle = self._executor.lifecycle
+        self.lifecycle = self.executor.lifecycle
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
@@ -122,7 +105,7 @@ class Run:
             await self.docker.find_all()
         first = await testbed.snapshot()
         self._services.look(first)
-        self._executor.expectations.drops_before = dropped(first)
+        self.executor.expectations.drops_before = dropped(first)
         # Hosts that form swarms of their own use other stores, which no snapshot shows.
         if scenario.invariants or (first.members and not is_guest):
             self.invariants.check(create_invariants(scenario.invariants))
@@ -192,7 +175,7 @@ class Run:
         if not isinstance(step, model.ExpectStep):
             self.log.say(describe(step))
         try:
-            said = await self._executor.do(number, step, self.seed)
+            said = await self.executor.do(number, step, self.seed)
         except StepFailed as error:
             problem, said = str(error), error.output
         except Undecided as error:
@@ -244,7 +227,7 @@ class Run:
             return
         self._is_finished = True
         try:
-            await self._executor.heal(model.HealStep(at=Seconds()))
+            await self.executor.heal(model.HealStep(at=Seconds()))
         except StepFailed as error:
             self.log.add(Verdict(undecided=(f"the faults could not be ended: {error}",)))
         has_recovered = await self.recover()
@@ -260,7 +243,7 @@ class Run:
             containers=self._tests_containers or self.script.tests_containers,
             services=bool(self._services.answers),
         )
-        effects = await self._executor.counter.effects(subject)
+        effects = await self.executor.counter.effects(subject)
         drawn = self.scenario.drawn or () if isinstance(self.scenario, Variant) else ()
         return tuple(replace(one, is_drawn=one.id in drawn) for one in effects)
 
@@ -289,22 +272,21 @@ class Run:
             traffic=self.traffic,
             watches=self.watches,
             invariants=self.invariants,
-            expectations=self._executor.expectations,
+            expectations=self.executor.expectations,
         )
         checked = run_checks(evidence, leave_out)
         verdict = log.verdict(checked.verdict + self.background.unfinished())
         printed = [*evidence.output.lines, *log.outputs]
         findings = [self._automatic.with_context(finding, output) for finding in verdict.findings]
         verdict = Verdict(tuple(with_printed(finding, printed) for finding in findings), verdict.undecided)
+        traffic_names = [spec.name for spec in self.scenario.traffic]
         return replace(
             result_of(evidence, verdict, testbed.world, self.seed),
             workloads=tuple(checked.histories),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
-            traffic=traffic_results(
-                [spec.name for spec in self.scenario.traffic], self.traffic.samples, effects
-            ),
+            traffic=traffic_results(traffic_names, self.traffic.samples, effects),
             new_output=new_output(output.lines, effects, findings),
             allowed=allowed,
             story=tuple(log.story),
@@ -326,6 +308,15 @@ async def at_one_instant(run: Run, steps: Mapping[int, model.AnyStep]) -> list[S
         return [await run.do(number, step) for number, step in steps.items()]
     async with run.lifecycle.halted([node for one in steps.values() if (node := getattr(one, "node", ""))]):
         return await asyncio.gather(*(run.do(number, step) for number, step in steps.items()))
+
+
+def _invariant_runner(
+    testbed: Testbed, parties: Parties, report: Callable[[Finding], None]
+) -> InvariantRunner:
+    # While users' programs are under test, the swarm itself is only checked regularly.
+    return InvariantRunner(
+        (), report, testbed.now, parties.is_troubled, each_change=lambda: not parties.tests_programs
+    )
 
 
 def _automatic_checks(run: Run) -> AutomaticChecks:

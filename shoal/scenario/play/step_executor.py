@@ -57,6 +57,7 @@ class StepExecutor:
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
         self.allows_local = False
+        """Whether the user's command line lets steps run commands on her own machine."""
         self.counter = FaultCounter(testbed, docker, self.record)
         self.expectations = Expectations(testbed, docker)
         self.lifecycle = Lifecycle(testbed, docker, self.record, self.counter, tasks, not_returned)

@@ -54,7 +54,8 @@ class Timeline:
         allow_local: bool = False,
     ) -> None:
         self._scenario, self._testbed, self._late = scenario, testbed, late
-        self._run = run = Run(scenario, testbed, seed, emit, allow_local=allow_local)
+        self._run = run = Run(scenario, testbed, seed, emit)
+        run.executor.allows_local = allow_local
         self.parties = run.parties
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""

@@ -6,7 +6,7 @@
     judge                                     checks the containers' output at the end
     invariants                                are checked all the time; if one is violated, the run fails
 
-More steps are in fault_steps.py and swarm_steps.py.
+More steps are in exec_step.py, fault_steps.py and swarm_steps.py.
 The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
 """
 
@@ -21,6 +21,8 @@ import msgspec
 from shoal.scenario.schema.background import SETTLE_S, ScenarioSetup, ScenarioTraffic, ScenarioWatch
 from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
+from shoal.scenario.schema.exec_step import ExecStep as ExecStep
+from shoal.scenario.schema.exec_step import is_local as is_local
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.rules import ScenarioRule
@@ -244,40 +246,6 @@ class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
     """The network that it leaves."""
     fails: str = ""
     """The request must fail with an error that contains this text. Without this, it must succeed."""
-
-
-class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
-    """`docker exec`: a command in a container, with the expected exit code and output."""
-
-    container: str = ""
-    """The container. Give either this or `local`."""
-    local: bool = False
-    """The command runs on your own machine. Only `shoal play --allow-local` plays such a step."""
-    folder: str = ""
-    """The working directory of a local command, relative to the scenario file; by default Shoal's own."""
-    command: tuple[str, ...]
-    """The program and its arguments."""
-    code: int = 0
-    """The exit code that it must have."""
-    prints: str = ""
-    """The output must contain this text, so `10` matches `0`."""
-    prints_exactly: str | None = None
-    """The output must equal this text, except for trailing newlines."""
-    within: Seconds = seconds(0.0)
-    """The command is retried until it gives the expected result, for at most this duration."""
-    timeout: Seconds | None = None
-    """A command that takes longer has failed. Without this and `within`, the run is undecided after 60 s."""
-    background: bool = False
-    """Later steps keep their times, and do not wait for the command. The end of the run does."""
-    blocks: bool = False
-    """The timeline stands still until the step has ended, also with `within`."""
-    may_fail: bool = False
-    """Its result is not checked, as for tests that only make requests during a fault."""
-
-
-def is_local(step: Step) -> bool:
-    """Return whether a step runs a command on the user's own machine."""
-    return isinstance(step, ExecStep) and step.local
 
 
 class WaitStep(Step, tag="wait", frozen=True, kw_only=True):

@@ -23,7 +23,7 @@ LINKS = (Link(caller=TESTS, callee="web"),)
 def tried(monkeypatch):
     """Try an application whose ``effect`` follows from the faults since its start."""
 
-    async def run(effect, links=LINKS, good_runs=99, **options):
+    async def run(effect, links=LINKS, good_runs=99, silent="", **options):
         @asynccontextmanager
         async def start():
             async def test(*_):
@@ -37,7 +37,14 @@ def tried(monkeypatch):
             stage.history.append(experiment.row.name)
             row = replace(experiment.row, effect=effect(stage.history) or "unaffected", reasons=("seen",))
             play, steps = AsyncMock(return_value=row), Mock(return_value=[experiment.step])
-            return Mock(play=play, steps=steps, excuses=tuple, runs=2, settle_s=settle_s)
+            return Mock(
+                play=play,
+                steps=steps,
+                excuses=tuple,
+                silent_callers=lambda: ["web"] if row.name == silent else [],
+                runs=2,
+                settle_s=settle_s,
+            )
 
         monkeypatch.setattr(planner, "Trial", trial)
         monkeypatch.setattr(planner, "first_pass", AsyncMock())
@@ -60,6 +67,12 @@ async def test_damage_does_not_reach_the_next_row(tried):
     assert [row.effect for row in result.rows].count("unaffected") == 5
     assert list(text(result))[-1].startswith("FAILED: 1 of 6 experiments")
     assert 'tests="6" failures="1" errors="0"' in as_junit(result)
+
+
+async def test_neither_does_damage_that_a_failover_hides(tried):
+    result, _ = await tried(lambda faults: "db: kill" in faults[:-1] and "fails meanwhile", silent="db: kill")
+    assert {row.effect for row in result.rows} == {"unaffected"}
+    assert "web was not yet seen to call it" in result.notes[-1]
 
 
 async def test_a_row_that_a_fresh_start_does_not_confirm_is_undecided(tried):

@@ -1,0 +1,80 @@
+"""Writes a scenario as YAML."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Any
+
+import msgspec
+import yaml
+from msgspec.structs import replace
+
+from shoal.node.chaos import durations
+from shoal.scenario.files.yaml12 import (
+    Yaml12Dumper,
+)
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.step import with_id
+from shoal.scenario.schema.values import Seconds
+
+UNLIMITED_WIDTH = 1 << 30
+
+
+def written(scenario: Scenario, *, is_compact: bool = False) -> str:
+    """Return a scenario as YAML: ``parse(written(s)) == s``. ``is_compact``: a line for each key and step."""
+    keys = Scenario.__struct_encode_fields__  # a Variant has more
+    plain = {key: value for key, value in _plain(scenario).items() if key in keys}
+    for number, step in enumerate(scenario.timeline):
+        if step == with_id(replace(step, id=""), number):
+            del plain["timeline"][number]["id"]
+    if not is_compact:
+        return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
+    steps = [f"  - {_in_one_line(step)}\n" for step in plain.pop("timeline", ())]
+    head = "".join(f"{key}: {_in_one_line(value)}\n" for key, value in plain.items())
+    return f"{head}timeline:\n{''.join(steps)}" if steps else head
+
+
+def _in_one_line(value: object) -> str:
+    listed = yaml.dump(
+        [value],
+        Dumper=Yaml12Dumper,
+        sort_keys=False,
+        allow_unicode=True,
+        default_flow_style=True,
+        width=UNLIMITED_WIDTH,
+    )
+    return listed.strip()[1:-1]
+
+
+def _plain(value: object) -> Any:
+    match value:
+        case msgspec.Struct():
+            return _fields(value)
+        case Seconds():
+            return durations.span(value)
+        case Enum():
+            return value.value
+        case dict():
+            return {key: _plain(item) for key, item in value.items()}
+        case tuple() | list():
+            return [_plain(item) for item in value]
+    return value
+
+
+def _fields(value: msgspec.Struct) -> dict[str, Any]:
+    settings = type(value).__struct_config__
+    shown: dict[str, Any] = {}
+    for field in msgspec.structs.fields(value):
+        content = getattr(value, field.name)
+        if field.default is not msgspec.NODEFAULT:
+            default = field.default
+        elif field.default_factory is not msgspec.NODEFAULT:
+            default = field.default_factory()
+        else:
+            default = msgspec.NODEFAULT
+        if content != default:
+            shown[field.encode_name] = _plain(content)
+    if settings.tag is not None:
+        at = {"at": shown.pop("at")} if "at" in shown else {}
+        shown = {**at, str(settings.tag_field): settings.tag, **shown}
+    return shown
