@@ -123,10 +123,15 @@ class Trial:
 
     async def _test_during(self) -> None:
         stage, until = self.stage, self.stage.now() + FAULT_S_MIN
-        while stage.now() < until:
+        # Behind a balancer, one run may not use the link.
+        while stage.now() < until or (len(self._during) < RUNS_MAX and await self._is_idle()):
             attempt = await stage.test(self.baseline.tests, self._limit_s + HANG_S, self.experiment.away)
             self._during.append(attempt)
             await stage.run.testbed.sleep_until(attempt.began + FAULT_S_MIN / RUNS_MAX)
+
+    async def _is_idle(self) -> bool:
+        """Return whether the fault is in force, and has touched nothing yet."""
+        return not self._heal_at and not (await self.stage.run.effects())[-1].hits
 
     async def _hold(self, testing: asyncio.Future[None]) -> None:
         """Wait until the tests have ended or hang, and until the fault has touched something."""
@@ -139,7 +144,7 @@ class Trial:
                 self._hang = f"the tests had not ended after {waited_s:.0f} s"
             if self._hang:
                 return
-        while stage.now() < began + IDLE_S_MAX and not (await stage.run.effects())[-1].hits:
+        while stage.now() < began + IDLE_S_MAX and await self._is_idle():
             await stage.sleep(PAUSE_S)
 
     def _unanswered(self, until: float) -> str:
