@@ -30,6 +30,7 @@ def text(result: TryResult) -> Iterator[str]:
     if result.rows:
         yield from _columns([HEADINGS, *map(_cells, result.rows)])
         yield ""
+    yield from _sections({"Containers that exited by themselves:": _first_exits(result)})
     yield from _sections({"Left out:": _left_out(result), "Notes:": result.notes})
     yield verdict_line(result)
 
@@ -37,6 +38,8 @@ def text(result: TryResult) -> Iterator[str]:
 def details(row: Row, output_lines: int) -> Iterator[str]:
     """Yield the evidence of a row, with so many lines of the tests' output."""
     yield from row.reasons
+    for container, error in row.exits.items():
+        yield f"{container} exited: {error}"
     if row.failed_tests:
         yield f"Failed: {', '.join(row.failed_tests)}"
     if row.output.strip() and output_lines:
@@ -75,7 +78,18 @@ def _cells(row: Row) -> tuple[str, ...]:
         names.pop()
     more = len(row.failed_tests) - len(names)
     failed = ", ".join(names) + (f" and {more} more" if more else "")
-    return row.target, row.fault, row.effect.upper() if row.is_bad else row.effect, recovery, failed
+    effect = row.effect.upper() if row.is_bad else row.effect
+    if row.exits:
+        effect += f"; {', '.join(row.exits)} exited"
+    return row.target, row.fault, effect, recovery, failed
+
+
+def _first_exits(result: TryResult) -> list[str]:
+    lines: dict[str, str] = {}
+    for row in result.rows:
+        for container, error in row.exits.items():
+            lines.setdefault(container, f'{container}, first under "{row.name}": {error}')
+    return list(lines.values())
 
 
 def _link(link: Link) -> tuple[str, ...]:

@@ -288,7 +288,7 @@ class RunningProject:
                 if overlap(subnet, gateway):
                     self._warn(
                         f"the subnet {subnet} overlaps {GATEWAY_BRIDGE} of this cluster, so packets can take "
-                        "the wrong way. Without --name, shoal play starts a cluster with other addresses"
+                        "the wrong way. Without --name, Shoal starts a cluster with other addresses"
                     )
 
     async def _check_volumes(self, node: str) -> None:

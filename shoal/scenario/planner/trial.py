@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -22,6 +22,7 @@ from shoal.scenario.planner.stage import Attempt, Stage
 from shoal.scenario.results.experiments import TESTS, Effect, Row
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.worlds.transcript import Program
 
 FAULT_S_MIN, RUNS_MAX = 2.0, 4
 """A fault lasts at least this long. Quick tests run several times in it."""
@@ -37,6 +38,16 @@ UNTOUCHED = "the fault touched nothing: add a test that uses this link in each r
 QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
 _FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
 """Matches the end of a finding: a row names its fault itself, and has no keys to set."""
+
+
+def exits_since(programs: Iterable[Program], began: float) -> dict[str, str]:
+    """Return the first error with which each container has exited by itself since a time."""
+    errors: dict[str, str] = {}
+    for program in programs:
+        for end in program.exits:
+            if end.is_error and end.at >= began:
+                errors.setdefault(program.container, end.message or f"exit code {end.code}")
+    return errors
 
 
 @dataclass(slots=True)
@@ -111,8 +122,10 @@ class Trial:
         row = self._row(result.verdict)
         if not result.faults[-1].hits:
             row = replace(row, effect="undecided", reasons=(UNTOUCHED,), recovered_s=None)
+        printed = await run.testbed.output(with_lines=row.effect != "unaffected")
+        row = replace(row, exits=exits_since(printed.programs, self._began))
         if row.effect != "unaffected":
-            lines = (await run.testbed.output()).lines
+            lines = printed.lines
             row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._began))
             last = self._after[-1]
             is_quiet = not new_lines(lines, self.baseline.log_forms, last.began)

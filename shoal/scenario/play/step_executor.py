@@ -86,7 +86,7 @@ class StepExecutor:
             case model.WaitStep():
                 problem = await self._watches.wait(step)
             case model.ExecStep(local=True) if not self.allows_local:
-                raise Unsupported("only `shoal play --allow-local` runs a command on your own machine")
+                raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
                 problem, output = await run_exec(step, self._testbed, self._docker, self.record)
                 if problem and not step.may_fail:

@@ -64,6 +64,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """The end of the output of that run."""
     new_lines: tuple[Line, ...] = ()
     """Log lines of a form that the runs without faults did not have. Times count from the fault's start."""
+    exits: dict[str, str] = {}
+    """The containers that have exited with an error by themselves, each with its first such error."""
     scenario: str = ""
     """The scenario file of a bad row."""
     again: str = ""

@@ -9,7 +9,8 @@ const NOTICE_MS = 3000;
 const targetOf = (row) => (row.caller ? `${row.caller} → ${row.service}` : row.service);
 const nameOf = (row) => `${targetOf(row)} (${row.fault})`;
 const lookOf = (row) => (row.is_bad ? "bad" : { unaffected: "good", "fails meanwhile": "" }[row.effect] ?? "warning");
-const hasEvidence = (row) => row.is_bad || row.reasons.length || row.failed_tests.length || row.new_lines.length || row.output;
+const exitsOf = (row) => (Object.keys(row.exits).length ? `; ${Object.keys(row.exits).join(", ")} exited` : "");
+const hasEvidence = (row) => row.is_bad || exitsOf(row) || row.reasons.length || row.failed_tests.length || row.new_lines.length || row.output;
 
 function sentenceOf({ rows, undecided }) {
   const bad = rows.filter((row) => row.is_bad), hanging = rows.filter((row) => row.effect === "hangs meanwhile");
@@ -35,7 +36,7 @@ function graphOf({ graph, rows }) {
 function tableOf(rows) {
   const cells = (row, number) => {
     const open = () => (document.getElementById(`row-${number}`).open = true);
-    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect}</span>`,
+    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect}${exitsOf(row)}</span>`,
       row.recovered_s === null ? "–" : `${row.recovered_s.toFixed(1)} s`,
       hasEvidence(row) ? html`<a href="#row-${number}" @click=${open}>${row.failed_tests[0] ?? "details"}</a>${row.failed_tests.length > 1 ? ` and ${row.failed_tests.length - 1} more` : ""}` : ""];
   };
@@ -47,6 +48,7 @@ function evidenceOf(page, row, number) {
   if (!hasEvidence(row)) return nothing;
   return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect}</summary>
     ${row.reasons.map((reason) => html`<p>${prose(reason)}</p>`)}
+    ${Object.entries(row.exits).map(([container, error]) => html`<p>${container} exited: ${error}</p>`)}
     ${row.failed_tests.length ? html`<p>Failed tests: <code>${row.failed_tests.join(", ")}</code></p>` : nothing}
     ${row.new_lines.length ? html`<p>New in the logs, with the time since the fault began:</p><pre tabindex="0">${row.new_lines.map(logLine).join("\n")}</pre>` : nothing}
     ${row.output ? folded("The end of the tests' output", () => html`<pre tabindex="0">${row.output}</pre>`) : nothing}

@@ -13,7 +13,9 @@ from shoal.scenario.compose.project import Project
 from shoal.scenario.planner import planner
 from shoal.scenario.planner.baseline import Baseline
 from shoal.scenario.planner.layout import base_scenario
-from shoal.scenario.results.experiments import TESTS, Link
+from shoal.scenario.planner.trial import exits_since
+from shoal.scenario.results.experiments import TESTS, Link, Row, TryResult
+from shoal.scenario.worlds.exits import Exit
 
 MODEL = {"name": "app", "services": {"db": {"image": "alpine"}, "web": {"image": "alpine"}}}
 LINKS = (Link(caller=TESTS, callee="web"),)
@@ -110,3 +112,12 @@ async def test_a_spent_budget_is_no_pass(tried):
 async def test_tests_that_never_reach_the_project_are_no_pass(tried):
     result, _ = await tried(lambda _: "", links=())
     assert "have not reached a published port" in result.verdict.undecided[0]
+
+
+def test_the_table_names_a_container_that_exits_and_comes_back():
+    api = Mock(container="api", exits=[Exit(0, 1, 1, "not ready"), Exit(1, 6, 1, "Error: ECONNRESET")])
+    killed = Mock(container="db", exits=[Exit(0, 5, 137, is_stopped=True)])
+    row = Row(service="db", fault="kill", effect="unaffected", exits=exits_since([api, killed], 5))
+    printed = "\n".join(text(TryResult(title="app", command=("t",), rows=(row,))))
+    assert "unaffected; api exited" in printed
+    assert 'api, first under "db: kill": Error: ECONNRESET' in printed
