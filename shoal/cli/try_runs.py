@@ -93,7 +93,7 @@ def prepare(
 
 def _check_options(files: Sequence[Path], options: TryOptions) -> None:
     for file in files:
-        if shutil.which(file):
+        if shutil.which(file) and not (file.is_dir() or file.suffix in (".yaml", ".yml", ".json")):
             raise Unsupported(f"{file} is a program, not a Compose file: write -- before your command")
     if options.tester and not options.command:
         raise Unsupported("--in needs a command: write it after --")

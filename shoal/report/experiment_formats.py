@@ -26,6 +26,8 @@ def as_junit(result: TryResult) -> str:
             case.element = "failure"
         elif row.effect == "undecided":
             case.element = "error"
+        else:
+            case.output = "\n".join(case.lines)
         cases.append(case)
     cases += [Case(name, 0.0, "skipped", [result.stopped]) for name in result.left_out]
     if result.stopped:

@@ -35,6 +35,8 @@ class Case:
     lines: list[str] = field(default_factory=list)
     message: str | None = None
     """The message attribute; by default the first line of ``lines``."""
+    output: str = ""
+    """What a case that has passed has to say."""
 
 
 def junit(results: Sequence[Result]) -> str:
@@ -87,6 +89,8 @@ def suite(name: str, classname: str, cases: Sequence[Case], took_s: float | None
             text = _clean("\n".join(case.lines))
             message = text.partition("\n")[0] if case.message is None else _clean(case.message)
             ElementTree.SubElement(written, case.element, message=message).text = text
+        elif case.output:
+            ElementTree.SubElement(written, "system-out").text = _clean(case.output)
     return root
 
 

@@ -108,6 +108,7 @@ def test_wrong_input_is_refused_before_anything_starts(user):
             "-- true": "another program of this machine has it",
             "--service db": 'no service "db"',
             "compose.yaml curl": "write -- before",
+            "--report compose.yaml": "would overwrite compose.yaml",
             "-- no-such-program": "has no program",
         }.items():
             code, output = user.run("try", *words.split())

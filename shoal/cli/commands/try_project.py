@@ -90,6 +90,10 @@ def command(
     for option, file in (("--report", report), ("--junit", junit)):
         if file is not None and not file.parent.is_dir():
             raise click.BadParameter(f"there is no folder {file.parent}", param_hint=option)
+        if file is not None and file.suffix in (".yaml", ".yml"):  # the option has taken the next argument
+            raise click.BadParameter(
+                f"it would overwrite {file}: name a file for the report", param_hint=option
+            )
     try:
         planner, output = prepare(files, TryOptions(folder=str(Path.cwd()), **options), python)
         return run(planner, output, Outputs(scenarios, report, junit, as_json))

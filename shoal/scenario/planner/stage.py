@@ -68,13 +68,10 @@ class Stage:
         return await at_one_instant(self.run, {next(self._numbers): single for single in steps})
 
     async def test(self, tests: Tests, limit_s: float, without: Collection[str] = ()) -> Attempt:
-        """Run the tests, except for those in the containers ``without``."""
+        """Run the tests. Leave out those in the containers ``without``, unless no test would be left."""
         began, timeout = self.now(), Seconds(round(limit_s))
-        steps = {
-            name: replace(step, timeout=timeout)
-            for name, step in tests.items()
-            if step.container not in without
-        }
+        elsewhere = {name: step for name, step in tests.items() if step.container not in without}
+        steps = {name: replace(step, timeout=timeout) for name, step in (elsewhere or tests).items()}
         results = await asyncio.gather(*(self.run.do(next(self._numbers), step) for step in steps.values()))
         failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
         self.passes += not failed

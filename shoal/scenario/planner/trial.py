@@ -6,8 +6,9 @@ fault --> the tests, until they end or hang --> heal --> the tests, until they p
 from __future__ import annotations
 
 import asyncio
+import itertools
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -32,12 +33,29 @@ SLOWDOWN, GRACE_S = 3, 30.0
 """The tests hang if they take so many times as long as without a fault, and this time."""
 IDLE_S_MAX = 20.0
 """How long a fault of a link waits for its first packet."""
-QUICK_S = 1.0
-"""Tests that take less always have to pass twice after a fault."""
+SERIES_S, SERIES_MAX = 2.0, 8
+"""After a fault, quick tests must keep passing for this time, or so often."""
+LAST_RUNS_MAX = 4
+"""How often the deciding run of the tests is made, if the machine is busy during it."""
 UNTOUCHED = "the fault touched nothing: add a test that uses this link in each run"
 QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
 _FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
 """Matches the end of a finding: a row names its fault itself, and has no keys to set."""
+
+
+def has_relapsed(attempts: Sequence[Attempt]) -> bool:
+    """Return whether the tests have failed again after a pass."""
+    return any(later.problem and not earlier.problem for earlier, later in itertools.pairwise(attempts))
+
+
+def passes_needed(attempts: Sequence[Attempt], took_s: float) -> int:
+    """Return how many passes in a row show a recovery, after these attempts since the fault.
+
+    A single pass shows little, because one of several replicas or pooled connections may still be broken.
+    """
+    if has_relapsed(attempts) or took_s * SERIES_MAX <= SERIES_S:
+        return SERIES_MAX
+    return max(2 if attempts else 1, int(SERIES_S / took_s))
 
 
 def exits_since(programs: Iterable[Program], began: float) -> dict[str, str]:
@@ -186,12 +204,17 @@ class Trial:
         checks_began = stage.now()
         await run.finish()
         self._own_s += stage.now() - checks_began
-        if not has_passed:  # only a run that begins after the time is over shows that it was not enough
-            await self._passes()
+        if has_passed:
+            return
+        # Only a run that begins after the time is over shows that the time was not enough.
+        for _ in range(LAST_RUNS_MAX):
+            if await self._passes() or run.parties.attributed(self._after[-1].found).findings:
+                return
+            await stage.sleep(SERIES_S)
 
     async def _passes(self) -> bool:
-        """Run the tests. After a failure they must pass twice: one replica of two may still be broken."""
-        for _ in range(2 if self._after or self.baseline.took_s < QUICK_S else 1):
+        """Run the tests until they fail, or have passed often enough in a row."""
+        for _ in range(passes_needed(self._after, self.baseline.took_s)):
             self._after.append(await self.stage.test(self.baseline.tests, self._limit_s))
             if self._after[-1].problem:
                 return False
@@ -205,8 +228,9 @@ class Trial:
         shown = last if last.problem else next(iter(failures), last)
         row = replace(self.experiment.row, failed_tests=shown.failed_tests, output=shown.output)
         if of_tests.findings:
+            how = "fail at times" if has_relapsed(self._after[-2 * SERIES_MAX :]) else "fail"
             reasons.append(
-                f"the tests still fail {last.began - self._healed:.0f} s after the end of the fault"
+                f"the tests still {how} {last.began - self._healed:.0f} s after the end of the fault"
             )
         if of_tests.findings or any(finding.kind != "exit" for finding in verdict.findings):
             return replace(row, effect="stays broken", reasons=tuple(reasons))
@@ -261,5 +285,9 @@ class Trial:
                 yield timed
         yield model.HealStep(at=due(self._heal_at))
         within = Seconds(0 if is_strict else round(self._recovery_limit_s))
+        if has_relapsed(self._after) and self._after[-1].problem:  # `within` would end at the first pass
+            for step in self._after[0].steps * SERIES_MAX:
+                yield replace(step, at=due(self._healed + self._recovery_limit_s))
+            return
         for step in self._after[0].steps:
             yield replace(step, at=due(self._after[0].began), within=within)

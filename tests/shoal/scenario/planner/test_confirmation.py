@@ -13,7 +13,7 @@ from shoal.scenario.compose.project import Project
 from shoal.scenario.planner import planner
 from shoal.scenario.planner.baseline import Baseline
 from shoal.scenario.planner.layout import base_scenario
-from shoal.scenario.planner.trial import exits_since
+from shoal.scenario.planner.trial import exits_since, passes_needed
 from shoal.scenario.results.experiments import TESTS, Link, Row, TryResult
 from shoal.scenario.worlds.exits import Exit
 
@@ -69,6 +69,7 @@ async def test_damage_does_not_reach_the_next_row(tried):
     assert [row.effect for row in result.rows].count("unaffected") == 5
     assert list(text(result))[-1].startswith("FAILED: 1 of 6 experiments")
     assert 'tests="6" failures="1" errors="0"' in as_junit(result)
+    assert "<system-out>unaffected" in as_junit(result)
 
 
 async def test_neither_does_damage_that_a_failover_hides(tried):
@@ -121,3 +122,10 @@ def test_the_table_names_a_container_that_exits_and_comes_back():
     printed = "\n".join(text(TryResult(title="app", command=("t",), rows=(row,))))
     assert "unaffected; api exited" in printed
     assert 'api, first under "db: kill": Error: ECONNRESET' in printed
+
+
+@pytest.mark.parametrize(
+    ("results", "took_s", "needed"), [("", 0.01, 8), ("", 5, 1), ("FF", 5, 2), ("F.F", 5, 8)]
+)
+def test_quick_tests_and_relapses_need_a_longer_series(results, took_s, needed):
+    assert passes_needed([Mock(problem=result.strip(".")) for result in results], took_s) == needed
