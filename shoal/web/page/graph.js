@@ -63,10 +63,12 @@ function arrow({ link, hops, isBackward }) {
     <path class="line" d="M${hops.map(curve).join("L")}"></path><path d=${tip}></path></g>`;
 }
 
-/** Renders a link's note at the end where fewer links meet, on the side that its curve turns away from. */
+/** Renders a link's note at the end where fewer links meet, on the side away from those links, or from its own curve. */
 function label({ link, hops: [{ from, to, startY, endY }] }) {
-  const [x, y, otherY, anchor] = from.right.length <= to.left.length ? [to.x - GAP + ARROW, startY, endY, "start"] : [to.x - ARROW - 2, endY, startY, "end"];
-  return svg`<text class="note ${link.look}" aria-hidden="true" text-anchor=${anchor} x=${x} y=${otherY < y ? y + 17 : y - 7}>${shortened(link.note, 16)}</text>`;
+  const [x, y, otherY, middle, anchor] = from.right.length <= to.left.length
+    ? [to.x - GAP + ARROW, startY, endY, from.y, "start"] : [to.x - ARROW - 2, endY, startY, to.y, "end"];
+  const isBelow = y === middle ? otherY < y : y > middle;
+  return svg`<text class="note ${link.look}" aria-hidden="true" text-anchor=${anchor} x=${x} y=${isBelow ? y + 17 : y - 7}>${shortened(link.note, 16)}</text>`;
 }
 
 function box({ node, x, y, width }) {
