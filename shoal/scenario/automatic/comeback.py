@@ -133,8 +133,8 @@ class Comeback:
             return Standing("excused")  # the crash is the finding
         if not last.is_stopped or facts.names_of(program) & facts.expected_down:
             return None
-        if state["Error"]:
-            return Standing("down", f"it cannot be started: {state['Error']}", last.at)
+        if state["Error"]:  # the start came after the exit, so a stall in between can be its cause
+            return Standing("down", f"it cannot be started: {state['Error']}", self.testbed.now())
         if placed.node in self.docker.ended_nodes and placed.spec.restart == "no" and self.docker.knows_all:
             text = f"it went down with {placed.node}, and has no `restart:` policy"
             # A scenario's plain `alpine` is only a place from which to send requests.
