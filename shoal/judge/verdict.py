@@ -113,6 +113,11 @@ class Finding:
     """The last lines that containers printed before it. ``who`` is the container."""
 
     @property
+    def labelled(self) -> str:
+        """The kind, followed by the sentence."""
+        return f"{self.kind}: {self.sentence.removeprefix(f'the {self.kind}: ')}"
+
+    @property
     def text(self) -> str:
         """An alias of ``sentence``, as in the JSON of a scenario."""
         return self.sentence
@@ -179,10 +184,7 @@ class Verdict:
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:
-        messages = [
-            f"{finding.kind}: {finding.sentence.removeprefix(f'the {finding.kind}: ')}"
-            for finding in self.findings
-        ]
+        messages = [finding.labelled for finding in self.findings]
         messages += [f"not decided: {reason}" for reason in self.undecided]
         if len(messages) > MESSAGES_MAX:
             messages[MESSAGES_MAX:] = [f"and {len(messages) - MESSAGES_MAX} more"]

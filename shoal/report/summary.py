@@ -115,9 +115,12 @@ def verdict_line(verdict: Verdict, title: str) -> str:
     return f"{verdict.word.upper()}: {title}"
 
 
-def reason_lines(verdict: Verdict) -> Iterator[str]:
+def reason_lines(verdict: Verdict, *, with_kinds: bool = False) -> Iterator[str]:
     """Yield the first reasons why a verdict is undecided, and its first findings: the very first in full."""
-    findings = [f"failed at {finding.at:z.3f} s: {finding.sentence}" for finding in verdict.findings]
+    findings = [
+        f"failed at {finding.at:z.3f} s: {finding.labelled if with_kinds else finding.sentence}"
+        for finding in verdict.findings
+    ]
     findings[1:] = map(_first_line, findings[1:])
     for reasons in ([f"not decided: {reason}" for reason in undecided_reasons(verdict)], findings):
         for reason in reasons[:REASONS_SHOWN]:

@@ -49,6 +49,8 @@ def lasting(scenario: Scenario) -> float:
 
 def plays() -> Iterator[Play]:
     for file in EXAMPLES.glob("**/*.yaml"):
+        if file.parent.name == "buggy-shop":
+            continue  # it is for `shoal try`, and has no scenario
         if file.parent.name == "project":
             continue  # it needs a registry: tests/node/images/test_project.py plays it
         if "gallery" in file.relative_to(EXAMPLES).parts:

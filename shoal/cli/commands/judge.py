@@ -92,5 +92,6 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool,
         click.echo(msgspec.json.format(msgspec.json.encode(fields), indent=2).decode())
     else:
         lines = [line for one in results for line in workload_lines(one, is_alone=False)]
-        click.echo("\n".join([*lines, *reason_lines(verdict), verdict_line(verdict, encodable(str(path)))]))
+        lines += reason_lines(verdict, with_kinds=not any(result.anomalies for result in results))
+        click.echo("\n".join([*lines, verdict_line(verdict, encodable(str(path)))]))
     return verdict.exit_code

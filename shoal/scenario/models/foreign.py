@@ -89,7 +89,10 @@ def _with_doubts(failed: Judged, name: str, history: Sequence[Operation], terms:
     if model.has_initial and terms.initial is None and (value := possible_initial(history)) is not None:
         option = f"--initial {shlex.quote(key_of(value))}"
         hint = f"A register starts empty: if yours has an initial value, give it, as in {option}"
-        return failed._replace(sentence=f"{failed.sentence}. {hint}")
+        first, *others = failed.verdict.findings
+        findings = replace(first, sentence=f"{first.sentence}. {hint}"), *others
+        verdict = Verdict(findings, failed.verdict.undecided)
+        return failed._replace(sentence=f"{failed.sentence}. {hint}", verdict=verdict)
     if "release" in model.functions and all(operation.client.startswith("process ") for operation in history):
         joined = with_successors_joined(history)
         if joined != history and not judge(name, joined, terms).verdict.findings:
