@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import shlex
 from collections.abc import Hashable, Iterator, Sequence
 from pathlib import Path
@@ -90,7 +91,7 @@ def _with_doubts(failed: Judged, name: str, history: Sequence[Operation], terms:
         option = f"--initial {shlex.quote(key_of(value))}"
         hint = f"A register starts empty: if yours has an initial value, give it, as in {option}"
         first, *others = failed.verdict.findings
-        findings = replace(first, sentence=f"{first.sentence}. {hint}"), *others
+        findings = dataclasses.replace(first, sentence=f"{first.sentence}. {hint}"), *others
         verdict = Verdict(findings, failed.verdict.undecided)
         return failed._replace(sentence=f"{failed.sentence}. {hint}", verdict=verdict)
     if "release" in model.functions and all(operation.client.startswith("process ") for operation in history):
