@@ -93,7 +93,9 @@ def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Pa
     play(step, "shoal")
     sh("docker volume rm precious")
     assert 'no container "web-3"' in play(step.replace("web-2", "web-3"))
-    assert "share the volume data" in play("place: {job: node-2}")
+    sh("docker save base | on node-2 load")
+    assert "shared storage" in play(f"place: {{job: node-2}}\n{step}", "shoal")
+    sh("on node-2 rmi base")
     assert 'there is no service "wbe"' in play("place: {wbe: node-2}")
     assert 'there is no service "wbe"' in sh("fails shoal sim s.yaml", tmp_path)
 
@@ -156,7 +158,7 @@ def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> No
 def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) -> None:
     db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
     said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")
-    assert re.search(r"Waiting for db.*has ended \d+ times with exit code 3.*NO PASSWORD", said, re.DOTALL)
+    assert re.search(r"Waiting for db.*NO PASSWORD.*has ended \d+ times with exit code 3", said, re.DOTALL)
 
 
 @pytest.mark.long
