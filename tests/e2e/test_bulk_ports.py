@@ -93,7 +93,7 @@ def ask(lab_home: Path, docker_at: Docker) -> Iterator[Ask]:
 def test_a_transfer_arrives_in_super_frames_from_the_usual_address(ask: Ask, way: str) -> None:
     client, packets = ask(way, SIZE)
     assert client.startswith(WAYS[way])
-    assert packets < 0.75 * SIZE / 1500  # the count rises on a busy machine
+    assert packets < SIZE / 1500 / 2
 
 
 @pytest.mark.parametrize("fault", ["loss", "corrupt", "duplicate"])
