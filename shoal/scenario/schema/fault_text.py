@@ -44,7 +44,9 @@ def describe(seen: ActiveFault, *, in_words: bool = False) -> str:
     if in_words:
         is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.is_firewall
         is_obvious = scope.planes == (Plane.CONTAINERS,) and bool(scope.containers or scope.to)
-        planes = "" if is_all or is_obvious else ", ".join(_PLANES.get(one, one) for one in scope.planes)
+        planes = (
+            "" if is_all or is_obvious else ", ".join(_PLANES.get(plane, plane) for plane in scope.planes)
+        )
         networks = networks and f"in {networks}"
     where = "; ".join(filter(None, (planes + " and hosts" * scope.is_firewall, networks)))
     return f"{what}{manner} ({where})" if where else f"{what}{manner}"

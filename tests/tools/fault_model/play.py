@@ -185,4 +185,8 @@ def _category(expected: Expected, *, has_faults: bool) -> str:
         return "exchanges outside a fault's scope" if has_faults else "exchanges without a fault"
     if ANSWERED not in expected.outcomes:
         return "exchanges that must fail"
-    return "exchanges that must pass a fault" if len(expected.outcomes) == 1 else "exchanges left to chance"
+    return (
+        "exchanges that must pass a fault"
+        if len(expected.outcomes) == 1
+        else "exchanges with a random outcome"
+    )
