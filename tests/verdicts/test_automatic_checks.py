@@ -200,6 +200,11 @@ CASES = {
         "failed",
         "no read has succeeded in web",
     ),
+    "a read that has never worked": (
+        system(SERVE, KILL | {"for": "2s"}, traffic=[SET | {"read": ["cat", "/tmp/typo"]}]),
+        "undecided",
+        "/tmp/typo",
+    ),
     "answers differ": (
         system("echo 6 >/tmp/n; sleep 99", watch=watch(NUMBER, "same_at_end")),
         "failed",

@@ -148,6 +148,8 @@ class WorksAgain:
         ]
         if any(operation.is_unreadable for operation in own):
             return []
+        if not any(operation.kind == "read" and operation.outcome == "ok" for operation in operations):
+            return []  # the scenario's command may be wrong
         for some in ([operation for operation in own if operation.kind == "read"], own):
             attempts = [
                 Attempt(operation.began, operation.outcome == "ok", operation.said) for operation in some
