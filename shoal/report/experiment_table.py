@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from shoal.judge.values import counted
 from shoal.scenario.results.experiments import Link, Row, TryResult
+from shoal.scenario.results.failed_tests import failed_tests
 
 OUTPUT_LINES = 12
 NAMES_WIDTH = 60
@@ -44,12 +45,22 @@ def details(row: Row, output_lines: int) -> Iterator[str]:
         yield f"Failed: {', '.join(row.failed_tests)}"
     if row.output.strip() and output_lines:
         yield "The tests printed:"
-        yield from _indented([line for line in row.output.splitlines() if line.strip()][-output_lines:])
+        yield from _indented(_excerpt(row.output, output_lines))
     if row.new_lines:
         yield "New in the logs:"
         yield from _indented(_columns([(f"{line.at:4.1f} s", line.who, line.what) for line in row.new_lines]))
     if row.again:
         yield f"Play it again: {row.again}"
+
+
+def _excerpt(output: str, count: int) -> list[str]:
+    """Return the last lines of the tests' output, or those from the last failed test on if it is earlier."""
+    lines = [line for line in output.splitlines() if line.strip()]
+    start = max(0, len(lines) - count)
+    failures = [number for number, line in enumerate(lines) if failed_tests(line)]
+    if failures:
+        start = min(start, failures[-1])
+    return lines[start : start + count]
 
 
 def verdict_line(result: TryResult) -> str:

@@ -15,6 +15,8 @@ from tests.support.waiting import TIMEOUT_S
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.alone, pytest.mark.usefixtures("crun")]
 
+ATTEMPTS = 4
+"""A run that a busy machine leaves undecided is repeated."""
 PROJECT = """
 services:
   web: {image: "nginx:built-in", restart: always}
@@ -69,22 +71,23 @@ def user():
 
 
 def test_a_bad_row_is_found_and_played_again(user):
-    rows = user.rows_until(
-        "web: new address", "--junit", "try.xml", "--report", "try.html", "--", *user.tests
-    )
+    words = "--junit", "try.xml", "--report", "try.html", "--", *user.tests
+    for _ in range(ATTEMPTS):
+        rows = user.rows_until("web: new address", *words)
+        if "less load" not in str(rows):
+            break
     bad = rows["new address"]
-    if any("less load" in str(row["reasons"]) for row in rows.values()):
-        assert not rows["freeze"]["is_bad"]
-        return
     assert (rows["freeze"]["effect"], rows["kill"]["is_bad"]) == ("hangs meanwhile", False)
     assert (bad["effect"], "502" in bad["output"]) == ("stays broken", True)
     assert "Connection refused" in str(bad["new_lines"])
     assert 'failures="1"' in (user.folder / "try.xml").read_text()
     assert "stays broken" in (user.folder / "try.html").read_text()
     assert user.run("play", bad["scenario"])[0] == 2
-    code, output = user.run("play", bad["scenario"], "--allow-local")
-    assert code == 1 or "less load" in output
-    assert "returned error: 502" in output
+    for _ in range(ATTEMPTS):
+        code, output = user.run("play", bad["scenario"], "--allow-local")
+        if "less load" not in output:
+            break
+    assert (code, "returned error: 502" in output) == (1, True), output
 
 
 @pytest.mark.further

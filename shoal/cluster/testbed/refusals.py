@@ -39,7 +39,10 @@ def local_commands(scenario: model.Scenario) -> str:
     if not commands:
         return ""
     listed = "; ".join(dict.fromkeys(commands))
-    return f"this scenario runs commands on your own machine: {listed}. If you trust it, add --allow-local"
+    return (
+        f"this scenario runs commands on your own machine: {listed}. "
+        f'If you trust it, use "{suggested("play --allow-local")}"'
+    )
 
 
 def refusal(scenario: model.Scenario, cluster: str) -> str:
