@@ -49,7 +49,7 @@ def rules(run: Evidence) -> Checked:
         judged, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
         if history:
             model = MODELS[rule.model]
-            ends = [one.end for one in history if one.outcome is Outcome.OK and not _reads(model, one)]
+            ends = [one.end for one in history if one.outcome is Outcome.OK and not is_read(model, one)]
             shown = _shown(describe_rule(rule), model, history, judged)
             histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
         whole += shown.verdict if history else run.parties.attributed(judged.verdict)
@@ -128,7 +128,8 @@ def _modelled(rule: ScenarioRule, history: History) -> Judged:
     return judge(rule.model, history)
 
 
-def _reads(model: type[WorkloadModel], operation: Operation) -> bool:
+def is_read(model: type[WorkloadModel], operation: Operation) -> bool:
+    """Return whether a printed operation only reads."""
     if operation.function == TRANSACTION and isinstance(operation.argument, list):
         return all(isinstance(step, list) and step[:1] == ["r"] for step in operation.argument)
     return operation.function in (model.read, "contains")
@@ -140,7 +141,7 @@ def _shown(name: str, model: type[WorkloadModel], history: History, judged: Judg
         OperationResult(
             client=one.client,
             function=one.function,
-            kind="read" if _reads(model, one) else "write",
+            kind="read" if is_read(model, one) else "write",
             argument=one.argument,
             result=len(one.result)
             if model.functions.get(one.function) == "values" and isinstance(one.result, list)
@@ -166,7 +167,7 @@ def _shown(name: str, model: type[WorkloadModel], history: History, judged: Judg
         verdict=verdict,
         began=operations[0].began,
         ended=max(one.ended for one in operations),
-        confirmed=sum(not _reads(model, one) for one in answered),
+        confirmed=sum(not is_read(model, one) for one in answered),
         lost=None,
         doubled=judged.doubled,
         operations=operations,

@@ -1,37 +1,24 @@
 """Generates a scenario's random faults from a seed, as ordinary timeline steps.
 
 So they are reported like any other step, and a failing run can be shrunk.
-
-Each seed draws its own fault rate and mix: some runs have many faults, others few; some have all kinds,
-others only one or two. A bug that the full mix masks often shows when some kinds are absent (Groce et al.,
-"Swarm testing", 2012).
 """
 
 from __future__ import annotations
 
 import math
 import random
-from collections.abc import Iterator
-from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.node.chaos.faults import Direction
+from shoal.scenario.faults.drawing import Drawing
+from shoal.scenario.faults.recipe import Recipe
+from shoal.scenario.faults.varied_workloads import with_varied_workloads
 from shoal.scenario.schema import model
-from shoal.scenario.schema.chaos_kinds import ChaosKind, ScenarioChaos
-from shoal.scenario.schema.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.roles import is_role
-from shoal.scenario.schema.targets import count_of, has_several, with_single_targets
+from shoal.scenario.schema.planned import length_of
+from shoal.scenario.schema.targets import has_several, with_single_targets
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import Variant
-
-ALL_KINDS_RATE = 0.5
-"""The probability that a run uses all kinds of faults, and not a random subset."""
-DELAY_S_MAX = 0.5
-SKEW_S_MAX = 30.0
-RATE_MIN, RATE_MAX = 0.02, 0.5
-"""Bounds for the fraction of packets that are lost, duplicated or reordered."""
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
@@ -43,13 +30,28 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
         return with_single_targets(scenario, seed)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}
+    waits: list[model.AnyStep] = []
+    choices: list[str] = []
+    lasts = scenario.lasts
     for number, chaos in enumerate(scenario.chaos):
-        for step in _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps():
+        drawing = (Recipe if chaos.is_recipe else Drawing)(
+            chaos, scenario, random.Random(f"{seed}/chaos/{number}")
+        )
+        for step in drawing.steps():
+            if isinstance(step, model.WaitStep):
+                waits.append(replace(step, id=f"chaos-wait-{len(waits)}"))
+                continue
             identity = f"chaos-{len(steps)}"
             steps.append(replace(step, id=identity))
-            until[identity] = chaos.until
-    timeline = tuple(sorted([*scenario.timeline, *steps], key=lambda step: step.at))
+            until[identity] = math.inf if chaos.is_recipe else chaos.until_s(scenario.lasts)
+        if isinstance(drawing, Recipe):
+            choices.append(f"this seed has turned on: {', '.join(drawing.kinds)}")
+            lasts = Seconds(max(lasts, drawing.end_s))
+    timeline = tuple(sorted([*scenario.timeline, *waits, *steps], key=lambda step: step.at))
     variant = replace(Variant.of(scenario), chaos=(), timeline=timeline, drawn=frozenset(until), until=until)
+    if any(chaos.is_recipe for chaos in scenario.chaos):
+        variant = replace(variant, lasts=Seconds(max(lasts, length_of(variant))), choices=tuple(choices))
+        variant = with_varied_workloads(variant, random.Random(f"{seed}/workloads"))
     return with_single_targets(variant, seed)
 
 
@@ -58,112 +60,3 @@ def is_random(scenario: Scenario) -> bool:
     return bool(scenario.chaos) or any(
         has_several(one) or isinstance(one, model.DamageStep) for one in scenario.timeline
     )
-
-
-class _Drawing:
-    """Generates the random fault steps of one `chaos` entry."""
-
-    def __init__(self, chaos: ScenarioChaos, rng: random.Random) -> None:
-        self._chaos = chaos
-        self._rng = rng
-        self._targets = chaos.nodes or chaos.containers
-        self._busy_until = dict.fromkeys(self._targets, 0.0)
-        """Target -> the time until which it is down or frozen."""
-
-    def steps(self) -> Iterator[model.AnyStep]:
-        """Yield the steps in the order of their times."""
-        rng, chaos = self._rng, self._chaos
-        least, most = chaos.every
-        pace_s = math.exp(rng.uniform(math.log(least), math.log(most)))
-        kinds = list(chaos.kinds)
-        if rng.random() > ALL_KINDS_RATE:
-            kinds = rng.sample(kinds, rng.randint(1, len(kinds)))
-        at = chaos.begins + rng.uniform(0.0, pace_s)
-        while at < chaos.until:
-            lasts = min(rng.uniform(*chaos.lasts), chaos.until - at)
-            step = self._step(rng.choice(kinds), Seconds(round(at, 3)), Seconds(max(0.001, round(lasts, 3))))
-            if step is not None:
-                yield step
-            at += min(max(pace_s * rng.uniform(0.5, 1.5), least), most)
-
-    def _step(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
-        match kind:
-            case "partition" | "one-way":
-                return self._cut(at, lasts, one_way=kind == "one-way")
-            case "kill" | "restart" | "lose-files" | "pause":
-                return self._life(kind, at, lasts)
-            case "ring" | "bridge":
-                members = tuple(self._rng.sample(self._targets, len(self._targets)))
-                on, containers = (members, ()) if self._chaos.nodes else ((), members)
-                return PartitionStep(at=at, lasts=lasts, on=on, containers=containers, shape=kind)
-            case "command":
-                return self._command(at, lasts)
-        rate = round(self._rng.uniform(RATE_MIN, RATE_MAX), 2)
-        late = Seconds(round(self._rng.uniform(0.001, DELAY_S_MAX), 3))
-        one = (self._rng.choice(self._targets),)
-        on, containers = (one, ()) if self._chaos.nodes else ((), one)
-        match kind:
-            case "clock-skew":
-                offset = Seconds(round(self._rng.uniform(-SKEW_S_MAX, SKEW_S_MAX), 1) or 0.1)  # 0 is no fault
-                return ClockSkewStep(at=at, lasts=lasts, on=on, containers=containers, offset=offset)
-            case "slow-disk" | "full-disk":
-                step = model.DiskStep(at=at, lasts=lasts, node="".join(on), container="".join(containers))
-                return replace(step, delay=late) if kind == "slow-disk" else replace(step, full=True)
-        row = next(row for row in FAULT_STEPS if row.__struct_config__.tag == kind)
-        values = {"rate": rate, "delay": late, "hold": late}
-        own: dict[str, Any] = {name: value for name, value in values.items() if name in row.__struct_fields__}
-        return row(at=at, lasts=lasts, on=on, containers=containers, **own)
-
-    def _cut(self, at: Seconds, lasts: Seconds, *, one_way: bool) -> model.AnyStep | None:
-        """Partition a random subset of the targets, at most half, from the rest; None with one target.
-
-        If a target is a role, one target is cut off from everything.
-        """
-        direction = Direction.OUTGOING if one_way else Direction.BOTH
-        if any(map(is_role, self._targets)):  # who the rest is, is not known yet
-            one = (self._rng.choice(self._targets),)
-            on, containers = (one, ()) if self._chaos.nodes else ((), one)
-            return PartitionStep(at=at, lasts=lasts, on=on, containers=containers, direction=direction)
-        if len(self._targets) < 2:
-            return None
-        some = set(self._rng.sample(self._targets, self._rng.randint(1, len(self._targets) // 2)))
-        cut = tuple(name for name in self._targets if name in some)
-        rest = tuple(name for name in self._targets if name not in some)
-        if self._chaos.nodes:
-            return PartitionStep(at=at, lasts=lasts, groups=(cut, rest), one_way=one_way)
-        return PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
-
-    def _command(self, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
-        """Return the user's own fault for a random running target; None if none runs."""
-        chaos = self._chaos
-        if not (running := [name for name in self._targets if self._busy_until[name] < at]):
-            return None
-        self._busy_until[name := self._rng.choice(running)] = at + lasts
-        command, undo = (
-            tuple(word.replace("{target}", name) for word in one) for one in (chaos.command, chaos.undo)
-        )
-        lasts = lasts if undo else Seconds()
-        return model.CommandStep(
-            at=at, container=chaos.runs_in or name, command=command, undo=undo, lasts=lasts, optional=True
-        )
-
-    def _life(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
-        """Return a step that kills, restarts or pauses random running targets; None if too few run."""
-        running = [name for name in self._targets if self._busy_until[name] < at]
-        if not running:
-            return None
-        picks = self._chaos.pick
-        count = count_of(self._rng.choice(picks) if picks[1:] else picks[0], len(self._targets))
-        if count > len(running):
-            return None
-        names = (self._rng.choice(running),) if count == 1 else tuple(self._rng.sample(running, count))
-        self._busy_until |= dict.fromkeys(names, at + lasts)
-        field = "node" if self._chaos.nodes else "container"
-        targets: dict[str, Any] = {f"{field}s": names} if names[1:] else {field: names[0]}
-        match kind:
-            case "kill":
-                return model.KillStep(at=at, lasts=lasts, optional=True, **targets)
-            case "pause":
-                return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
-        loses = kind == "lose-files"
-        return model.RestartStep(at=at, loses_files=loses, optional=True, **targets)

@@ -26,9 +26,15 @@ def without_faults(scenario: model.Scenario, numbers: Collection[int]) -> model.
         elif isinstance(step, model.HealStep):
             if ended := {earlier.id for earlier in steps if step.ends(earlier)}:
                 steps.append(replace(step, ids=tuple(name for name in step.ids if name in ended)))
+        elif steps and _is_drawn_wait(step) and _is_drawn_wait(steps[-1]):
+            steps[-1] = step  # the fault between the two is gone
         else:
             steps.append(step)
     return replace(scenario, timeline=tuple(steps))
+
+
+def _is_drawn_wait(step: model.AnyStep) -> bool:
+    return isinstance(step, model.WaitStep) and step.until == model.WRITE and step.optional
 
 
 def ended_at(scenario: model.Scenario, end: float) -> model.Scenario:

@@ -58,7 +58,9 @@ class WorkloadModel:
         keys: int = 0,
         isolation: str = "",
         has_transactions: bool = False,
+        appends: int | None = None,
     ) -> None:
+        self.appends = appends
         self.key_count, self.isolation, self.has_transactions = keys, isolation, has_transactions
         self.values: Iterator[int] = itertools.count(1)
         self.latest: int | None = None

@@ -12,7 +12,7 @@ from shoal.scenario.results.workload_result import Kind, OperationResult
 
 STEPS_MAX = 4
 APPENDS_MAX = 32
-"""After so many appends, a new key takes the place of a key. So reads stay short."""
+"""By default, after so many appends, a new key takes the place of a key. So reads stay short."""
 
 
 class ListAppendModel(WorkloadModel):
@@ -41,7 +41,7 @@ class ListAppendModel(WorkloadModel):
 
     def _append(self, key: int) -> tuple[str, int, int]:
         self._appends[key] += 1
-        if self._appends[key] == APPENDS_MAX:
+        if self._appends[key] == (self.appends or APPENDS_MAX):
             self._active[self._active.index(key)] = max(self._active) + 1
         return "append", key, next(self.values)
 

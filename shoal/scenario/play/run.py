@@ -36,6 +36,7 @@ from shoal.scenario.observers.stalls import StallWatch
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
 from shoal.scenario.play.background import BackgroundSteps, is_background
 from shoal.scenario.play.log import Emit, RunLog, ignore
+from shoal.scenario.play.progress import Progress
 from shoal.scenario.play.script_hooks import ScriptHooks
 from shoal.scenario.play.step_executor import Skipped, StepExecutor, StepFailed
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -70,13 +71,11 @@ class Run:
         self.background = BackgroundSteps(self.tasks, self.do)
         self.faults = FaultRecord(testbed.now, self.docker.containers)
         self.watches = WatchRecorder(testbed, self.docker, self.log.say, self.faults.is_away)
-        self.executor = StepExecutor(
-            testbed, self.docker, self.watches, self.faults, self.tasks, partial(_not_returned, self.log)
-        )
-        self.lifecycle = self.executor.lifecycle
         self.traffic = Traffic(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail, "traffic")
         )
+        self.executor: StepExecutor = _executor(self)
+        self.lifecycle = self.executor.lifecycle
         self.recovery = Recovery(testbed, self.docker, lambda: self.parties.tests_programs)
         self._project = ProjectHistory(testbed, self.docker, self.log.say, self.faults.is_away)
         self.stalls = StallWatch(testbed, self.docker, self.faults, self.parties, self.log.say)
@@ -195,7 +194,7 @@ class Run:
         if problem:
             text = f"{done.what}: {problem}" if names_step else problem
             self.log.fail("step", done.what, text, None if is_background(step) else number)
-        elif isinstance(step, model.ExpectStep | model.WaitStep):
+        elif isinstance(step, model.ExpectStep | model.WaitStep) and not skipped:
             self.log.say(f"{done.what}: ok")
         elif done.said and not isinstance(step, model.ExecStep):
             self.log.say(done.said)  # what the fault does not reach, or why a drawn step was not done
@@ -316,6 +315,14 @@ def _invariant_runner(
     # While users' programs are under test, the swarm itself is only checked regularly.
     return InvariantRunner(
         (), report, testbed.now, parties.is_troubled, each_change=lambda: not parties.tests_programs
+    )
+
+
+def _executor(run: Run) -> StepExecutor:
+    progress = Progress(run.testbed, run.traffic, lambda: run.scenario)
+    not_returned = partial(_not_returned, run.log)
+    return StepExecutor(
+        run.testbed, run.docker, run.watches, run.faults, run.tasks, not_returned, progress=progress
     )
 
 

@@ -15,6 +15,7 @@ from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.observers.expectations import Expectations
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.play.exec_step import run_exec
+from shoal.scenario.play.progress import NoWrite, Progress
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
@@ -52,7 +53,10 @@ class StepExecutor:
         record: FaultRecord,
         tasks: TaskScope,
         not_returned: Callable[[Fault, str], None],
+        *,
+        progress: Progress,
     ) -> None:
+        self._progress = progress
         self._testbed, self._docker, self._watches = testbed, docker, watches
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
@@ -84,7 +88,7 @@ class StepExecutor:
             case model.ExpectStep():
                 problem = await self.expectations.check(step)
             case model.WaitStep():
-                problem = await self._watches.wait(step)
+                await self._wait(step)
             case model.ExecStep(local=True) if not self.allows_local:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
@@ -99,6 +103,16 @@ class StepExecutor:
         if problem:
             raise StepFailed(problem)
         return ""
+
+    async def _wait(self, step: model.WaitStep) -> None:
+        failure = Skipped if step.optional else StepFailed
+        if step.until == model.WRITE:
+            try:
+                await self._progress.wait(step)
+            except NoWrite as error:
+                raise failure(str(error)) from None
+        elif problem := await self._watches.wait(step):
+            raise failure(problem)
 
     # -- faults -----------------------------------------------------------------------------------
 

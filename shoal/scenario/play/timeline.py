@@ -24,6 +24,7 @@ from shoal.scenario.observers.recovery_meter import RecoveryMeter
 from shoal.scenario.play.background import is_background
 from shoal.scenario.play.delays import Delays, held_by, late_faults
 from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.play.progress import with_progress
 from shoal.scenario.play.run import Run, at_one_instant
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.result import SET_UP, Result
@@ -102,14 +103,16 @@ class Timeline:
             if reason := self._why_late.get(done.number):
                 late_s = round(done.began - timeline[done.number].at, 6)
                 steps[place] = replace(done, late_s=late_s, why_late=reason)
-        notes = list(late_faults(timeline, steps))
+        notes = [*Variant.of(self._scenario).choices, *late_faults(timeline, steps)]
         if self._left_out:
             notes.append(self._why_left_out())
         played = [timeline[done.number] for done in steps]
         for step, note in zip(played, spared(played, self._run.docker.containers), strict=True):
             if note and not model.is_fault(step):  # a fault has this note in its own line
                 notes.append(f"{describe(step)}: {note}")
-        return replace(result, steps=tuple(steps), notes=(*result.notes, *notes))
+        return replace(
+            result, steps=tuple(steps), faults=with_progress(result), notes=(*result.notes, *notes)
+        )
 
     def _why_left_out(self) -> str:
         text = f"chaos left out {counted(len(self._left_out), 'fault')} that came too late for its `until`"
@@ -217,7 +220,7 @@ class Timeline:
         """Return the steps that may begin now. A late fault of `chaos` is cut to end at its `until`."""
         kept, reason = {}, self._delays.reason()
         for number, step in steps.items():
-            if reason:
+            if reason and self._until.get(step.id) != math.inf:  # the common recipe promises no times
                 self._why_late[number] = reason
             left_s = round(self._left_s(step), 3)
             if left_s <= 0:

@@ -52,6 +52,8 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """Whether its counts are final."""
     is_drawn: bool = False
     """Whether `chaos` generated it."""
+    met_working_system: bool | None = None
+    """For a random fault: whether a new write was confirmed since the fault before it. None if unknown."""
     idle: str = ""
     """If nothing was in its scope: why, or what to do about it."""
     unreached: str = ""
@@ -91,3 +93,8 @@ def fault_lines(
     if rest := effects[LINES_MAX:]:
         idle = sum(not effect.matched for effect in rest)
         yield f"and {counted(len(rest), 'more fault')}, {idle} of which touched nothing: --json lists all"
+    met = {
+        effect.id: effect.met_working_system for effect in effects if effect.met_working_system is not None
+    }
+    if met:
+        yield f"{sum(met.values())} of {counted(len(met), 'random fault')} met a working system"

@@ -115,6 +115,10 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     keys: int | None = None
     """How many keys are in use at a time, for `{key}`: by default 5 for list-append. A register can have
     several, too."""
+    appends: int | None = None
+    """After so many appends, list-append replaces a key by a new one; by default 32."""
+    pause: Seconds | None = None
+    """A client waits a random time up to this between the statements of a transaction; by default 0s."""
     isolation: Level | None = None
     """The level that the system claims for the transactions of list-append; by default serializable."""
     recovery: Seconds | None = None
@@ -199,7 +203,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         """Return an instance of its model."""
         level, is_framed = self.isolation or "serializable", self.has("begin")
         return MODELS[self.model](
-            rng, self.reads, keys=self.key_count, isolation=level, has_transactions=is_framed
+            rng,
+            self.reads,
+            keys=self.key_count,
+            isolation=level,
+            has_transactions=is_framed,
+            appends=self.appends,
         )
 
 

@@ -10,8 +10,13 @@ from shoal.scenario.schema.values import Seconds, Struct
 
 ChaosKind: TypeAlias = Literal[
     "partition", "one-way", "kill", "restart", "lose-files", "pause", "delay", "loss", "reorder", "duplicate",
-    "clock-skew", "slow-disk", "full-disk", "ring", "bridge", "command",
+    "clock-skew", "slow-disk", "full-disk", "ring", "bridge", "command", "auto",
 ]  # fmt: skip
+RecipeKind: TypeAlias = Literal[
+    "kill", "power-failure", "crash-point", "restart", "pause", "partition", "one-way", "bridge", "delay",
+    "loss", "slow-disk", "command",
+]  # fmt: skip
+UNTIL_S = 15.0
 Pick: TypeAlias = Literal["one", "minority", "majority", "all"]
 
 
@@ -22,21 +27,28 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """The target nodes. Give either these or `containers`."""
     containers: tuple[str, ...] = ()
     """The target containers."""
-    kinds: tuple[ChaosKind, ...] = msgspec.field(name="do")
-    """partition: some targets are cut off from the others. one-way: only what they send is lost. kill: a
+    kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
+    """auto: the common recipe, which chooses the kinds, waits for confirmed writes, and varies the workload.
+    partition: some targets are cut off from the others. one-way: only what they send is lost. kill: a
     target is killed and starts again later. lose-files: a container is replaced by a new one, without its
     files. slow-disk and full-disk are `disk` steps. ring and bridge are partitions of that `shape`. The
     others are named after their steps."""
-    every: tuple[Seconds, Seconds]
-    """The shortest and the longest time from one fault to the next."""
-    lasts: tuple[Seconds, Seconds] = msgspec.field(name="for")
-    """The shortest and the longest duration of a fault."""
+    without: tuple[RecipeKind, ...] = ()
+    """The kinds that the common recipe leaves out, because your system does not claim to survive them."""
+    every: tuple[Seconds, Seconds] = msgspec.field(default_factory=lambda: (Seconds(0.2), Seconds(2.0)))
+    """The shortest and the longest time from one fault to the next; by default 200ms and 2s."""
+    lasts: tuple[Seconds, Seconds] = msgspec.field(
+        name="for", default_factory=lambda: (Seconds(0.1), Seconds(4.0))
+    )
+    """The shortest and the longest duration of a fault; by default 100ms and 4s."""
     begins: Seconds = msgspec.field(name="from", default_factory=lambda: Seconds(0.0))
     """No fault begins before this time."""
-    until: Seconds
-    """All these faults have ended by this time."""
-    pick: tuple[Pick, ...] = ("one",)
-    """How many targets a kill, pause or restart hits. The seed draws from this list."""
+    until: Seconds | None = None
+    """All these faults have ended by this time: by default the scenario's `lasts`, or 15s after `from`. The
+    common recipe adds the time for which it waits."""
+    pick: tuple[Pick, ...] | None = None
+    """How many targets a kill, pause or restart hits. The seed draws from this list: by default one, and in
+    the common recipe any number."""
     command: tuple[str, ...] = ()
     """For the kind command: what runs in a target container, such as a change of membership. `{target}` is
     replaced by that container's name."""
@@ -44,3 +56,14 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """What runs when that fault ends."""
     runs_in: str = ""
     """The container for `command` and `undo`, if it is not the target."""
+
+    @property
+    def is_recipe(self) -> bool:
+        """Whether it is the common recipe."""
+        return "auto" in self.kinds
+
+    def until_s(self, lasts_s: float) -> float:
+        """Return `until`, or its default in a scenario with this `lasts`."""
+        if self.until is not None:
+            return self.until
+        return lasts_s or self.begins + UNTIL_S

@@ -53,6 +53,8 @@ def describe(step: Step) -> str:
             broken = "failing" if step.failing else "full" if step.full else ""
             what = " and ".join(part for part in (slow, broken) if part)
             return f"the disk of {step.node or step.container} is {what} for {span(step.lasts)}"
+        case model.WaitStep(until=model.WRITE):
+            return f"wait up to {span(step.within)} for a new write"
         case model.WaitStep():
             where = f" in {', '.join(step.containers)}" if step.containers else ""
             count = "" if step.count is None else f" (exactly {step.count})"

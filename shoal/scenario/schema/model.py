@@ -36,6 +36,7 @@ STEPS_MAX = 10_000
 DURATION_S_MAX = 86_400.0
 Allowance: TypeAlias = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""
+WRITE = "write"
 ALLOWANCES = ("may_crash", "may_exit", "may_stay_down")
 
 
@@ -252,13 +253,15 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
     """The timeline stands still until a watch has an answer, such as `until: role=master`."""
 
     until: str
-    """The watch and its answer, as `WATCH=ANSWER`."""
+    """The watch and its answer, as `WATCH=ANSWER`. Or `write`: until your system confirms a new write."""
     containers: tuple[str, ...] = ()
     """Only these containers of the watch are asked."""
     count: int | None = None
     """Exactly this many must give the answer; by default at least one."""
     within: Seconds = seconds(60.0)
     """The step fails after this time."""
+    optional: bool = False
+    """After `within`, the timeline goes on, and the run does not fail. `chaos` sets this."""
 
 
 class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):

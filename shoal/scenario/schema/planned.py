@@ -27,3 +27,8 @@ def length_of(scenario: Scenario) -> float:
 def measures_throughput(scenario: Scenario) -> bool:
     """Return whether a step measures throughput, which the recording of packets would lower."""
     return any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
+
+
+def shows_progress(scenario: Scenario) -> bool:
+    """Return whether a run can see that the user's system works: by traffic, or by a printed history."""
+    return bool(scenario.traffic) or any(rule.model for rule in scenario.judge)

@@ -83,6 +83,9 @@ def wrong_aims(step: Step, watches: Mapping[str, ScenarioWatch]) -> Iterator[str
         yield "what is down has no role: give the kill a time in for, or write the name"
     if not isinstance(step, model.WaitStep):
         yield from filter(None, (wrong_role(role, watches) for role in roles))
+    elif step.until == model.WRITE:
+        if step.containers or step.count is not None:
+            yield "the write of any client counts: leave out containers and count"
     elif reason := wrong_role(step.until, watches):
         yield reason
     else:

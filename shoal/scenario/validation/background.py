@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from shoal.scenario.schema.model import ALLOWANCES, Scenario
+from shoal.scenario.schema.model import ALLOWANCES, WRITE, Scenario, WaitStep
+from shoal.scenario.schema.planned import shows_progress
 from shoal.scenario.schema.roles import is_role, wrong_aims, wrong_role, wrong_watch
 from shoal.scenario.validation.limits import Problem
 from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
+
+NO_WRITER = "nothing writes: add a workload to traffic, or a model to judge"
 
 
 def wrong_allowances(scenario: Scenario, names: Collection[str]) -> Iterator[Problem]:
@@ -39,6 +42,8 @@ def background_problems(scenario: Scenario) -> Iterator[Problem]:
         yield from ((("watch", name, key), reason) for key, reason in wrong_watch(watch))
     for number, step in enumerate(scenario.timeline):
         yield from ((("timeline", number), reason) for reason in wrong_aims(step, scenario.watch))
+        if isinstance(step, WaitStep) and step.until == WRITE and not shows_progress(scenario):
+            yield ("timeline", number, "until"), NO_WRITER
     for number, chaos in enumerate(scenario.chaos):
         for role in filter(is_role, (*chaos.nodes, *chaos.containers)):
             if reason := wrong_role(role, scenario.watch):

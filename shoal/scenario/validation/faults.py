@@ -9,6 +9,7 @@ from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import has_several, wrong_targets
 from shoal.scenario.validation.limits import Key, Problem
+from shoal.scenario.validation.recipe_kinds import recipe_kinds
 
 FLIPS_MAX = 100_000
 LEAST_MEMBERS = {"ring": 4, "bridge": 3}
@@ -55,11 +56,17 @@ def _wrong_exec(step: model.ExecStep, key: Key) -> Iterator[Problem]:
         yield (*key, "may_fail"), "the result would not be checked: leave out may_fail, or what it expects"
 
 
-def wrong_chaos(chaos: ScenarioChaos, key: Key) -> Iterator[Problem]:
+def wrong_chaos(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> Iterator[Problem]:
     """Yield (path, message) for each error of an entry of `chaos`."""
     targets, kinds = (*chaos.nodes, *chaos.containers), {*chaos.kinds}
     if bool(chaos.nodes) == bool(chaos.containers):
         yield key, "random faults need either nodes or containers"
+    if chaos.is_recipe and len(kinds) > 1:
+        yield (*key, "do"), "auto chooses the kinds itself: write the others in an entry of their own"
+    if chaos.without and not chaos.is_recipe:
+        yield (*key, "without"), "it takes kinds out of the common recipe: write either do or without"
+    if chaos.is_recipe and not recipe_kinds(chaos, scenario):
+        yield (*key, "without"), "no kind of fault is left for these targets: leave out fewer"
     if not kinds:
         yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
     if {"partition", "one-way"} & kinds and len({*targets}) == 1 and not is_role(targets[0]):
@@ -71,14 +78,16 @@ def wrong_chaos(chaos: ScenarioChaos, key: Key) -> Iterator[Problem]:
             yield (*key, "do"), f"a {shape} needs at least {least} members, each named once, and no role"
     if "ring" in kinds and chaos.containers:
         yield (*key, "do"), "a ring is one of nodes: give each container a node, and write those in nodes"
-    if not chaos.pick or (chaos.pick != ("one",) and not kinds & {"kill", "pause", "restart", "lose-files"}):
+    takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto"}
+    if chaos.pick == () or (chaos.pick not in (None, ("one",)) and not takes_several):
         yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"
-    if ("command" in kinds) != bool(chaos.command) or (not chaos.command and (chaos.undo or chaos.runs_in)):
+    is_half_given = ("command" in kinds) != bool(chaos.command) and not chaos.is_recipe
+    if is_half_given or (not chaos.command and (chaos.undo or chaos.runs_in)):
         yield key, "your own fault needs both: the kind command in do, and the key command"
     if chaos.command and chaos.nodes and not chaos.runs_in:
         yield (*key, "command"), "it runs in a container: write containers, or add runs_in"
     for name, (least_s, most_s), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
         if not lowest <= least_s <= most_s:
             yield (*key, name), f"write the shortest and the longest time, from {lowest:g}s: [1s, 5s]"
-    if not 0 <= chaos.begins < chaos.until <= model.DURATION_S_MAX:
+    if not 0 <= chaos.begins < chaos.until_s(scenario.lasts) <= model.DURATION_S_MAX:
         yield (*key, "until"), f"it ends after its beginning, and within {model.DURATION_S_MAX:g} s"

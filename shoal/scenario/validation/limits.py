@@ -12,7 +12,6 @@ import msgspec
 
 from shoal.node.services.validate_service import TASKS_MAX
 from shoal.scenario.schema import model
-from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.values import Seconds
 
 Key: TypeAlias = tuple[str | int, ...]
@@ -42,8 +41,11 @@ def problems(struct: msgspec.Struct, key: Key = ()) -> Iterator[Problem]:
         if name not in VALUES and (name == "at" or not must_fail):
             value = getattr(struct, attribute)
             yield from _in_value(value, (*key, name), RANGES.get(name))
-    if isinstance(struct, ScenarioChaos) and struct.until - struct.begins > FAULTS_MAX * struct.every[1]:
-        yield (*key, "every"), f"this makes more than {FAULTS_MAX} faults: write longer times"
+    if isinstance(struct, model.Scenario):
+        for number, chaos in enumerate(struct.chaos):
+            if chaos.until_s(struct.lasts) - chaos.begins > FAULTS_MAX * chaos.every[1]:
+                reason = f"this makes more than {FAULTS_MAX} faults: write longer times"
+                yield (*key, "chaos", number, "every"), reason
 
 
 def _in_value(value: object, key: Key, allowed: tuple[float, float] | None) -> Iterator[Problem]:

@@ -159,7 +159,7 @@ class _Names:
         yield from self._each((*key, "containers"), chaos.containers, self._containers, "container")
         if chaos.runs_in:
             yield from self._one((*key, "runs_in"), chaos.runs_in, self._containers, "container")
-        yield from wrong_chaos(chaos, key)
+        yield from wrong_chaos(chaos, self._scenario, key)
 
     def _fault(self, key: Key, step: FaultStep) -> Iterator[Problem]:
         if isinstance(step, PartitionStep):

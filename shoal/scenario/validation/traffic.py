@@ -14,6 +14,17 @@ from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
 from shoal.scenario.schema.background import ScenarioTraffic
 
 KEYS_MAX = 1000
+WORKLOAD_KEYS = (
+    "clients",
+    "reads",
+    "may_differ",
+    "client",
+    "keys",
+    "appends",
+    "pause",
+    "isolation",
+    "recovery",
+)
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*"|--.*""")
 _PERCENT = r"(100|[0-9]{1,2}(\.[0-9]{1,6})?)"
 PLACEHOLDERS = ("{value}", "{old}", "{client}")
@@ -26,7 +37,7 @@ def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]
     if spec.model:
         yield from _wrong_workload(spec)
         return
-    for key in (*FUNCTIONS, "clients", "reads", "may_differ", "client", "keys", "isolation", "recovery"):
+    for key in (*FUNCTIONS, *WORKLOAD_KEYS):
         if getattr(spec, key) is not None:
             yield (key,), f'"{key}" belongs to a workload: add model, such as "model: set"'
     if not spec.to:
@@ -96,6 +107,10 @@ def _wrong_options(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str
         yield ("keys",), f"a workload has 1 to {KEYS_MAX} keys"
     if spec.isolation and not model.judges_isolation:
         yield ("isolation",), f"a {spec.model} has no transactions: write model: list-append"
+    if spec.appends is not None and not (model.judges_isolation and spec.appends > 0):
+        yield ("appends",), "it says how often list-append appends to each key, at least once"
+    if spec.pause is not None and not (spec.has("begin") and spec.pause <= spec.timeout_s):
+        yield ("pause",), "a pause lies between begin and commit, and is at most as long as the timeout"
     if client is not None and not client.command:
         yield ("client",), "a command has at least the name of a program"
     if client is not None and client.echo and "{mark}" not in client.echo:

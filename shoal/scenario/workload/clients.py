@@ -55,7 +55,7 @@ class Workload:
         self._rng = random.Random(seed)
         self._model = model = spec.new_model(self._rng)
         self._recording = Recording(spec, model, spec.name, testbed.now(), testbed.now())
-        self._operations = Operations(self._recording, testbed.now)
+        self._operations = Operations(self._recording, testbed.now, self._pause if spec.pause else None)
         self._clients: dict[str, Client] = {}
         self._is_stopping, self._has_stopped, self._is_over = (
             asyncio.Event(),
@@ -78,14 +78,19 @@ class Workload:
         if twins := sum(one.spec.name == self.spec.name for one in others):
             self._recording.name = f"{self.spec.name} ({twins + 1})"
 
-    async def run(self, all_clients: Callable[[], int]) -> None:
-        """Run the clients until ``finish``. ``all_clients`` counts them in all workloads of the run."""
+    async def run(self, all_clients: Callable[[], int], confirmed: Callable[[float], None]) -> None:
+        """Run the clients until ``finish``. ``all_clients`` counts them in all workloads of the run.
+
+        ``confirmed`` gets the time at which a write began, as soon as it has succeeded.
+        """
         try:
             try:
                 if self._model.begins_empty:
                     await self._first_read()
                 containers = [name for _ in range(self.spec.clients_each) for name in self.spec.sources]
-                await asyncio.gather(*(self._work(*pair, all_clients) for pair in enumerate(containers)))
+                await asyncio.gather(
+                    *(self._work(*pair, all_clients, confirmed) for pair in enumerate(containers))
+                )
             finally:
                 self._recording.ended = self._testbed.now()
                 self._has_stopped.set()
@@ -138,7 +143,15 @@ class Workload:
             return Commands(container, self._docker, self._tasks)
         return Session(container, self.spec.client_spec, self._docker, self._testbed)
 
-    async def _work(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
+    async def _pause(self) -> None:
+        if not self._is_stopping.is_set():
+            await self._testbed.sleep_until(
+                self._testbed.now() + self._rng.uniform(0.0, self.spec.pause or 0.0)
+            )
+
+    async def _work(
+        self, number: int, container: str, all_clients: Callable[[], int], confirmed: Callable[[float], None]
+    ) -> None:
         spec = self.spec
         name = f"{container}/{number // len(spec.sources) + 1}" if spec.clients_each > 1 else container
         client, every_s = self._client(name, container), spec.every_s
@@ -149,7 +162,9 @@ class Workload:
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
             else:
-                await self._operations.do(client, self._model.next(name))
+                operation = await self._operations.do(client, self._model.next(name))
+                if (operation.kind, operation.outcome) == ("write", "ok"):
+                    confirmed(operation.began)
 
     async def _first_read(self) -> None:
         """Make sure that data of an earlier run can neither hide a loss nor pass for a wrong result.

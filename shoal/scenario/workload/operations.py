@@ -6,7 +6,7 @@ operation took effect within its recorded time, whatever the clocks and the load
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 
 from msgspec import structs
@@ -44,7 +44,14 @@ class _Answer(NamedTuple):
 class Operations:
     """Adds operations to a recording."""
 
-    def __init__(self, recording: Recording, now: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        recording: Recording,
+        now: Callable[[], float],
+        pause: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        """``pause`` is awaited between the statements of a transaction."""
+        self._pause = pause
         self._recording, self._spec, self._model = recording, recording.spec, recording.model
         self._timestamps = Timestamps(now)
         functions = self._model.functions | self._model.optional
@@ -129,7 +136,9 @@ class Operations:
             answers = await self._statements(client, program, calls, timeout_s)
             if wrong := next((one for one in answers if one.reply.outcome is not Known.OK), None):
                 last = answers[-1]
-                is_commit_sent = len(answers) == len(calls) or bool(program.guard and not last.is_unsent)
+                is_commit_sent = len(answers) == len(calls) or (
+                    self._sends_ahead(program) and not last.is_unsent
+                )
                 is_refused = len(answers) == len(calls) and last.reply.outcome is Known.FAILED
                 has_failed = is_refused or not (is_commit_sent or last.is_late)
                 outcome = Known.FAILED if has_failed else Known.UNKNOWN
@@ -143,14 +152,20 @@ class Operations:
         )
         return _Answer(Reply(Known.OK, tuple(done)))
 
+    def _sends_ahead(self, program: Session) -> bool:
+        """Return whether all statements of a transaction are sent at once."""
+        return bool(program.guard) and self._pause is None
+
     async def _statements(
         self, client: Client, program: Session, calls: Sequence[Request], timeout_s: float
     ) -> list[_Answer]:
         """Return the answers up to the first error, and roll back. If all were sent at once, return all."""
         words = [self._words(client, call) for call in calls]
-        ahead = [one[0] for one in words[1:]] if program.guard else ()
+        ahead = [one[0] for one in words[1:]] if self._sends_ahead(program) else ()
         answers: list[_Answer] = []
         for call, statement in zip(calls, words, strict=True):
+            if answers and self._pause is not None:
+                await self._pause()
             self._counts[call.function].unconfirmed += 1
             program.is_continued = bool(answers)
             answers.append(self._answer(call.function, await program.call(statement, timeout_s, ahead)))

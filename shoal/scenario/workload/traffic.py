@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
@@ -52,6 +53,25 @@ class FinishedTraffic(NamedTuple):
     """How much of a latency can be the start of the request's command."""
 
 
+class Successes:
+    """Knows when the newest successful request began, and wakes those who wait for another."""
+
+    def __init__(self) -> None:
+        self.began = -math.inf
+        self._added = asyncio.Event()
+
+    def add(self, began: float) -> None:
+        """Record a success."""
+        self.began = max(self.began, began)
+        self._added.set()
+
+    async def wait(self, since: float) -> None:
+        """Wait for the success of a request that began at this time or later."""
+        while self.began < since:
+            self._added.clear()
+            await self._added.wait()
+
+
 class Traffic:
     """Sends each request at its interval, without waiting for the response to the previous one.
 
@@ -69,6 +89,7 @@ class Traffic:
         self.samples: list[Sample] = []
         self.workloads: list[Workload] = []
         self.finished: list[FinishedTraffic] = []
+        self.writes, self.answers = Successes(), Successes()
         self._report = lost
         self._lost: dict[int, int] = {}
         self._testbed = testbed
@@ -94,7 +115,7 @@ class Traffic:
         workload.is_scripted = is_scripted
         workload.tell_apart([other for other in self.workloads if not other.is_finished])
         self.workloads.append(workload)
-        self._tasks.start(workload.run(self.client_count), f"traffic {number}")
+        self._tasks.start(workload.run(self.client_count, self.writes.add), f"traffic {number}")
 
     def client_count(self) -> int:
         """Count the clients of all workloads that still run."""
@@ -161,7 +182,9 @@ class Traffic:
             self.samples.append(sample)
         if sample.status:
             self._with_status.add(number)
-        if not sample.ok:
+        if sample.ok:
+            self.answers.add(sample.at)
+        else:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:
                 how = "failed" if number in self._with_status else "got no answer"

@@ -1,0 +1,139 @@
+"""Draws the faults of the common recipe: an entry of `chaos` that names only its targets.
+
+    wait for a write --> a fault --> perhaps a crash during it, or during the recovery --> wait for a write
+
+Each seed has a style of its own: some kinds, a pace, how many members a fault hits, and how often faults
+overlap. A bug that needs three kills in a row hardly ever shows in an even mix of all kinds.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from shoal.scenario.faults.drawing import Drawing, log_uniform
+from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
+from shoal.scenario.schema.planned import end_of, shows_progress
+from shoal.scenario.schema.targets import count_of
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.recipe_kinds import recipe_kinds
+
+SHARES: dict[RecipeKind, float] = {
+    "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
+    "slow-disk": 0.3, "one-way": 0.25, "delay": 0.25, "bridge": 0.15, "loss": 0.15, "restart": 0.1,
+}  # fmt: skip
+"""The share of the seeds that turn a kind on. It is also the kind's weight within a run."""
+CRASHES: tuple[RecipeKind, ...] = ("kill", "power-failure", "crash-point")
+SEVERE: tuple[RecipeKind, ...] = (*CRASHES, "partition", "pause")
+"""Each seed has one of these: TCP hides most of the others if they come alone."""
+PICKS: tuple[tuple[Pick, ...], ...] = (
+    ("one", "minority"),
+    ("one", "majority"),
+    ("one", "majority", "all"),
+    ("majority", "all"),
+)
+WAIT_RATE = 0.9
+OVERLAP_RATES = (0.2, 0.5, 0.9)
+"""How often the next fault does not wait for the end of this one."""
+SECOND_CRASH_RATES = (0.0, 0.25, 0.5)
+RECOVERY_S = (0.02, 2.0)
+"""Bounds for the time from the end of a fault to a crash that is meant for the recovery."""
+DISK_DELAY_S = (0.01, 0.5)
+SHORTEST_S = 0.001
+GAP_S = 0.01
+"""The least time between two faults that take the same target away."""
+TAIL_S = 1.0
+"""How long the clients go on once the system works again, so that they see what the last fault has done."""
+
+
+class Recipe(Drawing):
+    """Generates the steps of the common recipe for one seed."""
+
+    def __init__(self, chaos: ScenarioChaos, scenario: model.Scenario, rng: random.Random) -> None:
+        super().__init__(chaos, scenario, rng)
+        self._scenario = scenario
+        self._targets = tuple(self._busy_until)
+        self._reach = recipe_kinds(chaos, scenario)
+        self._picks = chaos.pick or rng.choice(PICKS)
+        self.kinds: list[RecipeKind] = []
+        """The kinds that this seed turns on."""
+        needed = self._reach.keys() & SEVERE or set(self._reach)
+        while needed.isdisjoint(self.kinds):
+            self.kinds = [kind for kind in SHARES if kind in self._reach and rng.random() < SHARES[kind]]
+        self.end_s = self._until_s + TAIL_S
+
+    def steps(self) -> Iterator[model.AnyStep]:
+        """Yield the faults, and the waits before them."""
+        rng, chaos = self._rng, self._chaos
+        overlap_rate, second_crash_rate = rng.choice(OVERLAP_RATES), rng.choice(SECOND_CRASH_RATES)
+        crashes = [kind for kind in self.kinds if kind in CRASHES]
+        slowest_s = rng.uniform(*chaos.every)
+        at = chaos.begins + min(rng.uniform(chaos.every[0], slowest_s), (self._until_s - chaos.begins) / 2)
+        is_first = True
+        while at < self._until_s:
+            if fault := self._fault(self.kinds, at):
+                if is_first or rng.random() < WAIT_RATE:
+                    yield from self._wait(at)
+                is_first = False
+                yield fault
+                if crashes and rng.random() < second_crash_rate and (crash := self._second(crashes, fault)):
+                    yield crash
+                    fault = crash
+                at = fault.at
+                if rng.random() > overlap_rate:
+                    at += model.duration_of(fault)
+            at += rng.uniform(chaos.every[0], slowest_s)
+        yield from self._wait(self._until_s)
+
+    def _wait(self, at: float) -> Iterator[model.AnyStep]:
+        """Yield a wait for a write, unless it would push written steps out of the fault that they test."""
+        written = self._scenario.timeline
+        is_in_fault = any(
+            step.at <= _time(at) < end_of(written, number) for number, step in enumerate(written)
+        )
+        if shows_progress(self._scenario) and not is_in_fault:
+            within = Seconds(self._scenario.settle_s)
+            yield model.WaitStep(at=_time(at), until=model.WRITE, within=within, optional=True)
+
+    def _second(self, crashes: Sequence[RecipeKind], first: model.AnyStep) -> model.AnyStep | None:
+        """Return a crash during a fault, or while the system recovers from it."""
+        rng, lasts = self._rng, model.duration_of(first)
+        if isinstance(first, model.LifecycleStep) or rng.choice((False, True)):
+            return self._fault(crashes, first.at + lasts + log_uniform(rng, *RECOVERY_S))
+        return self._fault(crashes, first.at + rng.uniform(0.0, lasts))
+
+    def _fault(self, kinds: Sequence[RecipeKind], at_s: float) -> model.AnyStep | None:
+        """Return a fault of one of these kinds; None if no time is left, or if its targets are away."""
+        rng, at = self._rng, _time(at_s)
+        (kind,) = rng.choices(kinds, [SHARES[kind] for kind in kinds])
+        running = [name for name in self._reach[kind] if self._busy_until[name] < at]
+        least_s, most_s = (max(SHORTEST_S, bound) for bound in self._chaos.lasts)
+        # A crash does its harm at once. Other faults must outlast the system's timeouts.
+        lasts_s = log_uniform(rng, least_s, most_s) if kind in CRASHES else rng.uniform(least_s, most_s)
+        lasts = _time(min(lasts_s, self._until_s - at))
+        if lasts < SHORTEST_S or not running:
+            return None
+        match kind:
+            case "kill" | "power-failure" | "crash-point":
+                return model.KillStep(at=at, lasts=lasts, optional=True, **self._take(running, at + lasts))
+            case "pause":
+                return model.PauseStep(at=at, lasts=lasts, optional=True, **self._take(running, at + lasts))
+            case "slow-disk":
+                delay = _time(log_uniform(rng, *DISK_DELAY_S))
+                return model.DiskStep(at=at, lasts=lasts, container=rng.choice(running), delay=delay)
+            case "command" if not self._chaos.undo:
+                return self._command(at, Seconds())  # its target stays free for a crash
+        return self._step(kind, at, lasts)
+
+    def _take(self, running: Sequence[str], until_s: float) -> dict[str, Any]:
+        """Choose some running targets, mark them as away, and return them as the keys of a step."""
+        count = min(len(running), count_of(self._rng.choice(self._picks), len(self._targets)))
+        names = tuple(self._rng.sample(running, count))
+        self._busy_until |= dict.fromkeys(names, until_s + GAP_S)
+        return {"nodes" if self._chaos.nodes else "containers": names}
+
+
+def _time(seconds: float) -> Seconds:
+    return Seconds(round(seconds, 3))

@@ -1,0 +1,42 @@
+"""Lets the seed choose the options of a workload that a scenario with the common recipe leaves out."""
+
+from __future__ import annotations
+
+import random
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.chaos.durations import span
+from shoal.scenario.models.table import MODELS
+from shoal.scenario.schema.background import CLIENTS_MAX, ScenarioTraffic
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
+
+CLIENT_FACTORS = (1, 1, 2, 3)
+KEYS = (2, 3, 5, 10)
+APPENDS = (2, 4, 8, 32)
+"""Few appends to each key make many inserts, and many make updates."""
+PAUSES_S = (0.0, 0.005, 0.02)
+
+
+def with_varied_workloads(scenario: Variant, rng: random.Random) -> Variant:
+    """Return the scenario with drawn options in its workloads, and a sentence on each in its choices."""
+    traffic, choices = list(scenario.traffic), list(scenario.choices)
+    for number, spec in enumerate(scenario.traffic):
+        spare_clients = CLIENTS_MAX - sum(entry.client_count for entry in traffic)
+        if spec.model and (options := _options(spec, spare_clients, rng)):
+            traffic[number] = replace(spec, **options)
+            shown = (f"{key}: {span(value) if key == 'pause' else value}" for key, value in options.items())
+            choices.append(f"{spec.name}: this seed has chosen {', '.join(shown)}")
+    return replace(scenario, traffic=tuple(traffic), choices=tuple(choices))
+
+
+def _options(spec: ScenarioTraffic, spare_clients: int, rng: random.Random) -> dict[str, Any]:
+    most = spec.clients_each + spare_clients // len(spec.sources)
+    options: dict[str, Any] = {"clients": min(most, spec.clients_each * rng.choice(CLIENT_FACTORS))}
+    if MODELS[spec.model].judges_isolation:
+        options |= {"keys": rng.choice(KEYS), "appends": rng.choice(APPENDS)}
+    if spec.has("begin"):
+        options["pause"] = Seconds(rng.choice(PAUSES_S))
+    return {key: value for key, value in options.items() if getattr(spec, key) is None}

@@ -1,0 +1,108 @@
+"""Waits until the user's system confirms a new write, and tells which faults met a working system.
+
+Writes are those of the workloads, or else of the histories that containers print. Without either, a
+successful request of `traffic` counts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import bisect
+import math
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from shoal.judge import HistoryFull, Outcome, read_history
+from shoal.scenario.checks.rules import PRINTED_MAX, is_read
+from shoal.scenario.models.base import confirmed_writes
+from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario, WaitStep
+from shoal.scenario.schema.planned import shows_progress
+from shoal.scenario.validation.background import NO_WRITER
+from shoal.scenario.workload.traffic import Traffic
+from shoal.scenario.worlds.testbed import Testbed, Unsupported
+
+ROUNDING_S = 0.001
+POLL_S = 0.2
+"""How often printed histories are read."""
+
+
+class NoWrite(Exception):
+    """The system has confirmed no write in time."""
+
+
+class Progress:
+    """Executes the steps that wait for a write. ``scenario`` returns what the run has started so far."""
+
+    def __init__(self, testbed: Testbed, traffic: Traffic, scenario: Callable[[], Scenario]) -> None:
+        self._testbed, self._traffic, self._scenario = testbed, traffic, scenario
+        self._stuck_since: float | None = None
+
+    async def wait(self, step: WaitStep) -> None:
+        """Wait for a write that begins from now on. Raises NoWrite, and Unsupported if nothing writes."""
+        if not shows_progress(self._scenario()):
+            raise Unsupported(NO_WRITER)
+        since = self._testbed.now()
+        try:
+            if step.optional and self._stuck_since is not None:  # a dead system costs only one long wait
+                async with asyncio.timeout(POLL_S):
+                    await self._write(self._stuck_since)
+            self._stuck_since = since
+            async with asyncio.timeout(step.within):
+                await self._write(since)
+        except TimeoutError:
+            raise NoWrite(f"no write has been confirmed since {self._stuck_since:.1f} s") from None
+        self._stuck_since = None
+
+    async def _write(self, since: float) -> None:
+        if self._traffic.workloads:
+            await self._traffic.writes.wait(since)
+        elif any(rule.model for rule in self._scenario().judge):
+            await self._testbed.sleep_until(since + POLL_S)
+            while not await self._has_printed_write(since):
+                await self._testbed.sleep_until(self._testbed.now() + POLL_S)
+        else:
+            await self._traffic.answers.wait(since)
+
+    async def _has_printed_write(self, since: float) -> bool:
+        output = await self._testbed.output()
+        for rule in self._scenario().judge:
+            if not rule.model:
+                continue
+            lines = (line for line in output.lines if not rule.containers or line.who in rule.containers)
+            try:
+                history = read_history((line.at, line.who, line.what) for line in lines)
+            except (ValueError, HistoryFull) as error:
+                raise NoWrite(f"the history cannot be read: {error}") from None
+            confirmed = (call for call in history if call.begin >= since and call.outcome is Outcome.OK)
+            if any(not is_read(MODELS[rule.model], call) for call in confirmed):
+                return True
+        return False
+
+
+def with_progress(result: Result) -> tuple[FaultEffect, ...]:
+    """Return the faults of a run. Each random one says whether a write succeeded since the fault before."""
+    if not any(fault.is_drawn for fault in result.faults) or not (result.workloads or result.samples):
+        return result.faults
+    successes: list[tuple[float, float]] = []
+    known_until = math.inf
+    for workload in result.workloads:
+        successes += [(write.began, write.ended) for write in confirmed_writes(workload.operations)]
+        if len(workload.operations) == PRINTED_MAX:
+            known_until = min(known_until, workload.ended)
+    if not result.workloads:
+        successes = [(sample.at, sample.ended) for sample in result.samples if sample.ok]
+    successes.sort()
+    faults, since = [], -math.inf
+    met: dict[str, bool] = {}  # the targets of one step share its id
+    for fault in result.faults:
+        if fault.id not in met:
+            between = successes[bisect.bisect(successes, (since,)) : bisect.bisect(successes, (fault.at,))]
+            met[fault.id] = any(ended <= fault.at + ROUNDING_S for _, ended in between)
+            since = fault.at
+        is_known = fault.is_drawn and fault.ended_by != "refusal" and fault.at <= known_until
+        faults.append(replace(fault, met_working_system=met[fault.id] if is_known else None))
+    return tuple(faults)
