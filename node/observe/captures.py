@@ -169,6 +169,8 @@ class Capture:
         self._capture_points: dict[hop.ObservationPoint, CapturePoint] = {}
         self._stale_at = -math.inf
         self._wall_offset_s = 0.0
+        self.on_frame: Callable[[], None] = lambda: None
+        """Called when a frame enters the empty buffer."""
         self.refresh()
         self._room = PASSIVE_WAITING_MAX if wanted.passive else FRAMES_WAITING_MAX
         takes_all = not (wanted.container or wanted.network or wanted.expression or wanted.drops_only)
@@ -183,6 +185,8 @@ class Capture:
 
     def _keep(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
         """Keep a frame if there is room; never waits."""
+        if not self._at:
+            self.on_frame()
         if len(self._at) < self._room:
             self._at.append(at)
             self._points.append(point)

@@ -61,6 +61,7 @@ class SimulatedTestbed(WorldListener):
     """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
 
     world, can_stall = "simulated", False
+    avoids_polling = False
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -76,6 +77,9 @@ class SimulatedTestbed(WorldListener):
         self._transcript = Transcript(START_S)
         """Not the engine's own logs: their clock can be skewed, and they are unavailable while it is down."""
         world.listeners.append(self)
+
+    def is_unchanged(self, node: str, for_s: float) -> bool:
+        return False
 
     def begin(self) -> None:
         self._start = self._world.clock.now()

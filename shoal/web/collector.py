@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
@@ -13,6 +14,7 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, existing
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.config import NodeConfig
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter
@@ -36,13 +38,20 @@ class Collector:
     """Polls a cluster into a journal while `run` is running. Otherwise it puts no load on the nodes."""
 
     def __init__(
-        self, name: str, journal: Journal, watched: Callable[[], Collection[str]], *, is_passive: bool = False
+        self,
+        name: str,
+        journal: Journal,
+        watched: Callable[[], Collection[str]],
+        *,
+        is_passive: bool = False,
+        is_unchanged: Callable[[str, float], bool] = lambda _node, _for_s: False,
     ) -> None:
         """``watched`` returns the networks whose packets to capture. Raises ClusterError.
 
         With ``is_passive``, traffic stays on the fast path, where it is counted but not captured.
+        A node is not asked while ``is_unchanged`` says so for the seconds since it was last asked.
         """
-        self._is_passive = is_passive
+        self._is_passive, self._is_unchanged = is_passive, is_unchanged
         self.cluster = existing(name)
         self._journal, self._watched = journal, watched
         self._recorder = Recorder(journal)
@@ -111,16 +120,25 @@ class Collector:
     async def _ask(self, entry: NodeEntry) -> None:
         node = entry.config.name
         async with connect_node(entry.config, ANSWER_S) as client:
+            asked_at = -math.inf
             while True:
-                answer: _Answer = "dead" if not entry.is_alive else "frozen" if entry.is_paused else "silent"
-                if answer == "silent":
-                    with contextlib.suppress(Unreachable, NodeError):
-                        overview, faults, now = await client.overview()
-                        answer = overview, faults
-                        if self.cluster.is_simulated:
-                            self._follow_virtual_time(node, now)
-                self._record(node, answer)
+                if not self._is_unchanged(node, time.monotonic() - asked_at):
+                    asked_at = time.monotonic()
+                    self._record(node, await self._answer_of(entry, client))
                 await asyncio.sleep(POLL_S if len(self.cluster.nodes) < MANY else POLL_MANY_S)
+
+    async def _answer_of(self, entry: NodeEntry, client: NodeClient) -> _Answer:
+        if not entry.is_alive:
+            return "dead"
+        if entry.is_paused:
+            return "frozen"
+        try:
+            overview, faults, now = await client.overview()
+        except (Unreachable, NodeError):
+            return "silent"
+        if self.cluster.is_simulated:
+            self._follow_virtual_time(entry.config.name, now)
+        return overview, faults
 
     def _record(self, node: str, answer: _Answer) -> None:
         """Record a node's response. The first round is batched, or hosts would pop up and shift around."""

@@ -119,7 +119,13 @@ async def recorded_live(
     from shoal.web.collector import Collector  # gRPC is slow to import
 
     journal, measures = recording.journal, measures_throughput(scenario)
-    collector = Collector(name, journal, lambda: () if measures else _networks(journal), is_passive=True)
+    collector = Collector(
+        name,
+        journal,
+        lambda: () if measures else _networks(journal),
+        is_passive=True,
+        is_unchanged=testbed.is_unchanged,
+    )
     collecting = asyncio.create_task(collector.run())
     try:
         yield

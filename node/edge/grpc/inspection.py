@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -19,7 +21,7 @@ from ...interfaces import Clock, Telemetry
 from ...model.capture import CaptureFilter
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount
-from ...observe.captures import Captures
+from ...observe.captures import FRESH_S, Capture, Captures
 from ...observe.status import StatusReader
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...rpc.v1 import log_pb2
@@ -37,7 +39,8 @@ OBSERVERS_MAX = 16
 CAPTURE_PAUSE_S = 0.05
 """How long frames are collected before they are sent."""
 SILENT_PAUSES_MAX = 2
-"""An idle capture sends an empty response after this many pauses, to confirm that no frames came."""
+"""An idle capture sends an empty response after this many pauses, to confirm that no frames came.
+A passive one stays silent."""
 FAST_PATH_S = 1.0
 """How long a capture waits for the fast path to stop bypassing it. Clients wait at least 2 s."""
 BYPASSED = "the kernel still forwards packets past this capture, because the machine is overloaded: try again"
@@ -111,7 +114,10 @@ class InspectionService:
                 if has_changed or pauses >= SILENT_PAUSES_MAX:
                     left_out, pauses = caught.left_out, 0
                     yield caught_message(caught, changes, told_until)
-                if not caught.where or request.passive:  # one batch for each pause bounds its cost
+                if request.passive:
+                    await _next_frame(capture)
+                    await self._clock.sleep(CAPTURE_PAUSE_S)  # one batch for each pause bounds its cost
+                elif not caught.where:
                     pauses += 1
                     await self._clock.sleep(CAPTURE_PAUSE_S)
         finally:
@@ -129,6 +135,16 @@ class InspectionService:
     def _check_room(self) -> None:
         if self._observers >= OBSERVERS_MAX:
             raise Unavailable(f"{OBSERVERS_MAX} observers look at this node already: end one first")
+
+
+async def _next_frame(capture: Capture) -> None:
+    """Wait until a capture has a frame, or until it must look up its networks and containers again."""
+    if not capture.is_behind:
+        has_frame = asyncio.Event()
+        capture.on_frame = has_frame.set
+        with suppress(TimeoutError):
+            async with asyncio.timeout(FRESH_S - CAPTURE_PAUSE_S):
+                await has_frame.wait()
 
 
 def resident_bytes() -> int:

@@ -29,7 +29,9 @@ from ...model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Star
 JOURNALS = "output-journals"
 """The folder in the directory of a node."""
 FILE_BYTES_MAX = 1 << 30
-TICK_S = 0.01
+UNTIMED = ".untimed.jsonl"
+"""Ends the name of a journal whose follower needs no close bound on how late a line was read."""
+TICK_S, UNTIMED_TICK_S = 0.01, 1.0
 TICKS = 4
 """Ticks to remember. Data in a pipe at one tick is read before the third tick (loop iteration) after it."""
 LOCK_TICKS = 100
@@ -86,6 +88,7 @@ class OutputJournals:
         self._agent: Agent | None = None
         self._ticks: deque[float] = deque(maxlen=TICKS)
         self._ticking: asyncio.TimerHandle | None = None
+        self._tick_s = TICK_S
         self._starts: dict[str, tuple[float, float]] = {}
         """By container: when its last start began, and when the node could read its pipes."""
 
@@ -129,6 +132,8 @@ class OutputJournals:
             records = self._agent.container_records.all()
             containers = (named(one) for one in records if BUILD_LABEL not in one.spec.labels)
             self._append(path, Opened(tuple(containers), tuple(running)))
+        is_timed = not all(path.name.endswith(UNTIMED) for path in self._files)
+        self._tick_s = TICK_S if is_timed else UNTIMED_TICK_S
         if self._ticking is None:
             self._ticks.clear()
             self._tick(0)
@@ -182,7 +187,7 @@ class OutputJournals:
                     fcntl.flock(file.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
                     self._delete(path)
         loop = asyncio.get_running_loop()
-        self._ticking = loop.call_later(TICK_S, self._tick, number + 1) if self._files else None
+        self._ticking = loop.call_later(self._tick_s, self._tick, number + 1) if self._files else None
 
     def _is_recent(self, container: str, readable: float) -> bool:
         assert self._agent is not None

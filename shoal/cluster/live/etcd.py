@@ -22,6 +22,7 @@ from shoal.cluster.live.etcd_binary import choose
 from shoal.cluster.live.etcd_binary import find_binary as find_binary
 from shoal.cluster.processes import port_problem
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
+from shoal.node.edge.keeper.clocks import can_skew as is_guest_kernel
 
 POLL_S = 0.01
 LOG_LINES_SHOWN = 5
@@ -76,6 +77,8 @@ def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]
     because all members are local, and because etcd's minimum lease TTL is one and a half election timeouts.
     """
     heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
+    if len(cluster) == 1 and is_guest_kernel():  # there each tick is dear, and a slower start costs nothing
+        heartbeat_ms, election_ms = 125, 625
     client_url = f"{member.scheme}://{member.endpoint}"
     settings = {
         "name": member.name,

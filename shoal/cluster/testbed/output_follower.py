@@ -26,6 +26,7 @@ from shoal.node.config import NodeConfig
 from shoal.node.edge.telemetry.output_journal import (
     FILE_BYTES_MAX,
     JOURNALS,
+    UNTIMED,
     Closed,
     Opened,
     Record,
@@ -47,10 +48,11 @@ _decode = msgspec.json.Decoder(Record).decode
 class _Journal:
     """Creates and reads the output journal of one node. Raises OSError if it cannot be created."""
 
-    def __init__(self, node: str, directory: Path, transcript: Transcript) -> None:
+    def __init__(self, node: str, directory: Path, transcript: Transcript, *, is_timed: bool) -> None:
         self._node, self._transcript = node, transcript
         (directory / JOURNALS).mkdir(mode=0o700, exist_ok=True)
-        self._path = directory / JOURNALS / f"{os.getpid()}-{secrets.token_hex(4)}.jsonl"
+        ending = ".jsonl" if is_timed else UNTIMED
+        self._path = directory / JOURNALS / f"{os.getpid()}-{secrets.token_hex(4)}{ending}"
         unlocked = self._path.with_suffix(".new")  # a node deletes a journal that has no lock
         self._descriptor = os.open(unlocked, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o600)
         fcntl.flock(self._descriptor, fcntl.LOCK_SH)
@@ -122,8 +124,10 @@ class _Journal:
 class OutputFollower:
     """Collects the container output of all nodes. ``entry`` looks up a node in the cluster's record."""
 
-    def __init__(self, configs: Mapping[str, NodeConfig], entry: Callable[[str], NodeEntry]) -> None:
-        self._configs, self._entry = configs, entry
+    def __init__(
+        self, configs: Mapping[str, NodeConfig], entry: Callable[[str], NodeEntry], *, is_timed: bool = True
+    ) -> None:
+        self._configs, self._entry, self._is_timed = configs, entry, is_timed
         self._transcript = Transcript(STARTING_S)
         self._journals: dict[str, _Journal] = {}
         self._unfollowed: list[Gap] = []
@@ -132,7 +136,9 @@ class OutputFollower:
         """Create a journal on each node. A node that is down opens its journal when it starts."""
         for node, config in self._configs.items():
             try:
-                self._journals[node] = _Journal(node, config.directory, self._transcript)
+                self._journals[node] = _Journal(
+                    node, config.directory, self._transcript, is_timed=self._is_timed
+                )
             except OSError as error:
                 self._unfollowed.append(Gap("", f"{node} can have no output journal: {error}"))
         await asyncio.gather(*map(self._sync, self._journals))

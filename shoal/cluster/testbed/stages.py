@@ -19,6 +19,7 @@ from shoal.scenario.compose.names import CLIENT, NAME
 from shoal.scenario.compose.project import Project
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.observers.calls import FRAME_BYTES, Calls
+from shoal.scenario.observers.invariant_runner import SPARSE_INTERVAL_S
 from shoal.scenario.planner.layout import published_ports
 from shoal.scenario.planner.planner import Planner
 from shoal.scenario.planner.stage import Stage, Stopped
@@ -26,8 +27,6 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.worlds.testbed import Unsupported
 
-SNAPSHOT_S = 3.0
-"""Snapshots cost CPU time that the tests need. Each experiment ends with one anyway."""
 LINES_MAX = 30
 """How many log lines of a project that does not start are shown."""
 
@@ -86,7 +85,7 @@ async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> Async
             await run.recovery.spread()
             calls.restart_clock(testbed.now())
             testbed.begin()
-            run.invariants.every_s = SNAPSHOT_S
+            run.invariants.every_s = SPARSE_INTERVAL_S
             await run.begin()
             yield Stage(run, calls)
         finally:

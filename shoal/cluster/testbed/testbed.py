@@ -59,6 +59,7 @@ class LiveTestbed:
     """
 
     world, can_stall = "live", True
+    avoids_polling = False
     load = staticmethod(timeouts.load)
 
     def __init__(
@@ -69,11 +70,13 @@ class LiveTestbed:
         keeps: bool = False,
         follows: bool = True,
         is_new: bool = False,
+        times_output: bool = True,
     ) -> None:
         """With ``observes``, packets that pass the switchboards are recorded to explain failures.
 
         With ``keeps``, nothing is undone at the end. Without ``follows``, ``output`` is empty.
         ``is_new``: the cluster was started for this run, so crashes at its start count, too.
+        ``times_output``: nodes measure how late they read each line, which the rules of `judge` need.
         """
         cluster = live(name, "real time")
         self._cluster = cluster.name
@@ -87,7 +90,7 @@ class LiveTestbed:
         """The nodes that were killed while their data folders were busy, until the verdict takes them."""
         self._lost_members = False
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
-        self._output = OutputFollower(self.configs, self.entry)
+        self._output = OutputFollower(self.configs, self.entry, is_timed=times_output)
         folders = {node: config.directory for node, config in self.configs.items()}
         self._disks = LiveDisks(folders, lambda node, path: self._send(node, "GET", path, None))
         self._start = time.monotonic()
@@ -127,6 +130,9 @@ class LiveTestbed:
             raise ClusterError(
                 self.crash_logs.full_disk or f"the cluster is not as it was before: {problems[0]}"
             )
+
+    def is_unchanged(self, node: str, for_s: float) -> bool:
+        return False
 
     def begin(self) -> None:
         self._start = time.monotonic()

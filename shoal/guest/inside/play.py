@@ -14,6 +14,7 @@ from shoal.cluster.testbed.play import own_cluster, play_on
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import Device
 from shoal.guest.inside.layers import add_images, store_layers
+from shoal.guest.inside.testbed import GuestTestbed
 from shoal.guest.messages import Command, Data, Missing, Play, Played, Refused, Said, Status, Stopped
 from shoal.node.config import ConfigError
 from shoal.node.errors import NodeError
@@ -96,8 +97,9 @@ def play(device: Device, asked: Play) -> None:
 
 
 async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> None:
-    testbed = LiveTestbed(name, observes=not measures_throughput(scenario), is_new=True)
-    testbed.load = lambda: 0.0  # the guest has no other work, and runnable threads cost it no time
+    testbed = GuestTestbed(
+        name, observes=not measures_throughput(scenario), times_output=bool(scenario.judge)
+    )
     stop, recording = _Stop(device, testbed, name), Recording(keeps_output=True)
 
     def emit(at: float, what: str) -> None:

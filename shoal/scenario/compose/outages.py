@@ -75,9 +75,13 @@ class ProjectHistory:
             await self._look(node)
 
     async def _follow(self, node: str) -> None:
+        testbed = self._testbed
+        asked_at = testbed.now()
         while True:
-            await self._testbed.sleep_until(self._testbed.now() + POLL_S)
-            await self._look(node)
+            await testbed.sleep_until(testbed.now() + POLL_S)
+            if not testbed.is_unchanged(node, testbed.now() - asked_at):
+                asked_at = testbed.now()
+                await self._look(node)
 
     async def _look(self, node: str) -> None:
         asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))

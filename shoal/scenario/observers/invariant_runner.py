@@ -17,6 +17,8 @@ from shoal.scenario.worlds.testbed import Testbed
 
 INTERVAL_S = 0.5
 """The interval between periodic snapshots."""
+SPARSE_INTERVAL_S = 3.0
+"""The same where snapshots take CPU time from the user's programs. Each run ends with one anyway."""
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
 UNSEEN_S = 2.0
@@ -67,10 +69,11 @@ class InvariantRunner:
         self._satisfied: set[Invariant] = set()
         self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
 
-    async def run_regularly(self, testbed: Testbed) -> None:
+    async def run_regularly(self, testbed: Testbed, is_sparse: Callable[[], bool] = lambda: False) -> None:
         """Take and check a snapshot at every interval, until cancelled."""
-        self._interval_s = self.every_s * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
         while True:
+            every_s = SPARSE_INTERVAL_S if is_sparse() else self.every_s
+            self._interval_s = every_s * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
             await testbed.sleep_until(testbed.now() + self._interval_s)
             self.snapshot(await testbed.snapshot())
 

@@ -16,6 +16,8 @@ from shoal.scenario.observers.parties import Parties, Trouble
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 TICK_S = 0.25
+SPARSE_TICK_S = 1.0
+"""In the guest kernel, where the machine cannot hold a host up."""
 STALL_TICKS = 3
 """A host that has not answered for so many ticks stalls. That finds each stall of one second."""
 FAULT_S = 3.0
@@ -46,7 +48,8 @@ class StallWatch:
         """The time that a script has spent in its own code since the last tick."""
         self.expects_members = False
         """Whether each living host should stay a member of the swarm."""
-        self._tick_s = TICK_S * max(1, len(testbed.nodes()) // NODES_PER_TICK)
+        tick_s = SPARSE_TICK_S if testbed.avoids_polling else TICK_S
+        self._tick_s = tick_s * max(1, len(testbed.nodes()) // NODES_PER_TICK)
         self._pings: dict[str, asyncio.Task[Outcome]] = {}
         self._silent: dict[str, int] = {}
         """For how many ticks each host has not answered. A stall of Shoal itself is only one tick."""

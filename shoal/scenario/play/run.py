@@ -112,11 +112,16 @@ class Run:
             if not is_guest:
                 self._lease_s = first.lease_s
                 testbed.watch(self.invariants, closely=True)
-            self.tasks.start(self.invariants.run_regularly(testbed), "invariants")
+            self.tasks.start(self.invariants.run_regularly(testbed, self._needs_few_snapshots), "invariants")
         if testbed.can_stall and not is_guest:  # others may pause the hosts of a guest
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.include(scenario)
+
+    def _needs_few_snapshots(self) -> bool:
+        """Return whether snapshots are dear, and tell nothing about what the scenario tests."""
+        tests_swarm = self.scenario.invariants or self._services.answers
+        return self.testbed.avoids_polling and not tests_swarm
 
     async def include(self, part: model.Scenario, *, is_scripted: bool = False) -> None:
         """Start the traffic and the watches of a scenario, take its rules, and follow its Compose project."""

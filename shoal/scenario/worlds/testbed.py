@@ -149,6 +149,11 @@ class Testbed(Hosts, Protocol):
     """"simulated" or "live"."""
     can_stall: bool
     """Whether hosts can stop running without a fault, as on a busy machine."""
+    avoids_polling: bool
+    """Whether requests to hosts are so dear, as in the guest kernel, that observers should send few."""
+
+    def is_unchanged(self, node: str, for_s: float) -> bool:
+        """Return whether a node's containers and faults are known to be as they were ``for_s`` ago."""
 
     def begin(self) -> None:
         """Set the clock to 0. The networks and containers of the scenario exist by now."""

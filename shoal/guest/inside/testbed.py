@@ -1,0 +1,85 @@
+"""Plays on the guest's cluster, and follows the events of its nodes, so that observers need not poll them.
+
+A request to a node costs a guest hundreds of system calls, while the user's servers mostly sleep. So an
+observer asks a node only after a container or a fault has changed there, and otherwise every QUIET_S_MAX.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from contextlib import suppress
+from urllib.parse import quote
+
+from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.node.chaos.faults import Injection
+
+QUIET_S_MAX = 2.0
+"""Counters and the node's view of the store change without an event."""
+AFTERMATH_S = 0.05
+"""How long after an event its effects may show, as the state "restarting" does after "die"."""
+RETRY_S = 0.5
+ACTIONS = ("create", "start", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status")
+_FILTERS = quote(json.dumps({"type": ["container"], "event": ACTIONS}))
+
+
+class GuestTestbed(LiveTestbed):
+    """The Testbed inside a guest. Nothing else uses its cluster, and its machine is never busy."""
+
+    avoids_polling = True
+    load = staticmethod(lambda: 0.0)  # runnable threads cost the guest no time
+
+    def __init__(self, name: str, *, observes: bool, times_output: bool) -> None:
+        super().__init__(name, observes=observes, is_new=True, times_output=times_output)
+        self._changed_at: dict[str, float] = {}
+        """The monotonic time of the last change, for each node whose events are arriving."""
+        self._following = {node: asyncio.create_task(self._follow(node)) for node in self.configs}
+
+    def is_unchanged(self, node: str, for_s: float) -> bool:
+        if for_s >= QUIET_S_MAX or node not in self._changed_at or node not in dict(self.reachable()):
+            return False
+        return time.monotonic() - for_s > self._changed_at[node] + AFTERMATH_S
+
+    async def start(self, node: str) -> None:
+        self._following[node].cancel()  # an open stream would delay the node's shutdown
+        try:
+            await super().start(node)
+        finally:
+            self._following[node] = asyncio.create_task(self._follow(node))
+
+    async def resume(self, node: str) -> None:
+        await super().resume(node)
+        self._note_change(node)
+
+    async def inject(self, node: str, injection: Injection) -> str:
+        warning = await super().inject(node, injection)
+        self._note_change(node)
+        asyncio.get_running_loop().call_later(injection.duration_s, self._note_change, node)
+        return warning
+
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        await super().heal(ids)
+        for node in self.configs:
+            self._note_change(node)
+
+    def _note_change(self, node: str) -> None:
+        if node in self._changed_at:
+            self._changed_at[node] = time.monotonic()
+
+    async def _follow(self, node: str) -> None:
+        while True:
+            with suppress(OSError):  # the node is down, and is polled until it is back
+                await self._read_events(node)
+            await asyncio.sleep(RETRY_S)
+
+    async def _read_events(self, node: str) -> None:
+        reader, writer = await asyncio.open_unix_connection(self.configs[node].socket_path)
+        try:
+            request = f"GET /events?filters={_FILTERS} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
+            writer.write(request.encode())
+            while await reader.read(1 << 16):
+                self._changed_at[node] = time.monotonic()
+        finally:
+            self._changed_at.pop(node, None)
+            writer.close()
