@@ -1,6 +1,6 @@
 """Decides what a power failure leaves of a file. Simulations and data folders share it, and changed_names.py.
 
-It follows ext4 with data=ordered, and XFS. docs/disks.md says where it differs from them.
+This is the strict model. docs/disks.md says where it differs from ext4 and XFS; ext4.py has the other one.
 
     size      one that the file has had since its sync, or a multiple of 512 within an appending write
     blocks    each overwritten one is old or new. An old one has zeros behind the old size
@@ -58,9 +58,9 @@ class Sizes:
                 self.steps = list(map(_merged, self.steps[::2], self.steps[1::2]))
             self.steps.append((max(start, now), size))
 
-    def at_most(self, limit: int) -> int:
+    def at_most(self, limit: int, unit: int = SECTOR_BYTES) -> int:
         """Return the greatest size up to ``limit`` that the disk can have. It is at least ``lowest``."""
-        size, sector = self.lowest, limit - limit % SECTOR_BYTES
+        size, sector = self.lowest, limit - limit % unit
         for start, end in self.steps:
             if end > limit:
                 return sector if sector > start else size
@@ -128,17 +128,30 @@ def _before_truncate(synced: Version, lowest: int, rng: random.Random) -> Versio
     return Version(synced.size, blocks)
 
 
-def _torn(synced: Version, sizes: Sizes, most: int, read: Read, rng: random.Random) -> Version:
-    """Keep the truncates that shortened it, some overwritten blocks, and appended data up to ``most``."""
+def overwritten_blocks(synced: Version, sizes: Sizes, read: Read) -> dict[int, bytes]:
+    """Return the old content of each overwritten block by its offset, if all truncates are kept."""
     overwritten, filled = {}, sizes.filled()
     for at, block in synced.blocks.items():
         old, new = _padded(block[: max(0, sizes.lowest - at)]), _padded(read(at))
         parts = (slice(max(0, start - at), end - at) for start, end in filled if end > at)
         if any(old[part] != new[part] for part in parts):
             overwritten[at] = old
-    # Nobody knows whether a block was overwritten before a truncate within it, or after. So it is new.
+    return overwritten
+
+
+def cut_block(synced: Version, sizes: Sizes) -> int:
+    """Return the offset of the block within which a truncate has cut the file, or -1.
+
+    Nobody knows whether it was overwritten before the truncate, or after. So it stays new.
+    """
     cut = sizes.lowest - sizes.lowest % BLOCK_BYTES if sizes.lowest < min(synced.size, sizes.now) else -1
-    unknown = cut if cut in overwritten and cut < sizes.lowest else -1
+    return cut if cut < sizes.lowest else -1
+
+
+def _torn(synced: Version, sizes: Sizes, most: int, read: Read, rng: random.Random) -> Version:
+    """Keep the truncates that shortened it, some overwritten blocks, and appended data up to ``most``."""
+    overwritten, cut = overwritten_blocks(synced, sizes, read), cut_block(synced, sizes)
+    unknown = cut if cut in overwritten else -1
     blocks = {at: old for at, old in overwritten.items() if at != unknown and rng.random() < 0.5}
     if overwritten and rng.random() < 0.5:
         return Version(sizes.now, blocks)

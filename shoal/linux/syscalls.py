@@ -28,6 +28,7 @@ RENAME_NOREPLACE, RENAME_EXCHANGE, FALLOC_FL_KEEP_SIZE = 1, 2, 1
 _PIDFD_SEND_SIGNAL, _OPEN_TREE, _MOVE_MOUNT, _PIDFD_OPEN = 424, 428, 429, 434
 _OPENAT2, _MOUNT_SETATTR = 437, 442
 _KEYCTL, _RENAMEAT2, _SECCOMP = (250, 316, 317) if os.uname().machine == "x86_64" else (219, 276, 277)
+_TKILL, _SIGSTOP = 200 if os.uname().machine == "x86_64" else 130, 19
 
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE = 1
@@ -99,6 +100,12 @@ def unmount_if_mounted(target: str) -> None:
     except OSError as error:
         if error.errno != errno.EINVAL:
             raise
+
+
+def stop_thread(thread: int) -> None:
+    """Send SIGSTOP to a thread, so that its process stops before that thread runs again (tkill(2))."""
+    with contextlib.suppress(ProcessLookupError):
+        _check(_libc.syscall(_TKILL, thread, _SIGSTOP), "tkill")
 
 
 def open_tree(source: str) -> int:

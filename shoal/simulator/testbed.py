@@ -13,12 +13,13 @@ from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.containers.output_tap import tap_output
 from shoal.node.datapath.hop import Hop
+from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.exchanges import Exchange
-from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
+from shoal.scenario.worlds.testbed import DataFolders, DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed, Transcript
 from shoal.simulator.clients import TIMEOUT_S, EngineClients
 from shoal.simulator.kernel.disk import DiskFault
@@ -170,7 +171,10 @@ class SimulatedTestbed(WorldListener):
     async def inspect_disks(self, node: str) -> None:
         return
 
-    def data_losses(self, node: str) -> dict[str, DataLoss]:
+    async def data_folders(self, node: str, container: str) -> DataFolders:
+        raise Unsupported("`kill` with `point` or `power` needs a real program's data folder")
+
+    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
         return {}
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:

@@ -93,7 +93,8 @@ def test_a_power_failure_loses_only_what_was_not_synced(swarm: shoal.Swarm) -> N
     ways = {"fsync", "fdatasync", "O_SYNC", "O_DSYNC", "RWF_SYNC", "RWF_DSYNC", "O_DIRECT", "msync"}
     assert whole_files(swarm, "db") == ways
     assert "had not synced 1 file and 1 name in /data" in str(swarm.faults[0])
-    assert "lost changes of unsynced; it keeps what it wrote elsewhere: /elsewhere" in str(swarm.faults[0])
+    assert "lost changes of unsynced" in str(swarm.faults[0])
+    assert "; it keeps what it wrote elsewhere: /elsewhere" in str(swarm.faults[0])
 
 
 @pytest.mark.parametrize("call", ["os.sync()", "assert libc.syncfs(file) == 0"])

@@ -51,7 +51,7 @@ class WatchedVolumes:
         """Keep all that was written, because the host shuts down in order."""
         for volume, keeper in self._mounted.items():
             try:
-                if not keeper.is_closed:
+                if not (keeper.is_closed or status.power_cut(volume)):
                     status.mark_stopped(volume)
             except OSError as error:
                 sys.stderr.write(f"the volume {volume.name} may lose unsynced data: {error}\n")
@@ -66,8 +66,9 @@ class WatchedVolumes:
 
     async def _mount_once(self, keeper: KeeperClient, volume: Path) -> None:
         async with self._changing:
-            if self._mounted.get(volume) is keeper:
+            if self._mounted.get(volume) is keeper and not status.power_cut(volume):
                 return
+            self._mounted.pop(volume, None)
             if sum(one is keeper for one in self._mounted.values()) >= WATCHED_MAX:
                 raise Failed(f"a host watches at most {WATCHED_MAX} data folders: remove some volumes first")
             try:

@@ -9,35 +9,23 @@ import asyncio
 import json
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
-from functools import partial
 from pathlib import Path, PurePosixPath
 from urllib.parse import quote
 
 from shoal import timeouts
+from shoal.cluster.testbed.data_folders import LiveFolders
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.keeper.disk import fault_files, status
+from shoal.node.errors import Conflict, Unavailable
+from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.mount import DATA_LABEL
-from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import DataLoss, Outcome, Unsupported
 
 ASK_S = 5.0
 """How long a node may take to list its containers. Without an answer, the last list counts."""
-OUTSIDE_MAX = 3
-"""How many files outside the data folders are named."""
 _DELETED = 2
-
-
-@dataclass(frozen=True, slots=True)
-class _Container:
-    """A container with data folders."""
-
-    volumes: dict[str, Path]
-    """The directory of each watched volume, by its path in the container."""
-    outside: list[str]
-    """The files that it has written to its own layer."""
 
 
 class LiveDisks:
@@ -47,7 +35,7 @@ class LiveDisks:
         self, directories: Mapping[str, Path], get: Callable[[str, str], Awaitable[Outcome]]
     ) -> None:
         self._directories, self._get = directories, get
-        self._containers: dict[str, dict[str, _Container]] = {node: {} for node in directories}
+        self._containers: dict[str, dict[str, LiveFolders]] = {node: {} for node in directories}
         self._faults: dict[fault_files.FaultFile, str] = {}
         """The id of each."""
         self._since_ns = dict.fromkeys(directories, time.time_ns())
@@ -76,6 +64,19 @@ class LiveDisks:
         await asyncio.sleep(fault_files.NOTICE_S)
         return file.hits
 
+    async def of_container(self, node: str, name: str) -> LiveFolders:
+        """Return the data folders of a container that is about to crash. Raises Unsupported and NodeError."""
+        if node in self._away:
+            raise Unavailable(f"{node} is down or frozen: choose a time at which the host runs")
+        await self._list(node)
+        if (folders := self._containers[node].get(name)) is None:
+            raise Unsupported(f"`point` and `power` do nothing to {name}: {ADVICE}")
+        for other in self._containers[node].values():
+            is_shared = not set(other.volumes.values()).isdisjoint(folders.volumes.values())
+            if other is not folders and other.is_running and is_shared:
+                raise Conflict(f"{name} shares a data folder with {other.name}: kill {node} instead")
+        return folders
+
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         """End the faults of this object that have these ids, or all."""
         if faults := [one for one, name in self._faults.items() if not ids or name in ids]:
@@ -100,19 +101,11 @@ class LiveDisks:
         self._away.discard(node)
         self._since_ns[node] = max(self._since_ns[node], since_ns)
 
-    def losses(self, node: str) -> dict[str, DataLoss]:
+    def losses(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
         """Return what a node that was just killed had not synced, by container."""
-        losses = {}
-        for name, container in self._containers[node].items():
-            found = {path: (volume, status.read(volume)) for path, volume in container.volumes.items()}
-            known = {path: (volume, one) for path, (volume, one) in found.items() if one is not None}
-            elsewhere = _some(container.outside, len(container.outside), OUTSIDE_MAX)
-            idle = ""
-            if not any(one.writes for _, one in known.values()):
-                idle = f"{name} wrote nothing to {' or '.join(container.volumes)}"
-                idle += f", but to {elsewhere}: {ADVICE}" if elsewhere else ": cut the power later"
-            losses[name] = DataLoss(idle, partial(_describe, name, known, elsewhere, {}))
-        return losses
+        for volume in self._watched(node):
+            status.mark_power_cut(volume, model)
+        return {name: folders.cut_power(model) for name, folders in self._containers[node].items()}
 
     def take_deaths(self) -> Verdict:
         """Return the servers that have died since the last call, as reasons for no verdict."""
@@ -152,7 +145,8 @@ class LiveDisks:
             folders = {str(parent) for path in paths for parent in PurePosixPath(path).parents}
             if volumes:
                 outside = sorted(paths - folders - mounts.keys())
-                containers[one["Names"][0].lstrip("/")] = _Container(volumes, outside)
+                name, is_running = one["Names"][0].lstrip("/"), one["State"] not in ("created", "exited")
+                containers[name] = LiveFolders(name, self._directories[node], volumes, outside, is_running)
         self._containers[node] = containers
 
     async def _ask(self, node: str, path: str) -> str | None:
@@ -162,34 +156,3 @@ class LiveDisks:
         except TimeoutError:
             return None
         return outcome.text if outcome.code == 200 else None
-
-
-def _describe(
-    name: str,
-    known: Mapping[str, tuple[Path, status.Status]],
-    elsewhere: str,
-    lost: dict[str, tuple[int, list[str]]],
-) -> str:
-    """Say what a container had not synced, and once it has started again, what it lost. ``lost`` caches."""
-    parts = []
-    for path, (volume, one) in known.items():
-        text = f"{name} had synced all of its {counted(one.writes, 'write')} to {path}"
-        if one.files or one.names:
-            unsynced = f"{counted(one.files, 'file')} and {counted(one.names, 'name')}"
-            text = f"{name} had not synced {unsynced} in {path}, after {counted(one.writes, 'write')}"
-            if path not in lost and (found := status.lost_after(volume, one.mounts)) is not None:
-                lost[path] = found
-            if path in lost:
-                count, paths = lost[path]
-                text += f", and lost changes of {_some(paths, count, len(paths)) or 'none'}"
-                if count and one.names > 1:
-                    text += " (names are lost in any order, as POSIX allows; ext4 and XFS keep their order)"
-        if one.written_back:
-            text += f" (its undo log was full {counted(one.written_back, 'time')}, and then kept changes)"
-        parts.append(text)
-    return "; ".join(parts + ([f"it keeps what it wrote elsewhere: {elsewhere}"] if elsewhere else []))
-
-
-def _some(paths: list[str], count: int, most: int) -> str:
-    shown = ", ".join(path if path.isprintable() else ascii(path) for path in paths[:most])
-    return shown + (f" and {count - most:,} more" if count > most else "")

@@ -37,13 +37,14 @@ from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import Unreachable
+from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.engine_api import NotStarted, exec_id, new_exec
-from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
+from shoal.scenario.worlds.testbed import DataFolders, DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed
 
 REQUESTS_MAX = 200
@@ -263,8 +264,11 @@ class LiveTestbed:
     async def inspect_disks(self, node: str) -> None:
         await self._disks.going(node)
 
-    def data_losses(self, node: str) -> dict[str, DataLoss]:
-        return self._disks.losses(node)
+    async def data_folders(self, node: str, container: str) -> DataFolders:
+        return await self._disks.of_container(node, container)
+
+    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
+        return self._disks.losses(node, model)
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
         try:

@@ -163,6 +163,8 @@ def _of_others(fault: Fault, subject: Subject) -> FaultEffect:
         return _effect(fault, unit, 0 if fault.warnings else 1, "; ".join(fault.warnings))
     if not isinstance(step, model.LifecycleStep):
         return _effect(fault, "store member", touched, "")
+    if fault.is_armed:
+        return replace(_effect(fault, "container", 0, "its crash point was not reached"), is_over=False)
     if fault.warnings:
         return _effect(fault, "container", 0, fault.warnings[0])
     if step.node and not touched and (subject.services or not subject.containers):

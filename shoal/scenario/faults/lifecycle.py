@@ -14,6 +14,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.compose.empty_disk import replace_service
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_done, ok
 from shoal.scenario.faults.counter import FaultCounter
+from shoal.scenario.faults.crashes import Crashes
 from shoal.scenario.faults.new_address import dynamic_addresses, occupy
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultRecord
 from shoal.scenario.schema import model
@@ -46,6 +47,7 @@ class Lifecycle:
         self._placeholders = itertools.count(1)
         self._all_down = asyncio.Event()
         self._all_down.set()
+        self._crashes = Crashes(testbed, docker, record, tasks, self._kill_container, self._return)
 
     @asynccontextmanager
     async def halted(self, nodes: Sequence[str]) -> AsyncIterator[None]:
@@ -65,8 +67,10 @@ class Lifecycle:
         await self._testbed.inspect_disks(node)
         await self._counter.read(node)
 
-    async def do(self, number: int, step: model.LifecycleStep) -> str:
+    async def do(self, number: int, step: model.LifecycleStep, seed: int = 0) -> str:
         """Execute a step, and schedule its undoing if it has `for`. Return an error message, or ""."""
+        if isinstance(step, model.KillStep) and step.container and (step.point or step.power):
+            return await self._crashes.do(number, step, f"{seed}/{step.id}/{step.container}")
         earlier = self.faults_of(step.node, step.container)
         if isinstance(step, model.StartStep):
             earlier = [fault for fault in earlier if isinstance(fault.step, model.KillStep)]
@@ -102,7 +106,19 @@ class Lifecycle:
             for fault in self._record.in_force()
             if isinstance(step := fault.step, model.KillStep | model.PauseStep)
             and (step.node, step.container) == (node, container)
+            and not fault.is_armed
         ]
+
+    async def _kill_container(self, fault: Fault, step: model.KillStep) -> str:
+        """Kill a container for a fault that has begun, and schedule its return. Return an error, or ""."""
+        earlier = [other for other in self.faults_of("", step.container) if other is not fault]
+        if refusal := await self._change(step):
+            return refusal
+        for other in earlier:
+            self._record.close(other, "step")
+        if step.lasts:
+            self._tasks.start(self._return_at(fault, fault.began + step.lasts), f"return of {step.subject}")
+        return ""
 
     async def _disturb(self, number: int, step: model.LifecycleStep) -> str:
         if step.node and step.node not in self._halted:
@@ -133,7 +149,9 @@ class Lifecycle:
             self._tasks.start(self._return_at(fault, fault.began + lasts), f"return of {step.subject}")
         if there and not refusal and isinstance(step, model.KillStep) and self._testbed.world == "live":
             fault.losses = [
-                loss for name, loss in self._testbed.data_losses(step.node).items() if name in there
+                loss
+                for name, loss in self._testbed.data_losses(step.node, step.disk).items()
+                if name in there
             ]
         return refusal
 

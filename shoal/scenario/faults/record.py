@@ -50,6 +50,8 @@ class Fault:
     """When it ends by itself, as a fault in the table of a node does."""
     undo: Callable[[], Awaitable[None]] | None = None
     """Ends a fault that does not end by itself. None once it has been called."""
+    is_armed: bool = False
+    """It is a kill that still waits for its crash point."""
     is_over: asyncio.Event = field(default_factory=asyncio.Event)
     planes: tuple[Plane, ...] = ()
     shares: list[Share] = field(default_factory=list)

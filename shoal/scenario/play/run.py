@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.automatic.checks import AutomaticChecks
+from shoal.scenario.checks.disk_context import with_disk_context
 from shoal.scenario.checks.evidence import Check, Evidence
 from shoal.scenario.checks.result import result_of
 from shoal.scenario.checks.started import has_programs
@@ -282,6 +283,7 @@ class Run:
         verdict = log.verdict(checked.verdict + self.background.unfinished())
         printed = [*evidence.output.lines, *log.outputs]
         findings = [self._automatic.with_context(finding, output) for finding in verdict.findings]
+        findings = [with_disk_context(finding, self.faults.faults.values()) for finding in findings]
         verdict = Verdict(tuple(with_printed(finding, printed) for finding in findings), verdict.undecided)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         return replace(

@@ -78,7 +78,7 @@ class StepExecutor:
             case model.HealStep():
                 await self.heal(step)
             case model.LifecycleStep():
-                if (problem := await self.lifecycle.do(number, step)) and step.optional:
+                if (problem := await self.lifecycle.do(number, step, seed)) and step.optional:
                     raise Skipped(problem)
             case model.CommandStep():
                 if (problem := await self.lifecycle.command(number, step)) and step.optional:

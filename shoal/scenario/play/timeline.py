@@ -29,6 +29,7 @@ from shoal.scenario.play.run import Run, at_one_instant
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.result import SET_UP, Result
 from shoal.scenario.schema import model
+from shoal.scenario.schema.crash_point import point_of
 from shoal.scenario.schema.descriptions import describe
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import are_at_once
@@ -243,6 +244,8 @@ class Timeline:
         nodes = [getattr(step, "node", ""), *(run.docker.containers[name].node for name in names)]
         for fault in run.faults.in_force():
             away = fault.step
+            if fault.is_armed or point_of(step):
+                continue
             if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (*nodes, *names):
                 # Other steps can be meant to meet a restart, and a command to meet another fault.
                 restarts = isinstance(away, model.RestartStep) and isinstance(step, model.ExecStep)

@@ -39,9 +39,7 @@ def describe(step: Step) -> str:
             what = f"in {step.container}: {shlex.join(step.command)}"
             return f"{what} for {span(step.lasts)}" if step.lasts else what
         case model.KillStep():
-            what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
-            what = f"{what} for {span(step.lasts)}" if step.lasts else what
-            return f"{what}, and it loses its address" if step.new_address else what
+            return _kill(step)
         case model.StartStep():
             return f"{step.subject} is started"
         case model.PauseStep():
@@ -81,6 +79,17 @@ def describe(step: Step) -> str:
             where = "on this machine:" if step.local else f"docker exec {step.container}"
             return f"{where} {shlex.join(step.command)}{within}{background}"
     raise AssertionError(f"{type(step).__name__} has no description")
+
+
+def _kill(step: model.KillStep) -> str:
+    what = f"{step.subject} loses its power" if step.node or step.power else f"docker kill {step.container}"
+    if step.disk == "ext4":
+        what += " on ext4"
+    if step.lasts:
+        what += f" for {span(step.lasts)}"
+    if step.point:
+        what += f", {step.point.describe()}"
+    return f"{what}, and it loses its address" if step.new_address else what
 
 
 def _swarm(step: swarm.SwarmStep) -> str:

@@ -18,9 +18,11 @@ from typing import TYPE_CHECKING, Literal, TypeAlias, Union
 
 import msgspec
 
+from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.schema.background import SETTLE_S, ScenarioSetup, ScenarioTraffic, ScenarioWatch
 from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
+from shoal.scenario.schema.crash_point import CrashPoint as CrashPoint
 from shoal.scenario.schema.exec_step import ExecStep as ExecStep
 from shoal.scenario.schema.exec_step import is_local as is_local
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
@@ -73,6 +75,12 @@ class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
     """It starts again after this time; 0: it does not."""
     new_address: bool = False
     """The container comes back with another IP address. Idle containers take its old one."""
+    power: bool = False
+    """The container's data folders lose what was not synced, as in a power failure. Its host stays up."""
+    disk: DiskModel = "strict"
+    """What a power failure can leave: what POSIX allows, or only what ext4 with its defaults does."""
+    point: CrashPoint | None = None
+    """The container is killed at a call in its data folders. Later steps do not wait for that."""
 
 
 class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):

@@ -59,6 +59,8 @@ def disk_faults(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...]
             yield ("timeline", number, "do"), nodes, containers
         if isinstance(step, model.DamageStep):
             yield ("timeline", number, "do"), (), (step.container,)
+        if isinstance(step, model.KillStep) and (step.power or step.point):
+            yield ("timeline", number, "do"), (), (step.container,) if step.container else step.containers
 
 
 def without_data(scenario: model.Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]) -> list[str]:

@@ -29,8 +29,8 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield key, f"write either flip, with 1 to {FLIPS_MAX:,} bits, or truncate, with a number of bytes"
         if not step.file.startswith("/") or "/../" in step.file:
             yield (*key, "file"), "write an absolute path in a data folder, as in /data/log"
-    if isinstance(step, model.KillStep) and step.new_address and (step.node or step.nodes):
-        yield (*key, "new_address"), "only a container gets a new address: write container, not node"
+    if isinstance(step, model.KillStep):
+        yield from _wrong_kill(step, key)
     if isinstance(step, model.ExecStep):
         yield from _wrong_exec(step, key)
     timeout = step.timeout if isinstance(step, model.ExecStep | model.CommandStep) else None
@@ -41,6 +41,26 @@ def wrong_step(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield (*key, "command"), "a command has at least the name of a program"
         if bool(step.undo) != bool(step.lasts):
             yield key, "undo runs after the time in for: write both, or neither"
+
+
+def _wrong_kill(step: model.KillStep, key: Key) -> Iterator[Problem]:
+    if step.node or step.nodes:
+        if step.new_address:
+            yield (*key, "new_address"), "only a container gets a new address: write container, not node"
+        if step.point:
+            yield (*key, "point"), "only a container has crash points: write container and power, not node"
+    elif step.disk != "strict" and not step.power:
+        yield (*key, "disk"), "a killed container loses no data: add power: true"
+    if (point := step.point) is None:
+        return
+    if not step.lasts:
+        yield key, "no later step knows when the point is reached: say in for when the container starts again"
+    if point.file and not point.file.startswith(("/", "*")):
+        yield (*key, "point", "file"), "write an absolute path in a data folder, as in /data/wal/*"
+    if point.nth is not None and point.nth < 1:
+        yield (*key, "point", "nth"), "calls are counted from 1"
+    if not 0 < point.within <= model.DURATION_S_MAX:
+        yield (*key, "point", "within"), "this time is more than 0s, and at most 24h"
 
 
 def _wrong_exec(step: model.ExecStep, key: Key) -> Iterator[Problem]:

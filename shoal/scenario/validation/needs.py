@@ -34,6 +34,7 @@ class Feature(Enum):
     FILES = "`files` for another image than `python`"
     CAPABILITIES = "`cap_add`"
     DAMAGE = "`damage`"
+    CRASHES = "`kill` with `point`, `power` or `disk`"
     STORE_MEMBERS = "`store-member-lost`"
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"
@@ -80,6 +81,8 @@ def needs(scenario: Scenario) -> Iterator[Need]:
             yield Need(Feature.LOCAL, key, "a command on your own machine runs in real time")
         if isinstance(step, model.DamageStep):
             yield Need(Feature.DAMAGE, key, "only the data folders of real programs can be damaged")
+        if isinstance(step, model.KillStep) and (step.point or step.power or step.disk != "strict"):
+            yield Need(Feature.CRASHES, key, f"{Feature.CRASHES.value} needs a real program's data folder")
         if isinstance(step, StoreMemberLostStep):
             yield Need(Feature.STORE_MEMBERS, key, "the simulated store has no members that can be lost")
     for key, nodes, containers in disk_faults(scenario):

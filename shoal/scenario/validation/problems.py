@@ -10,6 +10,7 @@ from shoal.node.errors import NodeError
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.crash_point import point_of
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
 from shoal.scenario.schema.model import Scenario
@@ -266,7 +267,7 @@ def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
     is_known = True  # who is dead
     for number, step in enumerate(scenario.timeline):
         key = ("timeline", number)
-        if not isinstance(step, model.LifecycleStep):
+        if not isinstance(step, model.LifecycleStep) or point_of(step):
             continue
         if is_role(step.subject) or has_several(step):
             is_known &= not isinstance(step, model.KillStep) or bool(step.lasts)

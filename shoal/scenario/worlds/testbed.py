@@ -16,7 +16,10 @@ from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import Hop
 from shoal.node.errors import NodeError, TimedOut
+from shoal.node.model.crash_points import Point
+from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.channel import Channel
 from shoal.scenario.worlds.exchanges import Exchange
@@ -55,6 +58,31 @@ class DataLoss:
     """If nothing was written to them: a message about that. Else ""."""
     describe: Callable[[], str]
     """Returns the counts. They include what was lost once the container has started again."""
+    needs_strict_model: Callable[[], bool] = lambda: False
+    """Returns whether it is known to have lost something that the ext4 model keeps."""
+
+
+class ArmedPoint(Protocol):
+    """A crash point that a container has been given."""
+
+    def reached(self) -> Point | None:
+        """Return the point at which the program is stopped, or None."""
+
+    def disarm(self) -> None:
+        """Stop waiting. The result of ``reached`` does not change after this."""
+
+    def close(self) -> None:
+        """Let the disk take changes again."""
+
+
+class DataFolders(Protocol):
+    """The data folders of one container."""
+
+    async def arm(self, point: CrashPoint, seed: str) -> ArmedPoint:
+        """Have its program stopped at a crash point. Raises Unsupported."""
+
+    def cut_power(self, model: DiskModel) -> DataLoss:
+        """Lose what is not synced. The container must have been killed."""
 
 
 class RunObserver(Protocol):
@@ -132,7 +160,10 @@ class Hosts(Protocol):
     async def inspect_disks(self, node: str) -> None:
         """Do the slow work that precedes a kill, pause or restart of a node, so that those act at once."""
 
-    def data_losses(self, node: str) -> Mapping[str, DataLoss]:
+    async def data_folders(self, node: str, container: str) -> DataFolders:
+        """Return the data folders of a container. Raises Unsupported, and NodeError if its node is away."""
+
+    def data_losses(self, node: str, model: DiskModel = "strict") -> Mapping[str, DataLoss]:
         """Return what the kill of a node has just done to real programs' data folders, by container."""
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from struct import Struct, pack, unpack_from
 from typing import NamedTuple
 
+from ....model.crash_points import Call
 from ....model.torn_files import BLOCK_BYTES
 from .folder import Folder
 from .inodes import Inode
@@ -34,6 +35,19 @@ _KEEP_CACHE = 2
 _MODE, _UID, _GID, _SIZE, _ATIME, _MTIME, _ATIME_NOW, _MTIME_NOW = 1, 2, 4, 8, 16, 32, 128, 256
 _ATTRIBUTES, _SETATTR = Struct("=3Q3q10I"), Struct("=16xQ8xqq8xII4xI4xII")
 _NS = 10**9
+SETATTR = 4
+_NAME_CALLS: dict[int, tuple[Call, int]] = {
+    6: ("create", 0),
+    8: ("create", 16),
+    9: ("create", 8),
+    10: ("remove", 0),
+    11: ("remove", 0),
+    12: ("rename", 8),
+    13: ("create", 8),
+    35: ("create", 16),
+    45: ("rename", 16),
+}
+"""By opcode: the call, and the offset of its names in the request."""
 
 
 class Request(NamedTuple):
@@ -104,6 +118,7 @@ class KernelInodes:
     def release(self, request: Request) -> bytes:
         """Handle the last close and munmap of an open file."""
         number = request.inode.number
+        self.folder.journal.closes(number)
         if unpack_from("=Q", request.body)[0] and (left := self.mappable.pop(number, 1) - 1):
             self.mappable[number] = left
         return b""
@@ -176,7 +191,7 @@ class InodeCalls:
         """Return the handlers by opcode."""
         return {
             3: self._getattr,
-            4: self._setattr,
+            SETATTR: self._setattr,
             5: lambda request: os.readlink(b"", dir_fd=self._fd(request.inode)),
             14: lambda request: self._known.opened(request.inode, unpack_from("=I", request.body)[0]),
             15: self._read,
@@ -262,6 +277,21 @@ class InodeCalls:
     def _releasedir(self, request: Request) -> bytes:
         self._listings.pop(unpack_from("=Q", request.body)[0], None)
         return b""
+
+
+def crash_site(known: KernelInodes, opcode: int, request: Request) -> tuple[Call, list[str | None]] | None:
+    """Return the call and the paths of a request that can be a crash point, or None."""
+    path = known.folder.inodes.path
+    if opcode == SETATTR and unpack_from("=I", request.body)[0] & _SIZE:
+        return "truncate", [path(request.inode)]
+    if opcode not in _NAME_CALLS:
+        return None
+    call, start = _NAME_CALLS[opcode]
+    names = request.names(start)
+    paths = [path(request.inode, names[0])]
+    if call == "rename":
+        paths.append(path(known.of(unpack_from("=Q", request.body)[0]), names[1]))
+    return call, paths
 
 
 def _init(request: Request) -> bytes:

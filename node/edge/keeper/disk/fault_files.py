@@ -63,43 +63,51 @@ class Faults:
     """The faults of one volume, for its server. ``directory`` is the open directory FAULTS."""
 
     def __init__(self, directory: int, volume: str) -> None:
-        self._directory, self._volume = directory, volume
+        self.directory, self.volume = directory, volume
         self.known: dict[str, DiskFault] = {}
         """By the name of its file, each fault that is not healed. It may be over, or for another volume."""
         self._hits: dict[str, int] = {}
+        self._listed: list[str] = []
         self._next_look = 0.0
+
+    def listed(self, *, is_urgent: bool = False) -> list[str]:
+        """Return the names in the directory. Unless it is urgent, they can be NOTICE_S old."""
+        if (moment := time.monotonic()) >= self._next_look or is_urgent:
+            self._next_look = moment + NOTICE_S
+            self._look()
+        return self._listed
 
     def active(self) -> dict[str, DiskFault]:
         """Return the faults in force, by name."""
-        if (moment := time.monotonic()) >= self._next_look:
-            self._next_look = moment + NOTICE_S
-            self._look()
+        self.listed()
         if not self.known:
             return self.known
         now = time.time()
         return {
             name: fault
             for name, fault in self.known.items()
-            if now < fault.until and (not fault.volumes or self._volume in fault.volumes)
+            if now < fault.until and (not fault.volumes or self.volume in fault.volumes)
         }
 
     def count(self, name: str) -> None:
         """Count a call that a fault has delayed or refused."""
         self._hits[name] = self._hits.get(name, 0) + 1
         if self._hits[name] <= HITS_MAX:
-            with contextlib.suppress(FileNotFoundError), open(self._open(name, os.O_WRONLY), "ab") as file:
+            with contextlib.suppress(FileNotFoundError), open(self.open(name, os.O_WRONLY), "ab") as file:
                 file.write(b".")
 
     def _look(self) -> None:
         known = {}
-        for name in os.listdir(self._directory):
+        self._listed = os.listdir(self.directory)
+        for name in self._listed:
             if name in self.known:
                 known[name] = self.known[name]
             elif name.endswith(".json"):
-                with contextlib.suppress(FileNotFoundError), open(self._open(name, os.O_RDONLY)) as file:
+                with contextlib.suppress(FileNotFoundError), open(self.open(name, os.O_RDONLY)) as file:
                     known[name] = DiskFault(**json.loads(file.readline()))
         self.known = known
         self._hits = {name: hits for name, hits in self._hits.items() if name in known}
 
-    def _open(self, name: str, flags: int) -> int:
-        return os.open(name, flags | os.O_APPEND | os.O_NOFOLLOW, dir_fd=self._directory)
+    def open(self, name: str, flags: int) -> int:
+        """Open a file of the directory. Raises OSError."""
+        return os.open(name, flags | os.O_APPEND | os.O_NOFOLLOW, dir_fd=self.directory)

@@ -10,6 +10,7 @@ import contextlib
 import errno
 import os
 import stat
+import time
 from collections.abc import Iterator
 
 from shoal.linux import syscalls
@@ -17,6 +18,7 @@ from shoal.linux import syscalls
 from ....model.changed_names import ChangedNames
 from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
 from .inodes import Inode, Inodes
+from .journal import Journal
 from .undo_log import ZEROS, Entry, UndoLog
 
 BLOCK_BYTES_MAX = UNDO_BYTES_MAX
@@ -43,6 +45,7 @@ class _Unsynced:
         All modes and owners are kept too, as by the commit of a journal: hardly a program syncs after chown.
         """
         log = self.log
+        log.commit()
         log.keep_file(inode.number)
         log.keep_owners()
         self._keep_names(inode.number)
@@ -94,6 +97,7 @@ class _Unsynced:
         if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
             return
         self.written_back += 1
+        log.commit()
         costs = {number: synced.cost for number, synced in log.files.items()}
         costs |= {number: size + costs.get(number, 0) for number, size in self._removed.items()}
         for number in sorted(costs, key=costs.__getitem__, reverse=True):
@@ -116,6 +120,7 @@ class Folder:
 
     def __init__(self, inodes: Inodes, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
+        self.journal = Journal(log)
         self._unsynced = unsynced = _Unsynced(inodes, log)
         self.sync, self.sync_all, self.release = unsynced.sync, unsynced.sync_all, unsynced.release
 
@@ -138,6 +143,7 @@ class Folder:
         file = self.inodes.fd(inode)
         if size > self._save(inode.number, file, size, 1 << 63, is_cut=True):
             self._resized(inode.number, size, size)
+        self.journal.resizes(inode.number, size)
         os.ftruncate(file, size)
         self._resized(inode.number, size, size)
 
@@ -148,8 +154,10 @@ class Folder:
         size = self._save(inode.number, file, offset, end if zeroes else offset, is_cut=True)
         if zeroes:
             self._resized(inode.number, offset, size)
+            self.journal.flush(inode.number)
         if end > size and not mode & syscalls.FALLOC_FL_KEEP_SIZE:
             self._resized(inode.number, end, end)
+            self.journal.resizes(inode.number, end)
         syscalls.fallocate(file, mode, offset, length)
 
     def _resized(self, number: int, start: int, size: int) -> None:
@@ -168,6 +176,8 @@ class Folder:
             self._unsynced.make_room()
             synced = log.file_changes(number, size)
         log.resized(number, size, size)  # the last call may have failed
+        if synced.flushed.is_due(time.monotonic_ns()):
+            self.journal.flush(number)
         end = min(end, size, synced.size if is_cut else size)
         if end - start > BLOCK_BYTES_MAX:
             self._unsynced.written_back += 1
@@ -190,6 +200,7 @@ class Folder:
             self._unsynced.make_room()
             found = os.fstat(self.inodes.fd(inode))
             self.log.owner_changes(inode.number, (stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid))
+        self.log.commit()
         set_owner(self.inodes, inode, mode, uid, gid)
 
     # -- names ------------------------------------------------------------------------------------
@@ -244,6 +255,8 @@ class Folder:
         moved, replaced = self._existing(*source), inodes.find(*target)
         if moved is replaced:
             return
+        if replaced is not None:
+            self.journal.flush(moved.number)  # auto_da_alloc
         with (
             self._changing(source, target),
             _replacing(inodes, self.log, target, None if flags else replaced),
@@ -266,6 +279,7 @@ class Folder:
                 if (directory.number, name) not in log.names:
                     log.name_changes((directory.number, name), found.number if found else 0)
                 logged.append((directory, name))
+            self.journal.names_change((directory.number, name) for directory, name in places)
             yield
         finally:
             unchanged = []

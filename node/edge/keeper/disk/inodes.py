@@ -98,6 +98,14 @@ class Inodes:
             inode.parent, inode.name = directory, name
         return inode
 
+    def path(self, inode: Inode, *below: bytes) -> str | None:
+        """Return the relative path of an inode, or of a name in it; None if it is in the trash."""
+        names = list(below)
+        while inode.parent is not None:
+            names.append(inode.name)
+            inode = inode.parent
+        return b"/".join(reversed(names)).decode(errors="replace") if inode is self.root else None
+
     def walk(self, top: Inode) -> Iterator[tuple[Inode, bytes, Inode]]:
         """Yield (directory, name, inode) for all entries below a directory, parents first."""
         directories = [top]

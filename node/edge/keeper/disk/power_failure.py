@@ -4,7 +4,8 @@
 
 The log then describes a state, not steps. So after another power failure the undoing is simply repeated.
 
-node/model/torn_files.py and changed_names.py draw the outcomes. No file keeps all of its unsynced content.
+node/model/torn_files.py and changed_names.py draw the outcomes of the strict model, in which no file keeps
+all of its unsynced content. ext4.py draws those of the ext4 model.
 """
 
 from __future__ import annotations
@@ -14,24 +15,28 @@ import random
 import stat
 from functools import partial
 
+from ....model import ext4
 from ....model.changed_names import ChangedNames
 from ....model.torn_files import BLOCK_BYTES, Sizes, Version, left_of
 from .folder import set_owner
 from .inodes import Inode, Inodes
+from .journal import is_commit_due
+from .status import Lost, PowerCut
 from .undo_log import Entry, Synced, UndoLog
 
 
-def recover(inodes: Inodes, log: UndoLog, rng: random.Random) -> list[str]:
-    """Play back the log, and empty it and the trash. Return the paths that lost a change. Raises OSError."""
+def recover(inodes: Inodes, log: UndoLog, rng: random.Random, cut: PowerCut) -> Lost:
+    """Play back the log, and empty it and the trash. Return what was lost. Raises OSError."""
     lost: list[str] = []
+    needs_strict = False
     if log.files or log.names or log.owners:
         found = _find_logged(inodes, log)
         if not log.is_decided:
             _undo_half_rename(inodes, log, found)
-            _decide(inodes, log, found, rng)
-        paths = {_path(inodes, found[number]) for number in log.files}
-        paths |= {_path(inodes, found[directory], name) for directory, name in log.names}
-        lost = sorted(paths - {""})
+            needs_strict = _decide(inodes, log, found, rng, cut)
+        paths = {inodes.path(found[number]) for number in log.files}
+        paths |= {inodes.path(found[directory], name) for directory, name in log.names}
+        lost = sorted(filter(None, paths))
         _undo_content(inodes, log, found)
         _undo_names(inodes, log, found)
     log.keep_all()
@@ -40,7 +45,7 @@ def recover(inodes: Inodes, log: UndoLog, rng: random.Random) -> list[str]:
         inodes.delete(inode, directory, name)
         inodes.trim()
     inodes.trim(0)
-    return lost
+    return Lost(len(lost), lost, needs_strict)
 
 
 def _find_logged(inodes: Inodes, log: UndoLog) -> dict[int, Inode]:
@@ -73,35 +78,52 @@ def _undo_half_rename(inodes: Inodes, log: UndoLog, found: dict[int, Inode]) -> 
         log.replacing = None
 
 
-def _decide(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: random.Random) -> None:
-    kept = _kept_names(inodes, log, found, rng)
-    log.names = {entry: number for entry, number in log.names.items() if entry not in kept}
-    if kept or rng.random() < 0.5:  # a journal that has a later name has these, too
+def _decide(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: random.Random, cut: PowerCut) -> bool:
+    """Leave in the log what is lost. Return whether the ext4 model cannot lose that."""
+    changed = _changed_names(inodes, log, found)
+    uncommitted = set() if is_commit_due(log, cut.at_ns) else log.names.keys() & log.uncommitted.keys()
+    if cut.model == "ext4":
+        lost = uncommitted if rng.random() < 0.5 else set()
+    else:
+        lost = log.names.keys() - changed.surviving(rng)
+    # A journal that has a later name has the owners, too.
+    if cut.model == "ext4" or len(lost) < len(log.names) or rng.random() < 0.5:
         log.owners = {}
+    log.names = {entry: number for entry, number in log.names.items() if entry in lost}
+    needs_strict = bool(log.owners) or lost not in (set(), uncommitted)
     for number, synced in list(log.files.items()):
         inodes.trim()
-        file = inodes.fd(found[number])
-        old, read = Version(synced.size, synced.blocks), partial(os.pread, file, BLOCK_BYTES)
-        if (left := left_of(old, synced.sizes, os.fstat(file).st_size, read, rng, must_lose=True)) is None:
+        opened = inodes.fd(found[number])
+        size, read = os.fstat(opened).st_size, partial(os.pread, opened, BLOCK_BYTES)
+        synced.sizes.add(min(synced.sizes.now, size), size)
+        flushed = ext4.Flushed(size, has_blocks=True) if synced.flushed.is_due(cut.at_ns) else synced.flushed
+        file = ext4.ChangedFile(Version(synced.size, synced.blocks), synced.sizes, flushed, read)
+        if cut.model == "ext4":
+            left = ext4.left_of(file, rng, has_committed=not lost)
+        else:
+            left = left_of(file.synced, file.sizes, size, read, rng, must_lose=True)
+        if left is None:
             del log.files[number]
         else:
+            needs_strict |= not ext4.can_leave(file, left)
             log.files[number] = Synced(left.size, Sizes(left.size), dict(left.blocks))
     log.is_decided = True
     log.rewrite()
+    return needs_strict
 
 
-def _kept_names(inodes: Inodes, log: UndoLog, found: dict[int, Inode], rng: random.Random) -> set[Entry]:
-    """Choose the changed entries that survive."""
-    names, kept = ChangedNames[Entry](), set()
-    for entry, before in log.names.items():
+def _changed_names(inodes: Inodes, log: UndoLog, found: dict[int, Inode]) -> ChangedNames[Entry]:
+    """Return the logged entries that have really changed, and drop the others from the log."""
+    names = ChangedNames[Entry]()
+    for entry, before in list(log.names.items()):
         inodes.trim()
         inode = inodes.find(found[entry[0]], entry[1])
         now = inode.number if inode else 0
         if now == before:
-            kept.add(entry)
+            del log.names[entry]
         else:
             names.put(entry, before, now, is_directory=bool(inode and inode.is_directory))
-    return kept | names.surviving(rng)
+    return names
 
 
 def _undo_content(inodes: Inodes, log: UndoLog, found: dict[int, Inode]) -> None:
@@ -133,12 +155,3 @@ def _undo_names(inodes: Inodes, log: UndoLog, found: dict[int, Inode]) -> None:
     for place in missing:
         inodes.trim()
         inodes.add_name(*place)
-
-
-def _path(inodes: Inodes, inode: Inode, *below: bytes) -> str:
-    """Return the path of an inode, or of a name in it; "" if it is in the trash."""
-    names = list(below)
-    while inode.parent is not None:
-        names.append(inode.name)
-        inode = inode.parent
-    return b"/".join(reversed(names)).decode(errors="replace") if inode is inodes.root else ""

@@ -15,6 +15,7 @@ import os
 import random
 import signal
 import stat
+import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
@@ -27,7 +28,7 @@ from . import power_failure, status, sync_relay
 from .fault_files import FAULTS, Faults
 from .folder import Folder
 from .inodes import Inodes
-from .server import Server
+from .server import POWER_OFF, Server
 from .undo_log import UndoLog
 
 DEVICE = "/dev/fuse"
@@ -105,6 +106,9 @@ def _spawn(work: Callable[[], None], *kept: int) -> int:
 
 def _start_server(volume: Path, relay: int) -> None:
     """Start a server, and wait until it has mounted the volume. Raises OSError."""
+    if status.power_cut(volume) and os.path.ismount(volume / "_data"):
+        os.access(volume / "_data" / POWER_OFF.decode(), os.F_OK)
+        syscalls.unmount(f"{volume}/_data")
     heard, told = os.pipe()
 
     def run() -> None:
@@ -136,10 +140,11 @@ def _mount(volume: Path, relay: int) -> tuple[Server, status.StatusWriter]:
     if status.STOPPED in os.listdir(disk):
         log.keep_all()
         os.unlink(status.STOPPED, dir_fd=disk)
-    lost = power_failure.recover(Inodes(root, trash), log, random.Random())
+    cut = status.power_cut(volume) or status.PowerCut("strict", time.monotonic_ns())
+    lost = power_failure.recover(Inodes(root, trash), log, random.Random(), cut)
     faults = Faults(_directory(node, FAULTS), volume.name)
     device = os.open(DEVICE, os.O_RDWR)
-    server = Server(device, Folder(Inodes(root, trash), log), faults, writer.counters, relay)
+    server = Server(device, volume, Folder(Inodes(root, trash), log), faults, writer.counters, relay)
     writer.begin(lost)
     options = f"fd={device},rootmode={stat.S_IFDIR:o},user_id=0,group_id=0,allow_other,default_permissions"
     flags = syscalls.MS_NOSUID | syscalls.MS_NODEV | _MS_NOATIME

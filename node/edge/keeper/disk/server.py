@@ -7,12 +7,14 @@ import os
 import select
 import time
 from dataclasses import dataclass
+from pathlib import Path
 from struct import Struct, iter_unpack, pack, unpack_from
 
 from shoal.linux import reserved_space
 
 from . import status
-from .calls import WRITE_BYTES_MAX, Handler, InodeCalls, KernelInodes, NameCalls, Request
+from .calls import SETATTR, WRITE_BYTES_MAX, Handler, InodeCalls, KernelInodes, NameCalls, Request, crash_site
+from .crash_files import CrashPoints
 from .fault_files import Faults
 from .folder import Folder
 from .inodes import Inode
@@ -20,6 +22,8 @@ from .sync_relay import NEXT_MAPPABLE
 
 HEAL_S = 0.05
 """How soon a delayed sync is answered after its fault was healed."""
+POWER_OFF = b".shoal-power-off"
+"""The keeper looks up this name to end a server, also if another mount namespace still has its mount."""
 
 _IN, _OUT = Struct("=4xIQQIII4x"), Struct("=IiQ")
 _WRITE_IN, _WRITE_OUT = Struct("=8xQII16x"), Struct("=I4x")
@@ -43,9 +47,13 @@ class _Delayed:
 class Server:
     """Serves the FUSE connection ``device``. ``relay`` is the PID of the sync relay."""
 
-    def __init__(self, device: int, folder: Folder, faults: Faults, counters: memoryview, relay: int) -> None:
+    def __init__(
+        self, device: int, volume: Path, folder: Folder, faults: Faults, counters: memoryview, relay: int
+    ) -> None:
+        self._volume = volume
         self._device, self._folder, self._faults, self._counters = device, folder, faults, counters
-        self._relay = relay
+        self._relay, self._has_power = relay, True
+        self._crashes = CrashPoints(faults)
         self._relay_threads: set[int] = set()
         self._known = KernelInodes(folder)
         self._changes = NameCalls(self._known).table() | {_FALLOCATE: self._fallocate}
@@ -55,11 +63,11 @@ class Server:
         """At most one for each thread that waits."""
 
     def serve(self) -> None:
-        """Answer requests until the volume is unmounted."""
+        """Answer requests until the volume is unmounted, or has lost its power."""
         view = memoryview(bytearray(WRITE_BYTES_MAX + 4096))
         device, buffers, counters, folder = self._device, [view], self._counters, self._folder
         log, trim = folder.log, folder.inodes.trim
-        while True:
+        while self._has_power:
             counters[status.FILES], counters[status.NAMES] = len(log.files), len(log.names)
             counters[status.WRITTEN_BACK] = folder.written_back
             trim()
@@ -74,6 +82,7 @@ class Server:
             opcode, unique, identity, _, _, thread = _IN.unpack_from(view)
             try:
                 if opcode == _WRITE:
+                    self._crashes.check(thread)
                     self._answer(unique, self._write(self._known.of(identity), view))
                 elif opcode in (_FSYNC, _FSYNCDIR):
                     self._sync(unique, self._known.of(identity), thread)
@@ -101,7 +110,12 @@ class Server:
             self._answer(unique, self._look_up(self._known.of(identity), body[:-1], thread))
         elif opcode in self._handlers:
             inode = self._known.of(identity) if identity else self._folder.inodes.root
-            answer = self._handlers[opcode](Request(inode, uid, gid, body))
+            request = Request(inode, uid, gid, body)
+            if opcode in self._changes or opcode == SETATTR:
+                self._crashes.check(thread)
+                if site := crash_site(self._known, opcode, request):
+                    self._crashes.calls(thread, *site)
+            answer = self._handlers[opcode](request)
             self._counters[status.WRITES] += opcode in self._changes
             self._answer(unique, answer)
         elif opcode != _INTERRUPT:  # no signal interrupts a call to a disk
@@ -113,6 +127,8 @@ class Server:
             after = int(name.removeprefix(NEXT_MAPPABLE))
             if number := min((one for one in self._known.mappable if one > after), default=0):
                 return self._known.entry(self._known.of(number), cache_s=0)
+        elif name == POWER_OFF and status.power_cut(self._volume):
+            self._has_power = False
         elif (inode := self._folder.inodes.find(directory, name)) is not None:
             return self._known.entry(inode)
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
@@ -161,7 +177,9 @@ class Server:
         if is_relayed and not inode.is_directory:  # it only makes the kernel send the pages of mappings
             self._answer(unique)
             return
+        self._crashes.check(thread)
         self._refuse(inode)
+        self._crashes.calls(thread, "sync", [self._folder.inodes.path(inode)])
         is_overdue = thread == self._relay  # its caller has gone on already
         active = {} if is_overdue else self._faults.active()
         if active and (delays := {name: fault.delay_s for name, fault in active.items() if fault.delay_s}):

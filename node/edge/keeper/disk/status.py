@@ -12,14 +12,18 @@ import mmap
 import os
 import struct
 import time
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
+
+from ....model.ext4 import DiskModel
 
 DISK = "disk"
 """The directory beside a volume's files that has its status, its undo log and its trash."""
 STOPPED = "stopped"
 """In that directory after the host has shut down in order: nothing must be undone."""
+POWER_CUT = "power-cut"
+"""In that directory from a power failure until the next server has played the log back."""
 RELAY_LOCK = "sync-relay"
 """The file in a node's directory that its sync relay locks."""
 PROCESS_NAME = "shoal-disk"
@@ -48,6 +52,21 @@ class Status:
     is_served: bool
 
 
+class PowerCut(NamedTuple):
+    """The disk model of a power failure, and its time in time.monotonic_ns()."""
+
+    model: DiskModel
+    at_ns: int
+
+
+class Lost(NamedTuple):
+    """How many paths have lost changes in a power failure, and the first ones."""
+
+    total: int
+    paths: list[str]
+    needs_strict_model: bool = False
+
+
 class StatusWriter:
     """The server's end of the status in ``directory``. It waits for the end of an earlier server."""
 
@@ -58,12 +77,14 @@ class StatusWriter:
         os.pwrite(file, os.pread(file, _COUNTERS.size, 0).ljust(_COUNTERS.size, b"\0"), 0)
         self.counters = memoryview(mmap.mmap(file, _COUNTERS.size)).cast("Q")
 
-    def begin(self, lost: Sequence[str]) -> None:
+    def begin(self, lost: Lost) -> None:
         """Count a mount, and record the paths that lost changes since the one before."""
         losses = dict(list(_losses(self._directory).items())[1 - LOSSES_MAX :])
-        losses[str(self.counters[_MOUNTS])] = len(lost), [path[:PATH_LENGTH_MAX] for path in lost[:PATHS_MAX]]
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(_LOSSES, dir_fd=self._directory)
+        first_paths = [path[:PATH_LENGTH_MAX] for path in lost.paths[:PATHS_MAX]]
+        losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths)
+        for name in (POWER_CUT, _LOSSES):
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(name, dir_fd=self._directory)
         opened = os.open(_LOSSES, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self._directory)
         with open(opened, "w") as file:
             json.dump(losses, file)
@@ -90,8 +111,8 @@ def read(volume: Path) -> Status | None:
     return Status(started_ns, mounts, writes, files, names, written_back, is_served)
 
 
-def lost_after(volume: Path, mount: int) -> tuple[int, list[str]] | None:
-    """Return how many paths lost changes after this mount, and the first ones; None until the next mount."""
+def lost_after(volume: Path, mount: int) -> Lost | None:
+    """Return what was lost after this mount; None until the next mount."""
     try:
         directory = os.open(volume / DISK, os.O_RDONLY | os.O_DIRECTORY)
     except FileNotFoundError:
@@ -100,6 +121,21 @@ def lost_after(volume: Path, mount: int) -> tuple[int, list[str]] | None:
         return _losses(directory).get(str(mount))
     finally:
         os.close(directory)
+
+
+def mark_power_cut(volume: Path, model: DiskModel) -> None:
+    """Record that a volume has lost its power now, unless it is still without. Raises OSError."""
+    with contextlib.suppress(FileExistsError):  # a symlink appears together with its text
+        os.symlink(f"{model} {time.monotonic_ns()}", volume / DISK / POWER_CUT)
+
+
+def power_cut(volume: Path) -> PowerCut | None:
+    """Return the power failure that no server has played back yet, or None."""
+    try:
+        model, _, at_ns = os.readlink(volume / DISK / POWER_CUT).partition(" ")
+    except FileNotFoundError:
+        return None
+    return PowerCut("ext4" if model == "ext4" else "strict", int(at_ns))
 
 
 def mark_stopped(volume: Path) -> None:
@@ -121,9 +157,9 @@ def is_locked(path: Path) -> bool:
     return False
 
 
-def _losses(directory: int) -> dict[str, tuple[int, list[str]]]:
+def _losses(directory: int) -> dict[str, Lost]:
     try:
         with open(os.open(_LOSSES, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)) as file:
-            return {mount: (count, paths) for mount, (count, paths) in json.loads(file.read(1 << 20)).items()}
+            return {mount: Lost(*fields) for mount, fields in json.loads(file.read(1 << 20)).items()}
     except (FileNotFoundError, ValueError):  # a power failure can cut it
         return {}

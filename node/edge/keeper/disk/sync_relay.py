@@ -21,7 +21,7 @@ from pathlib import Path
 
 from shoal.linux import held_syncs
 
-from .status import DISK
+from .status import DISK, power_cut
 
 NEXT_MAPPABLE = b".shoal-mappable-after-"
 """With an inode number, the name under which a server shows the relay the next file that may be mapped."""
@@ -64,6 +64,8 @@ def _sync_volumes(volumes: Path, call: held_syncs.HeldSync | None) -> int:
     for name in os.listdir(volumes):
         mount = volumes / name / "_data"
         if not (os.path.exists(volumes / name / DISK) and os.path.ismount(mount)):
+            continue
+        if power_cut(volumes / name):
             continue
         try:
             _sync(mount)

@@ -9,9 +9,11 @@ from __future__ import annotations
 import contextlib
 import os
 import struct
+import time
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
+from ....model.ext4 import Flushed
 from ....model.torn_files import BLOCK_BYTES, Sizes
 
 GARBAGE_BYTES_MAX = 4 << 20
@@ -28,7 +30,8 @@ _HEAD = struct.Struct("<BQQI")
 """The kind of a record, an inode, a number, and the length of the data that follow."""
 _ENTRY, _OWNER, _START = struct.Struct("<QH"), struct.Struct("<III"), struct.Struct("<q")
 _ORIGIN, _SIZE, _BLOCK, _EMPTIED, _SYNCED, _NAME, _NAMES_KEPT, _OWNED, _OWNERS_KEPT, _DECIDED = range(10)
-_REPLACING, _RESIZED = 10, 11
+_REPLACING, _RESIZED, _FLUSHED, _UNCOMMITTED, _COMMITTED = range(10, 15)
+_FLUSH = struct.Struct("<Q?")
 _OVERHEAD_BYTES = 128
 """The memory for the bookkeeping of a block, or for a step of a size."""
 _NAME_OF_FILE, _NAME_OF_NEXT = "log", "log.new"
@@ -44,6 +47,7 @@ class Synced:
     """The old content of each changed block, by its offset. The last one is filled up with zeros."""
     cost: int = 0
     """The memory that blocks and sizes take."""
+    flushed: Flushed = field(default_factory=Flushed)
 
 
 class UndoLog:
@@ -56,6 +60,8 @@ class UndoLog:
         self.files: dict[int, Synced] = {}
         self.names: dict[Entry, int] = {}
         """The synced inode of each changed entry; 0 if it had none."""
+        self.uncommitted: dict[Entry, int] = {}
+        """The entries that the journal of ext4 still has as in ``names``, with the time of their change."""
         self.owners: dict[int, Owner] = {}
         self.replacing: tuple[Entry, int] | None = None
         """The entry and the inode of a directory that a rename is replacing right now."""
@@ -76,9 +82,19 @@ class UndoLog:
 
     def file_changes(self, inode: int, size: int) -> Synced:
         """Record the size of a file, before its first change since a sync."""
-        self._append(_HEAD.pack(_SIZE, inode, size, 0))
-        self.files[inode] = synced = Synced(size, Sizes(size))
+        flushed = Flushed(size, time.monotonic_ns())
+        self._append(_HEAD.pack(_SIZE, inode, size, 0) + _flush_record(inode, flushed))
+        self.files[inode] = synced = Synced(size, Sizes(size), flushed=flushed)
         return synced
+
+    def commit(self, inode: int = 0, flushed: Flushed | None = None) -> None:
+        """Record a commit of the journal of ext4, and what that has stored of a changed file."""
+        if self.uncommitted:
+            self._append(_record(_COMMITTED, 0))
+            self.uncommitted.clear()
+        if flushed is not None:
+            self._append(_flush_record(inode, flushed))
+            self.files[inode].flushed = flushed
 
     def blocks_change(self, inode: int, blocks: dict[int, bytes]) -> None:
         """Record old blocks by their offsets."""
@@ -100,8 +116,9 @@ class UndoLog:
 
     def name_changes(self, entry: Entry, inode: int) -> None:
         """Record the inode of an entry, before its first change since a sync."""
-        self._append(_record(_NAME, entry[0], inode, entry[1]))
-        self.names[entry] = inode
+        (directory, name), now_ns = entry, time.monotonic_ns()
+        self._append(_record(_NAME, directory, inode, name) + _record(_UNCOMMITTED, directory, now_ns, name))
+        self.names[entry], self.uncommitted[entry] = inode, now_ns
 
     def replaces(self, entry: Entry, directory: int) -> None:
         """Record that a rename begins to replace a directory; with 0, that this is over."""
@@ -130,6 +147,7 @@ class UndoLog:
         os.ftruncate(self._file, len(self._origin))
         self.files, self.names, self.owners, self.is_decided = {}, {}, {}, False
         self.replacing, self.block_bytes, self._size = None, 0, len(self._origin)
+        self.uncommitted = {}
 
     def rewrite(self) -> None:
         """Replace the file atomically by one that has only the present state."""
@@ -153,6 +171,7 @@ class UndoLog:
         yield self._origin
         for inode, synced in self.files.items():
             yield _record(_SIZE, inode, synced.size)
+            yield _flush_record(inode, synced.flushed)
             yield from _block_records(inode, synced.blocks)
             sizes = synced.sizes
             yield from (_size_record(inode, *step) for step in ((sizes.lowest, sizes.lowest), *sizes.steps))
@@ -160,6 +179,8 @@ class UndoLog:
                 yield _size_record(inode, -1, sizes.now)
         for (directory, name), inode in self.names.items():
             yield _record(_NAME, directory, inode, name)
+        for (directory, name), changed_ns in self.uncommitted.items():
+            yield _record(_UNCOMMITTED, directory, changed_ns, name)
         for inode, owner in self.owners.items():
             yield _record(_OWNED, inode, 0, _OWNER.pack(*owner))
         if self.replacing:
@@ -222,6 +243,17 @@ def _apply(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> Non
     elif kind == _DECIDED:
         log.is_decided = True
     else:
+        _apply_to_ext4(log, kind, inode, number, data)
+
+
+def _apply_to_ext4(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> None:
+    if kind == _FLUSHED:
+        log.files[inode].flushed = Flushed(number, *_FLUSH.unpack(data))
+    elif kind == _UNCOMMITTED:
+        log.uncommitted[inode, data] = number
+    elif kind == _COMMITTED:
+        log.uncommitted.clear()
+    else:
         raise KeyError(kind)
 
 
@@ -251,7 +283,9 @@ def _drop_names(log: UndoLog, data: bytes) -> None:
     while at < len(data):
         directory, length = _ENTRY.unpack_from(data, at)
         at += _ENTRY.size + length
-        del log.names[directory, data[at - length : at]]
+        entry = directory, data[at - length : at]
+        del log.names[entry]
+        log.uncommitted.pop(entry, None)
 
 
 def _record(kind: int, inode: int, number: int = 0, data: bytes = b"") -> bytes:
@@ -261,6 +295,10 @@ def _record(kind: int, inode: int, number: int = 0, data: bytes = b"") -> bytes:
 def _block_records(inode: int, blocks: dict[int, bytes]) -> Iterator[bytes]:
     """Yield a record for each block. One of zeros, such as a hole, has no data."""
     return (_record(_BLOCK, inode, at, b"" if block == ZEROS else block) for at, block in blocks.items())
+
+
+def _flush_record(inode: int, flushed: Flushed) -> bytes:
+    return _record(_FLUSHED, inode, flushed.size, _FLUSH.pack(flushed.dirty_since_ns, flushed.has_blocks))
 
 
 def _size_record(inode: int, start: int, size: int) -> bytes:

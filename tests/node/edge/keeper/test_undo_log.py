@@ -10,6 +10,7 @@ import errno
 import os
 import random
 import stat
+import time
 from collections import Counter
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -17,7 +18,8 @@ from pathlib import Path
 import pytest
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper.disk import folder, inodes, power_failure, undo_log
+from shoal.node.edge.keeper.disk import folder, inodes, power_failure, status, undo_log
+from shoal.node.model.ext4 import DiskModel
 
 NAMES = (b"a", b"b", b"c")
 SECTOR = 512
@@ -68,8 +70,9 @@ class Disk(ExitStack):
         self.callback(made.trim, 0)
         return made
 
-    def recover(self, rng: random.Random) -> list[str]:
-        return power_failure.recover(self.inodes(), self.log, rng)
+    def recover(self, rng: random.Random, model: DiskModel = "strict") -> list[str]:
+        cut = status.PowerCut(model, time.monotonic_ns())
+        return power_failure.recover(self.inodes(), self.log, rng, cut).paths
 
 
 def look(root: Path) -> tuple[dict, dict]:

@@ -1,0 +1,101 @@
+"""Chooses the disk call at which a program crashes.
+
+A site is a pair of a call and a file pattern. A draw is even over the sites, however often each is used. The
+sites are not known in advance, so the draw is a rank: "the third site that the program uses from now on".
+That also reaches a site that is used only once, as in a recovery. If the program has used fewer sites after
+half of the time, a second draw chooses among those.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+from collections import Counter
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import Literal, NamedTuple, TypeAlias
+
+Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove"]
+When: TypeAlias = Literal["before", "after"]
+
+RANKS_MIN = 12
+"""How many sites the first draw assumes, if the program has not used more."""
+SITES_MAX = 1000
+"""How many sites are counted. Further ones are not drawn."""
+_VARYING = re.compile(
+    r"(?<=tmp)\w{6,}"  # mkstemp
+    r"|(?<![^\W_])(?=[a-zA-Z]*\d+[a-zA-Z])[^\W_]{6,}"  # a random id
+    r"|(?<![^\W_])[\da-fA-F]*\d[\da-fA-F]*(?![^\W_])"  # a hexadecimal number
+    r"|\d+"
+)
+
+
+class Site(NamedTuple):
+    """A call, and the pattern of its file."""
+
+    call: Call
+    file: str
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    """The ``nth`` call of a kind on the files of a pattern. What is None or empty is drawn."""
+
+    when: When | None = None
+    call: Call | None = None
+    file: str = ""
+    nth: int | None = None
+
+
+def pattern_of(path: str) -> str:
+    """Return a path with `#` in place of its numbers and random names."""
+    return _VARYING.sub("#", path)
+
+
+def count_site(counts: Counter[Site], site: Site) -> None:
+    """Count a call, unless that would exceed SITES_MAX."""
+    if site in counts or len(counts) < SITES_MAX:
+        counts[site] += 1
+
+
+class Chooser:
+    """Waits for one crash point. ``known_sites`` is how many sites the program has used before."""
+
+    def __init__(self, wanted: Point, rng: random.Random, known_sites: int) -> None:
+        self._wanted, self._rng = wanted, rng
+        moments: tuple[When, ...] = "before", "after"
+        self._when = wanted.when or rng.choice(moments)
+        self._rank = rng.randint(1, max(RANKS_MIN, known_sites))
+        self._matches = 0
+        self._counts = Counter[Site]()
+        self._second_draw: tuple[Site, int] | None = None
+
+    def meets(self, site: Site, paths: list[str], *, is_late: bool) -> Point | None:
+        """Count a call. If the program must crash at it, return the point that repeats this.
+
+        ``paths`` has its file, or both names of a rename. ``is_late``: half of the time is over.
+        """
+        wanted = self._wanted
+        if wanted.call not in (None, site.call):
+            return None
+        if wanted.file not in ("", site.file) and not any(fnmatchcase(path, wanted.file) for path in paths):
+            return None
+        self._matches += 1
+        count_site(self._counts, site)
+        if wanted.nth or (wanted.call and wanted.file):
+            is_hit = self._matches == (wanted.nth or 1)
+        else:
+            is_hit = self._is_drawn(site, is_late=is_late)
+        return Point(self._when, site.call, site.file, self._counts[site] or 1) if is_hit else None
+
+    def _is_drawn(self, site: Site, *, is_late: bool) -> bool:
+        counts = self._counts
+        if counts[site] == 1 and (is_late or len(counts) == self._rank):
+            return True
+        if is_late and self._second_draw is None:
+            repeated = [known for known, count in counts.items() if count > 1]
+            chosen = self._rng.choice(repeated or list(counts))
+            # A commit can have two syncs of one file, and the moment between them matters.
+            ahead = self._rng.randint(1, 2) if counts[chosen] > 3 else 1
+            self._second_draw = chosen, counts[chosen] + ahead
+        return self._second_draw == (site, counts[site])

@@ -1,0 +1,102 @@
+"""Arms the crash points of one container, cuts the power of its data folders, and says what they lost."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.node.edge.keeper.disk import fault_files, status
+from shoal.node.edge.keeper.disk.crash_files import CrashFile
+from shoal.node.model.crash_points import Point
+from shoal.node.model.ext4 import DiskModel
+from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.schema.crash_point import CrashPoint
+from shoal.scenario.validation.data_folders import ADVICE
+from shoal.scenario.worlds.testbed import DataLoss, Unsupported
+
+OUTSIDE_MAX = 3
+"""How many files outside the data folders are named."""
+
+
+@dataclass(frozen=True, slots=True)
+class LiveFolders:
+    """The data folders of the container ``name``."""
+
+    name: str
+    node_directory: Path
+    volumes: dict[str, Path]
+    """The directory of each watched volume, by its path in the container."""
+    outside: list[str]
+    """The files that it has written to its own layer."""
+    is_running: bool
+
+    async def arm(self, point: CrashPoint, seed: str) -> CrashFile:
+        """Have the program stopped at a crash point. Raises Unsupported."""
+        folders = {volume.name: path for path, volume in self.volumes.items()}
+        wanted = Point(point.when, point.call, point.file, point.nth)
+        try:
+            file = CrashFile(self.node_directory, folders, wanted, seed, point.within)
+        except OSError as error:
+            raise Unsupported(f"the crash point cannot be written for {self.name}: {error}") from None
+        try:
+            await asyncio.sleep(fault_files.NOTICE_S)
+        except asyncio.CancelledError:
+            file.close()
+            raise
+        return file
+
+    def cut_power(self, model: DiskModel) -> DataLoss:
+        """Have the next start of the container lose what is not synced."""
+        losses = []
+        for path, volume in self.volumes.items():
+            if (counters := status.read(volume)) is not None:
+                status.mark_power_cut(volume, model)
+                losses.append(_VolumeLoss(path, volume, counters))
+        elsewhere, idle = _some(self.outside, len(self.outside), OUTSIDE_MAX), ""
+        if not any(loss.counters.writes for loss in losses):
+            idle = f"{self.name} wrote nothing to {' or '.join(self.volumes)}"
+            idle += f", but to {elsewhere}: {ADVICE}" if elsewhere else ": cut the power later"
+        kept = [f"it keeps what it wrote elsewhere: {elsewhere}"] if elsewhere else []
+        return DataLoss(
+            idle,
+            lambda: "; ".join([*(f"{self.name} {loss.describe()}" for loss in losses), *kept]),
+            lambda: any(lost and lost.needs_strict_model for lost in map(_VolumeLoss.lost, losses)),
+        )
+
+
+@dataclass(slots=True)
+class _VolumeLoss:
+    """A volume, and its counters at a power failure."""
+
+    path: str
+    volume: Path
+    counters: status.Status
+    _lost: status.Lost | None = None
+
+    def lost(self) -> status.Lost | None:
+        """Return what it has lost; None until its container has started again."""
+        self._lost = self._lost or status.lost_after(self.volume, self.counters.mounts)
+        return self._lost
+
+    def describe(self) -> str:
+        """Say what was not synced, and what was lost."""
+        counters, writes = self.counters, counted(self.counters.writes, "write")
+        text = f"had synced all of its {writes} to {self.path}"
+        if counters.files or counters.names:
+            unsynced = f"{counted(counters.files, 'file')} and {counted(counters.names, 'name')}"
+            text = f"had not synced {unsynced} in {self.path}, after {writes}"
+            if lost := self.lost():
+                text += f", and lost changes of {_some(lost.paths, lost.total, len(lost.paths)) or 'none'}"
+                if lost.needs_strict_model:
+                    text += " (only in the strict disk model)"
+        if counters.written_back:
+            text += (
+                f" (its undo log was full {counted(counters.written_back, 'time')}, and then kept changes)"
+            )
+        return text
+
+
+def _some(paths: list[str], count: int, most: int) -> str:
+    shown = ", ".join(path if path.isprintable() else ascii(path) for path in paths[:most])
+    return shown + (f" and {count - most:,} more" if count > most else "")

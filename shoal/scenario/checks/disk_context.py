@@ -1,0 +1,31 @@
+"""Adds to a finding the crash point before it, and whether it may need the strict disk model."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Finding
+from shoal.scenario.faults.record import Fault
+from shoal.scenario.schema.crash_point import point_of
+from shoal.scenario.schema.descriptions import describe
+
+
+def with_disk_context(finding: Finding, faults: Iterable[Fault]) -> Finding:
+    """Return the finding with a sentence on each of the two, if it applies."""
+    acted = (fault for fault in faults if fault.why != "refusal" and not fault.is_armed)
+    earlier = sorted((fault for fault in acted if fault.began <= finding.at), key=lambda fault: fault.began)
+    sentences = []
+    crashes = [fault for fault in earlier if point_of(fault.step)]
+    if crashes and (what := describe(crashes[-1].step)) not in finding.sentence:
+        sentences.append(f'The last crash point before it: "{what}" at {crashes[-1].began:.1f} s')
+    strict = [fault for fault in earlier if any(loss.needs_strict_model() for loss in fault.losses or ())]
+    if strict:
+        sentences.append(
+            f"The power failure at {strict[-1].began:.1f} s left a state that needs the strict disk model: "
+            "add `disk: ext4` to its step to see whether ext4 is affected"
+        )
+    if not sentences:
+        return finding
+    return replace(finding, sentence=". ".join([finding.sentence.removesuffix("."), *sentences]))

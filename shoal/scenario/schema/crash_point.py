@@ -1,0 +1,35 @@
+"""Defines the `point` of a `kill` step."""
+
+from __future__ import annotations
+
+from shoal.node.model.crash_points import Call, When
+from shoal.scenario.schema.step import Step
+from shoal.scenario.schema.values import Seconds, Struct, seconds
+
+
+class CrashPoint(Struct, frozen=True, kw_only=True):
+    """A call in a data folder at which a container is killed. The seed draws what is left out."""
+
+    when: When | None = None
+    """Whether the call still happens."""
+    call: Call | None = None
+    """The kind of call."""
+    file: str = ""
+    """The absolute path of its file. Use `*` and `?`, or the pattern with `#` that a summary has printed."""
+    nth: int | None = None
+    """Which of the matching calls it is, counted from this step. With `call` and `file`, the default is 1."""
+    within: Seconds = seconds(10.0)
+    """If the call does not come within this time, nothing is killed."""
+
+    def describe(self) -> str:
+        """Describe the moment, as in "just after sync 2 of /data/log"."""
+        moment = f"just {self.when}" if self.when else "at"
+        call = {None: "disk call", "create": "creation", "remove": "removal"}.get(self.call, self.call)
+        counted = f"{call} {self.nth}" if self.nth else f"a {call}"
+        file = self.file if self.file.isprintable() else ascii(self.file)
+        return f"{moment} {counted} of {file}" if file else f"{moment} {counted}"
+
+
+def point_of(step: Step) -> CrashPoint | None:
+    """Return the crash point of a `kill`; None for every other step."""
+    return getattr(step, "point", None)

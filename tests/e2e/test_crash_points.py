@@ -1,0 +1,111 @@
+"""Kills and power failures at the disk calls of real programs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+import shoal
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from tests.support.waiting import TIMEOUT_S
+
+pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
+NAME = "crash-points"
+
+SAVES_ONCE = """
+import os, threading, time
+os.chdir("/data")
+print("found", *(f"{name}={open(name).read()}" for name in sorted(os.listdir())), flush=True)
+while not os.path.exists("/go"): time.sleep(0.01)
+os.remove("/go")
+def save():
+    file = os.open("new.17", os.O_WRONLY | os.O_CREAT)
+    os.write(file, b"abc"); os.fsync(file); os.ftruncate(file, 1); os.rename("new.17", "state")
+    os.remove("state"); os.mknod("too-far")
+threading.Thread(target=save).start()
+time.sleep(1000)
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster(lab_home: Path) -> Iterator[None]:
+    start(ClusterOptions(name=NAME, nodes=1, broker=""), lambda _: None)
+    yield
+    stop(NAME)
+
+
+@pytest.fixture
+def swarm(cluster: None) -> Iterator[shoal.Swarm]:
+    with shoal.live(NAME) as running:
+        yield running
+
+
+def lines(swarm: shoal.Swarm, name: str, count: int) -> list[str]:
+    def printed() -> list[str]:
+        return [line.text for line in swarm.logs if line.container == name]
+
+    swarm.wait_until(lambda: len(printed()) >= count, TIMEOUT_S)
+    return printed()
+
+
+def arm(swarm: shoal.Swarm, name: str, point: dict, **keys: object) -> None:
+    swarm.do("kill", container=name, point={"within": f"{TIMEOUT_S}s", **point}, **{"for": "10ms"}, **keys)
+
+
+def found_after(swarm: shoal.Swarm, name: str, point: dict, **keys: object) -> str:
+    swarm.run(name, "python", "-c", SAVES_ONCE, image="python", data="/data")
+    arm(swarm, name, point, **keys)
+    swarm.do("exec", container=name, command=["python", "-c", "open('/go', 'w')"], may_fail=True)
+    _, found = lines(swarm, name, 2)
+    return found.removeprefix("found").strip()
+
+
+@pytest.mark.parametrize(
+    ("when", "call", "found"),
+    [
+        ("after", "create", "new.17="),
+        ("before", "truncate", "new.17=abc"),
+        ("before", "rename", "new.17=a"),
+        ("after", "rename", "state=a"),
+        ("after", "remove", ""),
+    ],
+)
+def test_a_program_is_killed_exactly_at_its_call(
+    swarm: shoal.Swarm, when: str, call: str, found: str
+) -> None:
+    assert found_after(swarm, "db", {"when": when, "call": call, "file": "/data/*"}) == found
+
+
+def test_a_power_failure_keeps_a_file_only_after_its_sync(swarm: shoal.Swarm) -> None:
+    point = {"call": "sync", "file": "/data/new.#"}
+    assert found_after(swarm, "late", {"when": "after", **point}, power=True) == "new.17=abc"
+    assert found_after(swarm, "early", {"when": "before", **point}, power=True) in ("", "new.17=")
+    assert "early loses its power for 10ms, just before sync 1 of /data/new.#" in str(swarm.faults[1])
+
+
+def test_the_printed_point_repeats_a_crash(swarm: shoal.Swarm) -> None:
+    found = found_after(swarm, "first", {"nth": 4})
+    (printed,) = re.findall("`point: (.*)`", str(swarm.faults[0]))
+    assert found_after(swarm, "second", yaml.safe_load(printed)) == found
+
+
+def test_a_point_is_reached_while_the_program_starts(swarm: shoal.Swarm) -> None:
+    program = "import os, time; n = len(os.listdir('/data')); os.mkdir(f'/data/{n}'); os.sync(); "
+    swarm.run("db", "python", "-uc", program + "print(n); time.sleep(1000)", image="python", data="/data")
+    lines(swarm, "db", 1)
+    swarm.do("kill", container="db", power=True, disk="ext4")
+    arm(swarm, "db", {"when": "after", "call": "create", "nth": 1})
+    swarm.do("start", container="db")
+    assert lines(swarm, "db", 2) == ["0", "2"]
+
+
+def test_a_point_that_is_not_reached_is_no_pass(cluster: None) -> None:
+    with pytest.raises(shoal.Undecided, match="db did not come to this point"), shoal.live(NAME) as swarm:
+        swarm.run("db", image="python", data="/data")
+        arm(swarm, "db", {})
+        swarm.finish()

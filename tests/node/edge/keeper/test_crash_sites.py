@@ -1,0 +1,53 @@
+"""The draw of crash points."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+
+import pytest
+
+from shoal.node.model.crash_points import Call, Chooser, Point, Site, pattern_of
+
+
+def crash(calls: list[tuple[Call, str]], wanted: Point, seed: int) -> tuple[int, Point] | None:
+    chooser = Chooser(wanted, random.Random(seed), 0)
+    for index, (call, path) in enumerate(calls):
+        if point := chooser.meets(Site(call, pattern_of(path)), [path], is_late=index > len(calls) / 2):
+            return index, point
+    return None
+
+
+def test_a_rare_rename_is_hit_as_often_as_a_sync_and_each_point_repeats() -> None:
+    calls: list[tuple[Call, str]] = []
+    for number in range(8):
+        calls += [("sync", f"/data/{number}.log")] * 20 + [("rename", "/data/state")]
+    hits = Counter()
+    for seed in range(400):
+        index, point = crash(calls, Point(), seed)
+        assert crash(calls, point, seed + 1) == (index, point)
+        hits[point.when, point.call] += 1
+    assert len(hits) == 4
+    assert min(hits.values()) > 75, hits
+
+
+def test_each_call_of_a_recovery_is_reached() -> None:
+    calls: list[tuple[Call, str]] = [("create", f"/data/{letter}") for letter in "abcdefgh"]
+    calls += [("sync", "/data/log")] * 30
+    assert {crash(calls, Point(), seed)[1].file for seed in range(100)} == {path for _, path in calls}
+    assert crash(calls, Point(call="rename"), 0) is None
+
+
+@pytest.mark.parametrize(
+    ("path", "pattern"),
+    [
+        ("wal/000000000000000a-00000000000003e8.wal", "wal/#-#.wal"),
+        ("version-2/log.1a", "version-#/log.#"),
+        ("snap/db.tmp.3021", "snap/db.tmp.#"),
+        ("tmpxq_wzabk", "tmp#"),
+        ("ib_logfile0", "ib_logfile#"),
+        ("currentEpoch.tmp", "currentEpoch.tmp"),
+    ],
+)
+def test_a_pattern_has_no_numbers_or_random_names(path: str, pattern: str) -> None:
+    assert pattern_of(path) == pattern
