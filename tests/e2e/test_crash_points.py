@@ -12,6 +12,8 @@ import yaml
 import shoal
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.testbed.play import play
+from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
@@ -69,10 +71,10 @@ def found_after(swarm: shoal.Swarm, name: str, point: dict, **keys: object) -> s
     ("when", "call", "found"),
     [
         ("after", "create", "new.17="),
-        ("before", "truncate", "new.17=abc"),
+        pytest.param("before", "truncate", "new.17=abc", marks=pytest.mark.further),
         ("before", "rename", "new.17=a"),
         ("after", "rename", "state=a"),
-        ("after", "remove", ""),
+        pytest.param("after", "remove", "", marks=pytest.mark.further),
     ],
 )
 def test_a_program_is_killed_exactly_at_its_call(
@@ -105,7 +107,6 @@ def test_a_point_is_reached_while_the_program_starts(swarm: shoal.Swarm) -> None
 
 
 def test_a_point_that_is_not_reached_is_no_pass(cluster: None) -> None:
-    with pytest.raises(shoal.Undecided, match="db did not come to this point"), shoal.live(NAME) as swarm:
-        swarm.run("db", image="python", data="/data")
-        arm(swarm, "db", {})
-        swarm.finish()
+    text = "title: t\nnodes: 1\ncontainers: {db: {on: node-1, image: python, data: /data}}\n"
+    text += "timeline: [{at: 0s, do: kill, container: db, for: 1s, point: {within: 100ms}}]"
+    assert "db did not come to this point within 100ms" in play(parse(text), NAME).verdict.undecided[0]

@@ -113,10 +113,13 @@ class Drawing:
 
     def _command(self, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
         """Return the user's own fault for a random running target; None if none runs."""
-        chaos = self._chaos
         if not (running := [name for name in self._targets if self._busy_until[name] < at]):
             return None
         self._busy_until[name := self._rng.choice(running)] = at + lasts
+        return self._command_for(name, at, lasts)
+
+    def _command_for(self, name: str, at: Seconds, lasts: Seconds) -> model.CommandStep:
+        chaos = self._chaos
         command, undo = (
             tuple(word.replace("{target}", name) for word in one) for one in (chaos.command, chaos.undo)
         )

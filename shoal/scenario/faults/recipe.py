@@ -12,13 +12,15 @@ import random
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from shoal.scenario.faults.drawing import Drawing, log_uniform
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.planned import end_of, shows_progress
 from shoal.scenario.schema.targets import count_of
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.recipe_kinds import recipe_kinds
+from shoal.scenario.validation.recipe_kinds import has_real_disks, recipe_kinds
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
@@ -40,6 +42,11 @@ OVERLAP_RATES = (0.2, 0.5, 0.9)
 SECOND_CRASH_RATES = (0.0, 0.25, 0.5)
 RECOVERY_S = (0.02, 2.0)
 """Bounds for the time from the end of a fault to a crash that is meant for the recovery."""
+POINT_S = (1.0, 3.0)
+"""Bounds for how long a kill waits for its crash point."""
+ARMING_S = 0.2
+"""How long a container is down before a recovery that has a crash point."""
+OCCASION_RATE, POWER_AT_POINT_RATE = 0.5, 0.7
 DISK_DELAY_S = (0.01, 0.5)
 SHORTEST_S = 0.001
 GAP_S = 0.01
@@ -77,7 +84,7 @@ class Recipe(Drawing):
                 if is_first or rng.random() < WAIT_RATE:
                     yield from self._wait(at)
                 is_first = False
-                yield fault
+                yield from self._with_occasion(fault)
                 if crashes and rng.random() < second_crash_rate and (crash := self._second(crashes, fault)):
                     yield crash
                     fault = crash
@@ -117,7 +124,7 @@ class Recipe(Drawing):
             return None
         match kind:
             case "kill" | "power-failure" | "crash-point":
-                return model.KillStep(at=at, lasts=lasts, optional=True, **self._take(running, at + lasts))
+                return self._crash(kind, running, at, lasts)
             case "pause":
                 return model.PauseStep(at=at, lasts=lasts, optional=True, **self._take(running, at + lasts))
             case "slow-disk":
@@ -126,6 +133,36 @@ class Recipe(Drawing):
             case "command" if not self._chaos.undo:
                 return self._command(at, Seconds())  # its target stays free for a crash
         return self._step(kind, at, lasts)
+
+    def _crash(self, kind: RecipeKind, running: Sequence[str], at: Seconds, lasts: Seconds) -> model.KillStep:
+        """Return a kill, a power failure, or one of the two at a crash point."""
+        point, cuts_power, until_s = None, kind == "power-failure", at + lasts
+        if kind == "crash-point":
+            within = _time(max(SHORTEST_S, min(self._rng.uniform(*POINT_S), self._until_s - until_s)))
+            point, until_s = model.CrashPoint(within=within), until_s + within
+            cuts_power = "power-failure" in self.kinds and self._rng.random() < POWER_AT_POINT_RATE
+        return model.KillStep(
+            at=at,
+            lasts=lasts,
+            optional=True,
+            point=point,
+            power=cuts_power and not self._chaos.nodes,
+            disk="ext4" if cuts_power and has_real_disks(self._scenario) else "strict",
+            **self._take(running, until_s),
+        )
+
+    def _with_occasion(self, fault: model.AnyStep) -> Iterator[model.AnyStep]:
+        """Yield a fault. A crash point may get a recovery or the user's command, which have rare calls."""
+        if not (isinstance(fault, model.KillStep) and fault.point):
+            yield fault
+        elif "command" in self.kinds and not self._chaos.undo and self._rng.random() < OCCASION_RATE:
+            yield fault
+            yield self._command_for(fault.containers[0], fault.at, Seconds())
+        elif fault.point.within > ARMING_S and self._rng.random() < OCCASION_RATE:
+            yield replace(fault, point=None, lasts=_time(ARMING_S))
+            yield replace(fault, at=_time(fault.at + SHORTEST_S))
+        else:
+            yield fault
 
     def _take(self, running: Sequence[str], until_s: float) -> dict[str, Any]:
         """Choose some running targets, mark them as away, and return them as the keys of a step."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.roles import is_role
+from shoal.scenario.validation.data_folders import has_data
+from shoal.scenario.validation.needs import unmet
 
 
 def recipe_kinds(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, tuple[str, ...]]:
@@ -19,6 +21,8 @@ def recipe_kinds(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, t
         kinds["power-failure"] = targets
     else:
         kinds["kill"] = targets
+        if has_real_disks(scenario):
+            kinds["power-failure"] = kinds["crash-point"] = with_data
     if has_peers:
         kinds["partition"] = kinds["one-way"] = targets
     if has_peers or has_callers:
@@ -28,6 +32,11 @@ def recipe_kinds(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, t
     if chaos.command:
         kinds["command"] = targets
     return {kind: names for kind, names in kinds.items() if names and kind not in chaos.without}
+
+
+def has_real_disks(scenario: Scenario) -> bool:
+    """Return whether a scenario has data folders, and is none for the simulator, which has its own disks."""
+    return has_data(scenario) and bool(unmet(scenario, "simulator"))
 
 
 def _has_data(scenario: Scenario, container: str) -> bool:

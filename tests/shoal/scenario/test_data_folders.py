@@ -25,6 +25,10 @@ def disk(keys: str) -> str:
     return f"timeline: [{{at: 1s, do: disk, for: 1s, {keys}}}]\n"
 
 
+def kill(keys: str) -> str:
+    return f"timeline: [{{at: 1s, do: kill, for: 1s, {keys}}}]\n"
+
+
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
@@ -34,6 +38,13 @@ def disk(keys: str) -> str:
         (DB + disk("container: web, failing: true"), "and web has none"),
         (DB + disk("node: node-1, delay: 1s"), "and node-1 has none"),
         (DB + disk("container: db, failing: true, full: true"), "either full or failing"),
+        (DB + kill("container: web, point: {}"), "and web has none"),
+        (DB + kill("containers: [db, web], power: true"), "and web has none"),
+        (DB + kill("node: node-2, point: {}"), "only a container has crash points"),
+        (DB + kill("container: db, disk: ext4"), "add power: true"),
+        (DB + kill("container: db, point: {file: log}"), "absolute path"),
+        (DB + kill("container: db, point: {nth: 0}"), "counted from 1"),
+        (DB + kill("container: db, point: {}").replace("for: 1s, ", ""), "say in for"),
     ],
 )
 def test_it_is_refused(text: str, reason: str) -> None:

@@ -157,7 +157,8 @@ class UndoLog:
         new = os.open(_NAME_OF_NEXT, flags, 0o600, dir_fd=self._directory)
         try:
             with open(new, "ab", closefd=False) as file:
-                file.writelines(self._records())
+                file.write(self._origin)
+                file.writelines(_records(self))
             os.rename(_NAME_OF_NEXT, _NAME_OF_FILE, src_dir_fd=self._directory, dst_dir_fd=self._directory)
         except BaseException:
             os.close(new)
@@ -166,28 +167,6 @@ class UndoLog:
             os.close(self._file)
         self._file, self._size = new, os.fstat(new).st_size
         self._size_max = 2 * self._size + GARBAGE_BYTES_MAX
-
-    def _records(self) -> Iterator[bytes]:
-        yield self._origin
-        for inode, synced in self.files.items():
-            yield _record(_SIZE, inode, synced.size)
-            yield _flush_record(inode, synced.flushed)
-            yield from _block_records(inode, synced.blocks)
-            sizes = synced.sizes
-            yield from (_size_record(inode, *step) for step in ((sizes.lowest, sizes.lowest), *sizes.steps))
-            if sizes.is_overwritten:
-                yield _size_record(inode, -1, sizes.now)
-        for (directory, name), inode in self.names.items():
-            yield _record(_NAME, directory, inode, name)
-        for (directory, name), changed_ns in self.uncommitted.items():
-            yield _record(_UNCOMMITTED, directory, changed_ns, name)
-        for inode, owner in self.owners.items():
-            yield _record(_OWNED, inode, 0, _OWNER.pack(*owner))
-        if self.replacing:
-            (directory, name), inode = self.replacing
-            yield _record(_REPLACING, directory, inode, name)
-        if self.is_decided:
-            yield _record(_DECIDED, 0)
 
     def _append(self, data: bytes) -> None:
         if self._size > self._size_max:
@@ -219,6 +198,29 @@ class UndoLog:
                     _apply(self, kind, inode, number, log[at - length : at])
         except (KeyError, struct.error):
             raise OSError("its undo log is damaged: remove the volume") from None
+
+
+def _records(log: UndoLog) -> Iterator[bytes]:
+    """Yield the records of the present state."""
+    for inode, synced in log.files.items():
+        yield _record(_SIZE, inode, synced.size)
+        yield _flush_record(inode, synced.flushed)
+        yield from _block_records(inode, synced.blocks)
+        sizes = synced.sizes
+        yield from (_size_record(inode, *step) for step in ((sizes.lowest, sizes.lowest), *sizes.steps))
+        if sizes.is_overwritten:
+            yield _size_record(inode, -1, sizes.now)
+    for (directory, name), inode in log.names.items():
+        yield _record(_NAME, directory, inode, name)
+    for (directory, name), changed_ns in log.uncommitted.items():
+        yield _record(_UNCOMMITTED, directory, changed_ns, name)
+    for inode, owner in log.owners.items():
+        yield _record(_OWNED, inode, 0, _OWNER.pack(*owner))
+    if log.replacing:
+        (directory, name), inode = log.replacing
+        yield _record(_REPLACING, directory, inode, name)
+    if log.is_decided:
+        yield _record(_DECIDED, 0)
 
 
 def _apply(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> None:
