@@ -86,7 +86,7 @@ class LiveTestbed:
         self._retired: list[NodeClient] = []
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
-        self._faults = {node: _no_faults(self, node, client) for node, client in self._clients.items()}
+        self._faults = {node: self._no_faults(node) for node in self._clients}
         self._unfinished: list[str] = []
         """The nodes that were killed while their data folders were busy, until the verdict takes them."""
         self._lost_members = False
@@ -103,9 +103,7 @@ class LiveTestbed:
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
         self.crash_logs = CrashLogs(cluster, is_new=is_new)
-        self._keeps = keeps
-        self._follows = follows
-        self._observes = observes
+        self._keeps, self._follows, self._observes = keeps, follows, observes
         self._observers = PacketObservers(self)
         self._changes = UserChanges(self._send)
         self.project = ""
@@ -128,9 +126,8 @@ class LiveTestbed:
                     await asyncio.shield(tidying)
             problems = tidying.result()
         if problems:
-            raise ClusterError(
-                self.crash_logs.full_disk or f"the cluster is not as it was before: {problems[0]}"
-            )
+            changed = f"the cluster is not as it was before: {problems[0]}"
+            raise ClusterError(self.crash_logs.full_disk or changed)
 
     def is_unchanged(self, node: str, for_s: float) -> bool:
         return False
@@ -156,6 +153,9 @@ class LiveTestbed:
         for node, client in self._clients.items():
             if node not in self._killed and node not in self._paused:
                 yield node, client
+
+    def _no_faults(self, node: str) -> InjectedFaults:
+        return InjectedFaults(node, self._clients[node], lambda: self.entry(node).is_alive)
 
     def entry(self, node: str) -> NodeEntry:
         """Return a node's entry, freshly read from the cluster's record."""
@@ -191,7 +191,7 @@ class LiveTestbed:
         self._paused.pop(node, None)
         self._retired.append(self._clients[node])  # a call may still be using it
         self._clients[node] = connect(self._cluster, self.configs[node])
-        self._faults[node] = _no_faults(self, node, self._clients[node])
+        self._faults[node] = self._no_faults(node)
         await answering(node, self._clients[node])
         self._disks.back(node, since_ns=since_ns)
 
@@ -368,9 +368,8 @@ class LiveTestbed:
                 problems.append(str(error))
         if self._lost_members:
             try:
-                await asyncio.to_thread(
-                    lifecycle.send_command, existing(self._cluster), command="restore-store-members"
-                )
+                cluster = existing(self._cluster)
+                await asyncio.to_thread(lifecycle.send_command, cluster, command="restore-store-members")
             except ClusterError as error:
                 problems.append(str(error))
         for node in list(self._killed):
@@ -399,7 +398,3 @@ class LiveTestbed:
             self._threads.shutdown(wait=False, cancel_futures=True)
             if self._store is not None:
                 await self._store.close()
-
-
-def _no_faults(testbed: LiveTestbed, node: str, client: NodeClient) -> InjectedFaults:
-    return InjectedFaults(node, client, lambda: testbed.entry(node).is_alive)
