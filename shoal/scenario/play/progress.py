@@ -17,9 +17,10 @@ from shoal.judge import HistoryFull, Outcome, read_history
 from shoal.scenario.checks.rules import PRINTED_MAX, is_read
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.models.table import MODELS
+from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.model import Scenario, WaitStep
+from shoal.scenario.schema.model import WRITE, Scenario, WaitStep
 from shoal.scenario.schema.planned import shows_progress
 from shoal.scenario.validation.background import NO_WRITER
 from shoal.scenario.workload.traffic import Traffic
@@ -30,19 +31,28 @@ POLL_S = 0.2
 """How often printed histories are read."""
 
 
-class NoWrite(Exception):
-    """The system has confirmed no write in time."""
+class WaitFailed(Exception):
+    """What a step waits for has not happened in time."""
 
 
 class Progress:
-    """Executes the steps that wait for a write. ``scenario`` returns what the run has started so far."""
+    """Executes the `wait` steps. ``scenario`` returns what the run has started so far."""
 
-    def __init__(self, testbed: Testbed, traffic: Traffic, scenario: Callable[[], Scenario]) -> None:
+    def __init__(
+        self, testbed: Testbed, traffic: Traffic, watches: WatchRecorder, scenario: Callable[[], Scenario]
+    ) -> None:
         self._testbed, self._traffic, self._scenario = testbed, traffic, scenario
+        self._watches = watches
         self._stuck_since: float | None = None
 
     async def wait(self, step: WaitStep) -> None:
-        """Wait for a write that begins from now on. Raises NoWrite, and Unsupported if nothing writes."""
+        """Wait for a role, or for a write that begins from now on. Raises WaitFailed and Unsupported."""
+        if step.until == WRITE:
+            await self._new_write(step)
+        elif problem := await self._watches.wait(step):
+            raise WaitFailed(problem)
+
+    async def _new_write(self, step: WaitStep) -> None:
         if not shows_progress(self._scenario()):
             raise Unsupported(NO_WRITER)
         since = self._testbed.now()
@@ -54,7 +64,7 @@ class Progress:
             async with asyncio.timeout(step.within):
                 await self._write(since)
         except TimeoutError:
-            raise NoWrite(f"no write has been confirmed since {self._stuck_since:.1f} s") from None
+            raise WaitFailed(f"no write has been confirmed since {self._stuck_since:.1f} s") from None
         self._stuck_since = None
 
     async def _write(self, since: float) -> None:
@@ -76,7 +86,7 @@ class Progress:
             try:
                 history = read_history((line.at, line.who, line.what) for line in lines)
             except (ValueError, HistoryFull) as error:
-                raise NoWrite(f"the history cannot be read: {error}") from None
+                raise WaitFailed(f"the history cannot be read: {error}") from None
             confirmed = (call for call in history if call.begin >= since and call.outcome is Outcome.OK)
             if any(not is_read(MODELS[rule.model], call) for call in confirmed):
                 return True

@@ -326,11 +326,9 @@ def _invariant_runner(
 
 
 def _executor(run: Run) -> StepExecutor:
-    progress = Progress(run.testbed, run.traffic, lambda: run.scenario)
+    progress = Progress(run.testbed, run.traffic, run.watches, lambda: run.scenario)
     not_returned = partial(_not_returned, run.log)
-    return StepExecutor(
-        run.testbed, run.docker, run.watches, run.faults, run.tasks, not_returned, progress=progress
-    )
+    return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
 
 
 def _automatic_checks(run: Run) -> AutomaticChecks:

@@ -13,9 +13,8 @@ from shoal.scenario.faults.damage import damage
 from shoal.scenario.faults.lifecycle import Lifecycle
 from shoal.scenario.faults.record import Fault, FaultRecord
 from shoal.scenario.observers.expectations import Expectations
-from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.play.exec_step import run_exec
-from shoal.scenario.play.progress import NoWrite, Progress
+from shoal.scenario.play.progress import Progress, WaitFailed
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import injections
@@ -49,15 +48,12 @@ class StepExecutor:
         self,
         testbed: Testbed,
         docker: DockerClient,
-        watches: WatchRecorder,
+        progress: Progress,
         record: FaultRecord,
         tasks: TaskScope,
         not_returned: Callable[[Fault, str], None],
-        *,
-        progress: Progress,
     ) -> None:
-        self._progress = progress
-        self._testbed, self._docker, self._watches = testbed, docker, watches
+        self._testbed, self._docker, self._progress = testbed, docker, progress
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
         self.allows_local = False
@@ -105,14 +101,10 @@ class StepExecutor:
         return ""
 
     async def _wait(self, step: model.WaitStep) -> None:
-        failure = Skipped if step.optional else StepFailed
-        if step.until == model.WRITE:
-            try:
-                await self._progress.wait(step)
-            except NoWrite as error:
-                raise failure(str(error)) from None
-        elif problem := await self._watches.wait(step):
-            raise failure(problem)
+        try:
+            await self._progress.wait(step)
+        except WaitFailed as error:
+            raise (Skipped if step.optional else StepFailed)(str(error)) from None
 
     # -- faults -----------------------------------------------------------------------------------
 
