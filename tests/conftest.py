@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 import pytest
 
+from shoal.cli import terminal
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.simulator.kernel.fork_server import end_fork_servers
 from tests.support.real_etcd import some_member
 
 pytest_plugins = ["tests.support.session"]
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _no_timed_progress() -> None:
+    """What a command prints in a test must not depend on the speed of the machine."""
+    terminal.LOG_EVERY_S = math.inf
 
 
 @pytest.fixture(scope="session", autouse=True)

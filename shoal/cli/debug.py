@@ -15,10 +15,12 @@ from typing import TYPE_CHECKING
 import click
 
 from shoal.cli.parameter_types import TIME
+from shoal.engines.engine import Engine
 from shoal.judge.verdict import Verdict
 from shoal.report.summary import moment
 from shoal.scenario.play.prompt import HELP, Prompt
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.kernel.fork_server import enable_debugger
 from shoal.simulator.play import play
 from shoal.simulator.testbed import SimulatedTestbed
@@ -28,6 +30,32 @@ if TYPE_CHECKING:
 
 CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so, as pcapng\n"
 ANOTHER_RUN = "This may be another run than before: a thread was preempted by force, or the events differ."
+
+
+def open_prompt(engine: Engine, scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:
+    """Open the prompt at a time, or else at the first failure."""
+    if not engine.choice.is_guest:
+        return in_simulator(engine.as_played(scenario, seed), seed, stop_s)
+    from shoal.engines.guest import GuestKernel  # slow to import
+
+    assert isinstance(engine, GuestKernel)
+    experiment = engine.experiment(scenario, seed)
+    verdict = Verdict(undecided=("the run was left before its end",))
+    events: list[tuple[float, str]] = []
+    if stop_s is None or engine.options.replay:
+        engine.options.progress.log(f"Playing seed {seed} to its end first")
+        result = experiment.play(scenario, seed, lambda *event: events.append(event), engine.without)
+        if result.guest is None:
+            return result.verdict
+        wanted = engine.options.replay or result.guest.id
+        if difference := experiment.difference(wanted, scenario, result.guest, engine.without):
+            raise Unsupported(f"{difference}. Leave out --replay to look into this run")
+        verdict = result.verdict
+    if stop_s is None and verdict.findings:
+        stop_s = verdict.findings[0].at
+        engine.options.progress.log(f"seed {seed} fails at {stop_s:.3f} s: {verdict.findings[0].text}")
+    with experiment.started(scenario, seed, engine.without, stop_s) as machine:
+        return in_guest(machine, events, verdict)
 
 
 def in_simulator(scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:

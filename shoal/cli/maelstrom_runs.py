@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -14,20 +14,24 @@ import click
 import msgspec
 
 from shoal.cli.output import print_error, print_json
-from shoal.cli.terminal import live_line
+from shoal.cli.seeds import SearchRequest
+from shoal.cli.terminal import StatusLine
 from shoal.maelstrom.diagram import Diagram
+from shoal.maelstrom.junit import junit
 from shoal.maelstrom.messages import Message, written
-from shoal.maelstrom.play import is_real_time, play, play_many, replayed
+from shoal.maelstrom.play import is_real_time, play, replayed
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.result import Result, text_of
 from shoal.maelstrom.run import Watch
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.shrink import shrink
 from shoal.maelstrom.transcript import Played
+from shoal.process_pool import play_seeds
 from shoal.report.seeds import Seeds
+from shoal.search.seeds import Search
 from shoal.suggestions import program
 
-OWN = ("--seed", "--seeds", "--test-count", "--report", "--keep")
+OWN = ("--seed", "--seeds", "--test-count", "--report", "--keep", "--junit", "--budget")
 """Options that are removed, with their values, from the printed command for reproducing one run."""
 LOG_OPTIONS = ("logs", "log_stderr", "log_net_send", "log_net_recv")
 LOG_BYTES_MAX = 64 << 20
@@ -48,16 +52,22 @@ class Test:
     unused: Sequence[str] = ()
     """A sentence for each given option that cannot act."""
 
-    def run(self, seeds: Sequence[int]) -> int:
+    def run(self, request: SearchRequest | None) -> int:
         """Play, print and write; return the exit code. Raises NoStart, Failed, ClusterError."""
-        played = self._logged(seeds[0]) if len(seeds) == 1 else self._worst(seeds)
+        seeds, search = request.seeds if request else [self.options["seed"]], None
+        if request is None or len(seeds) == 1:
+            played = self._logged(seeds[0])
+        else:
+            played, search = self._search(request)
         result = self._with_unused(replayed(self.settings, self.choice, played.result))
         settings, played = self.settings, replace(played, result=result)
         again, notes = self._again(result.seed, {}), []
         fields = {**result.as_json(), "again": again}
+        if search is not None:
+            fields["search"] = search.as_json(self._command_of)
         if self.options["shrink"] and result.mistakes:
-            others = range(result.seed, result.seed + SHRINKING_SEEDS)
-            shrunk = shrink(settings, played, self._play, others, live_line)
+            other_seeds = range(result.seed, result.seed + SHRINKING_SEEDS)
+            shrunk = shrink(settings, played, self._play, other_seeds, StatusLine())
             settings, played, notes = shrunk.settings, shrunk.played, [shrunk.sentence]
             if shrunk.changed:
                 notes.append(f"The whole run: {again}")
@@ -76,6 +86,10 @@ class Test:
         try:
             if diagram is not None and is_written:
                 self._write(settings, played, diagram, text, again, notes)
+            if (file := self.options["junit"]) is not None:
+                others = search.other_failures if search else []
+                file.write_text(junit([result, *others], self._command_of), "utf-8")
+                click.echo(f"The report is in {file}.", err=True)
         except OSError as error:
             print_error(f"{error.filename or 'the report'} cannot be written: {error.strerror}")
             return 2
@@ -93,40 +107,40 @@ class Test:
         """Play a seed, record it, and log it as the --log options request."""
         return Played.by(partial(self._play, self.settings, seed), self._watch())
 
-    def _worst(self, seeds: Sequence[int]) -> Played:
-        """Play seeds until one fails. Play the worst again if its messages or logs are needed."""
-        if is_real_time(self.settings, self.choice):
-            return self._worst_in_real_time(seeds)
-        first = Played.by(partial(self._play, self.settings, seeds[0]))
-        runs = Seeds([first.result])
-        if not first.result.mistakes:
-            for result in play_many(self.settings, self.choice, seeds[1:]):
-                runs.add(result)
-        click.echo(f"{runs}.\n", err=True)
-        worst, is_logged = runs.worst, any(self.options[name] for name in LOG_OPTIONS)
-        if worst is first.result and not is_logged:
-            return first
+    def _search(self, request: SearchRequest) -> tuple[Played, Search[Result]]:
+        """Search, and return the worst run. It is played again if its messages or logs are needed."""
+        recorded: list[Played] = []
+        is_real = is_real_time(self.settings, self.choice)
+        runs = (self._real_runs if is_real else self._virtual_runs)(request.seeds, recorded)
+        search = request.run(runs, self._command_of, err=True)
+        click.echo(err=True)
+        worst, is_logged = search.runs.worst, any(self.options[name] for name in LOG_OPTIONS)
+        last_seed = request.seeds[search.played - 1]
+        if is_real and self.options["logs"] is not None and worst.seed != last_seed:
+            click.echo(f"The logs in {self.options['logs']} are those of seed {last_seed}.", err=True)
+        if is_real or (worst is recorded[0].result and not is_logged):
+            return recorded[0], search
         if worst.mistakes or is_logged or self.options["report"] or self.options["keep"]:
             if (played := self._logged(worst.seed)).result.verdict == worst.verdict:
-                return played
+                return played, search
             click.echo("The seed has ended differently when it was recorded, so nothing is drawn.", err=True)
-        return Played(worst)
+        return Played(worst), search
 
-    def _worst_in_real_time(self, seeds: Sequence[int]) -> Played:
-        """Record and log each run, because none repeats."""
-        worst = last = self._logged(seeds[0])
-        runs = Seeds([last.result])
-        for seed in seeds[1:]:
-            if last.result.mistakes:
-                break
-            last = self._logged(seed)
-            runs.add(last.result)
-            if runs.worst is last.result:
-                worst = last
-        click.echo(f"{runs}.\n", err=True)
-        if self.options["logs"] is not None and worst is not last:
-            click.echo(f"The logs in {self.options['logs']} are those of seed {last.result.seed}.", err=True)
-        return worst
+    def _virtual_runs(self, seeds: Sequence[int], recorded: list[Played]) -> Generator[Result, None, None]:
+        """Record the first run, in which most wrong programs fail. Play the others on all processors."""
+        recorded.append(Played.by(partial(self._play, self.settings, seeds[0])))
+        yield recorded[0].result
+        yield from play_seeds(partial(play, self.settings, self.choice), seeds[1:])
+
+    def _real_runs(self, seeds: Sequence[int], recorded: list[Played]) -> Generator[Result, None, None]:
+        """Record each run, because none repeats, and keep the worst. Parallel runs would look slow."""
+        runs = Seeds[Result]()
+        for seed in seeds:
+            played = self._logged(seed)
+            runs.add(played.result)
+            if runs.worst is played.result:
+                recorded[:] = [played]
+            yield played.result
 
     def _write(
         self,
@@ -182,6 +196,9 @@ class Test:
         except OSError as error:
             raise click.UsageError(f"--logs: {error.filename} cannot be written: {error.strerror}") from None
 
+    def _command_of(self, result: Result) -> str:
+        return self._again(result.seed, {})
+
     def _again(self, seed: int, changed: Mapping[str, str]) -> str:
         """Return the command line that plays one run, with these options in place of the given ones."""
         kept: list[str] = []
@@ -191,7 +208,7 @@ class Test:
                 break
             if word in (*OWN, *changed):
                 next(rest)
-            elif word != "--shrink" and word.partition("=")[0] not in (*OWN, *changed):
+            elif word not in ("--shrink", "--keep-going") and word.partition("=")[0] not in (*OWN, *changed):
                 kept.append(word)
         kept += [word for pair in changed.items() for word in pair]
         kept += ["--", *rest] if "--" in self.words else []

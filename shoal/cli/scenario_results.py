@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 FILE = click.Path(dir_okay=False, writable=True, path_type=Path)
 report_option = click.option("--report", type=FILE, help="Write an HTML report that replays the run.")
+junit_option = click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
 keep_option = click.option(
     "--keep",
     type=click.Path(file_okay=False, writable=True, path_type=Path),
@@ -35,6 +36,8 @@ class Reports:
     junit: Path | None = None
     folder: Path | None = None
     recording: Recording | None = None
+    other_failures: Sequence[Result] = ()
+    """What else a search has found. JUnit gets a suite for each."""
 
     @property
     def pages(self) -> list[Path]:
@@ -66,7 +69,7 @@ class Reports:
             text = page(whole(about_run(scenario, result, again, recording.origin), recording.journal))
             for file in self.pages:
                 file.write_text(text, "utf-8")
-        self._junit([result])
+        self._junit([result, *self.other_failures])
         if self.folder is not None:
             click.echo(f"The logs, the history, the verdict and the report are in {self.folder}.", err=True)
 
@@ -96,7 +99,6 @@ def report_options(command: Callable[..., int]) -> Callable[..., int]:
         make_empty_folder(keep)
         return command(reports=Reports(report, junit, keep), **others)
 
-    junit_option = click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
     return report_option(junit_option(keep_option(wrapped)))
 
 
@@ -114,20 +116,23 @@ def make_empty_folder(folder: Path | None) -> None:
 
 
 @contextmanager
-def printed_result(scenario: Scenario, result: Result, again: str, *, as_json: bool) -> Iterator[None]:
+def printed_result(
+    scenario: Scenario, result: Result, again: str, *, as_json: bool, search: dict[str, Any] | None = None
+) -> Iterator[None]:
     """Print a result as text or JSON. The verdict follows whatever the block prints.
 
-    ``again`` is the command that plays it again.
+    ``again`` is the command that plays it again. ``search`` is the JSON of the search that has found it.
     """
     import msgspec
 
     from shoal.report.summary import summary
 
     if as_json:
-        click.echo(msgspec.json.format(msgspec.json.encode(result.as_json()), indent=2).decode())
+        fields = result.as_json() | ({"search": search} if search else {})
+        click.echo(msgspec.json.format(msgspec.json.encode(fields), indent=2).decode())
         yield
         return
-    if result.world == "live":  # its events have just been printed as they happened
+    if result.world == "live" and search is None:  # its events have just been printed as they happened
         result = msgspec.structs.replace(result, story=())
     *lines, verdict = summary(scenario, result, "" if result.passed else again)
     click.echo("\n".join(["", *lines]))

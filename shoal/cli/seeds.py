@@ -1,19 +1,24 @@
-"""The option --seeds: reads it, plays a scenario with those seeds, and shows the progress."""
+"""The options of a search: reads them, and shows its progress and its summary."""
 
 from __future__ import annotations
 
+import math
 import time
-from collections.abc import Generator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.core import ParameterSource
 
+from shoal.cli.parameter_types import SPAN
 from shoal.cli.seed_ranges import SEEDS_MAX, is_count, parse_seeds
-from shoal.cli.terminal import live_line
+from shoal.cli.terminal import StatusLine, log_line
 
 if TYPE_CHECKING:
-    from shoal.scenario.results.result import Result
+    from shoal.search.runs import Run
+    from shoal.search.seeds import Search, SearchOptions
 
 SEEDS_HELP = "Play many seeds until one fails: a count (starting at --seed), or ranges: 1-100, 3,7,20-25."
 
@@ -30,39 +35,72 @@ def chosen_seeds(text: str, first: int, *, limit: int = SEEDS_MAX, option: str =
     return seeds
 
 
-def played(
-    results: Generator[Result, None, None], seeds: Sequence[int], *, silent: bool
-) -> Generator[Result, None, None]:
-    """Yield the results of the seeds, and show the progress."""
-    begun = time.monotonic()
-    if not silent:
-        live_line(f"playing {len(seeds):,} seeds: waiting for the first result")
+@dataclass(frozen=True, slots=True)
+class SearchRequest:
+    """The search that a command line asks for."""
+
+    seeds: Sequence[int]
+    options: SearchOptions
+    is_endless: bool = False
+    """Whether it has only a budget."""
+
+    def run(self, runs: Generator[Run, None, None], again: Callable[[Run], str], *, err: bool) -> Search[Run]:
+        """Search, show the progress, and print the summary, also after Ctrl-C. ``err``: to standard error."""
+        from shoal.search.seeds import Search
+
+        search: Search[Run] = Search(None if self.is_endless else len(self.seeds), self.options)
+        try:
+            with closing(played(search.play(runs), search.planned)) as counted_runs:
+                for run in counted_runs:
+                    for group in search.groups.values():
+                        if group.first is run and self.options.keeps_going:
+                            log_line(f"seed {run.seed} has failed: {group.sentence}")
+        finally:
+            if search.played:
+                click.echo("\n".join(search.lines(again)), err=err)
+        return search
+
+
+def search_options(command: Callable[..., int]) -> Callable[..., int]:
+    """Add --seeds, --budget and --keep-going. ``requested_search`` reads them."""
+    seeds = click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP)
+    budget = click.option("--budget", type=SPAN, metavar="TIME", help="Play seeds for this real time: 10m.")
+    keep_going = click.option(
+        "--keep-going", is_flag=True, help="Go on after a failed seed, and group equal failures."
+    )
+    return seeds(budget(keep_going(command)))
+
+
+def requested_search(options: Mapping[str, Any], option: str = "--seeds") -> SearchRequest | None:
+    """Return the search of a command's options; None for a single run. Raises UsageError."""
+    from shoal.search.seeds import SearchOptions
+
+    text, first, budget_s = options[option[2:].replace("-", "_")], options["seed"], options["budget"]
+    if budget_s is not None and budget_s <= 0:
+        raise click.BadParameter("write a time above 0, as in 10m", param_hint="--budget")
+    limits = SearchOptions(budget_s or math.inf, options["keep_going"])
+    if text is not None:
+        return SearchRequest(chosen_seeds(text, first, option=option), limits)
+    if budget_s is not None:
+        return SearchRequest(range(first, first + SEEDS_MAX), limits, is_endless=True)
+    if limits.keeps_going:
+        raise click.UsageError("--keep-going plays more seeds after a failure: add --seeds or --budget")
+    return None
+
+
+def played(runs: Generator[Run, None, None], planned: int | None) -> Generator[Run, None, None]:
+    """Yield the runs, and show the progress on standard error."""
+    from shoal.search.seeds import hourly
+
+    began, status, failed = time.monotonic(), StatusLine(), 0
+    of_all = "" if planned is None else f" of {planned:,}"
+    status("waiting for the result of the first seed")
     try:
-        for count, result in enumerate(results, start=1):
-            if not silent:
-                live_line(f"{count:,} of {len(seeds):,} seeds, {_rate(count, begun)}")
-            yield result
+        for count, run in enumerate(runs, start=1):
+            failed += bool(run.verdict.findings)
+            took_s = time.monotonic() - began
+            status(f"{count:,}{of_all} seeds in {took_s:,.0f} s, {failed:,} failed, {hourly(count, took_s)}")
+            yield run
     finally:
-        results.close()
-        if not silent:
-            live_line("")
-
-
-def until_one_fails(results: Generator[Result, None, None], seeds: Sequence[int], *, silent: bool) -> Result:
-    """Play the seeds until one fails. Return that run; else the first undecided one, or else the last."""
-    from shoal.report.seeds import Seeds
-
-    begun, seen = time.monotonic(), Seeds["Result"]()
-    for result in played(results, seeds, silent=silent):
-        seen.add(result)
-        if result.verdict.findings:
-            break
-    if not silent:
-        rest = len(seeds) - seen.counts.total()
-        stopped = f"; {rest} were not played" if rest else ""
-        click.echo(f"{seen}{stopped} ({_rate(seen.counts.total(), begun)}).")
-    return seen.worst
-
-
-def _rate(count: int, begun: float) -> str:
-    return f"{count / max(time.monotonic() - begun, 0.001) * 3600:,.0f} an hour"
+        runs.close()
+        status("")

@@ -10,12 +10,14 @@ from __future__ import annotations
 import io
 import os
 import sys
+import time
 from typing import Any, TextIO
 
 import click
 
 from shoal.node.model.visible import visible
 
+LOG_EVERY_S = 15.0
 _OWN = f"<{os.urandom(8).hex()}>"
 """Stands for the escape character in our own escape sequences."""
 
@@ -68,6 +70,27 @@ def progress_line(text: str) -> None:
         live_line(text)
     else:
         click.echo(text, err=True)
+
+
+class StatusLine:
+    """Shows the state of long work on standard error. A log gets a line every LOG_EVERY_S at most."""
+
+    def __init__(self) -> None:
+        self._logged_at = time.monotonic()
+
+    def __call__(self, text: str) -> None:
+        """Show a new state; "" clears the line of a terminal."""
+        if _is_live(sys.stderr):
+            live_line(text)
+        elif text and time.monotonic() - self._logged_at >= LOG_EVERY_S:
+            self._logged_at = time.monotonic()
+            click.echo(text, err=True)
+
+
+def log_line(text: str) -> None:
+    """Print a line that stays on standard error, in place of a terminal's status line."""
+    live_line("")
+    click.echo(text, err=True)
 
 
 def _is_live(stream: object) -> bool:

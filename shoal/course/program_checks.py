@@ -7,6 +7,7 @@ import random
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 
 import msgspec
 
@@ -26,8 +27,8 @@ from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, Watch
 from shoal.maelstrom.script import step_name
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
-from shoal.report.difference import first_difference
 from shoal.scenario.schema.values import Seconds
+from shoal.search.runs import confirmed
 
 STARTS_MAX = 2
 """A program that breaks this many runs before their first request, and has played no other, cannot start."""
@@ -185,8 +186,8 @@ class ProgramChecks:
         """Replay the first failed run, to detect a grade that is nondeterministic."""
         is_cheap = all(one.kind not in (BROKEN, FLOOD) for one in result.mistakes)  # these are slow to hit
         if self.differs is None and result.run_log and is_cheap:
-            again = play_run(run, self._choice, result.seed, self._jail, Watch(run_log=True))
-            self.differs = first_difference(result.run_log, again.run_log)
+            play_again = partial(play_run, run, self._choice, result.seed, self._jail, Watch(run_log=True))
+            self.differs = confirmed(result, play_again).replay_differs
 
 
 def _has_not_started(result: Result) -> bool:

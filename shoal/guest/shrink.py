@@ -10,19 +10,18 @@ from collections.abc import Callable, Generator, Sequence
 
 from shoal.guest.experiment import Experiment
 from shoal.guest.machine import STALLS_US
-from shoal.judge.verdict import Finding
 from shoal.scenario.faults.fewer import ended_at
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import length_of
-from shoal.simulator.shrink import Shrinker
+from shoal.search.smaller_scenarios import ScenarioShrinker
 
 SEEDS = 6
 SECONDS_MAX = 600.0
 SHORTEST_S = 1.0
 
 
-class GuestShrinker(Shrinker):
+class GuestShrinker(ScenarioShrinker):
     """Shrinks the scenario of a failed ``result``."""
 
     def __init__(self, experiment: Experiment, result: Result, emit: Callable[[str], None]) -> None:
@@ -38,12 +37,7 @@ class GuestShrinker(Shrinker):
     def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
         step = len(STALLS_US)  # these seeds stall threads alike
         seeds = range(self.seed, self.seed + SEEDS * step, step)
-        self._emit(f"trying {len(scenario.timeline)} steps in {length_of(scenario):g} s, with {SEEDS} seeds")
         return self._experiment.explore(scenario, seeds)
-
-    def _is_alike(self, failure: Finding) -> bool:
-        """Another seed has other values and clients, so only the kind of failure counts."""
-        return _kind(failure) == _kind(self._failure)
 
     def _sooner(self, scenario: Scenario) -> Scenario:
         """End the run after its failure, or else after half of its time."""
@@ -56,7 +50,3 @@ class GuestShrinker(Shrinker):
             if SHORTEST_S <= length_of(shorter) < length and self._still_fails(shorter):
                 return shorter
         return scenario
-
-
-def _kind(failure: Finding) -> tuple[str, str, bool]:
-    return failure.kind, failure.subject, bool(failure.operations)

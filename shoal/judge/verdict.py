@@ -39,8 +39,9 @@ MaelstromKind = Literal[
 ]  # fmt: skip
 """Every kind of finding in a Maelstrom run."""
 ScenarioKind = Literal[
-    "invariant", "step", "traffic", "recovery", "crash", "judge", "exit", "watch", "replicas differ"
-]
+    "invariant", "step", "traffic", "recovery", "crash", "judge", "exit", "watch", "replicas differ",
+    "assertion",
+]  # fmt: skip
 """The parts of a scenario or script that can fail. A "crash" is Shoal's, and an "exit" a program's."""
 Word = Literal["passed", "failed", "undecided"]
 EXIT_CODES: dict[Word, int] = {"passed": 0, "failed": 1, "undecided": 3}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
 from contextlib import AsyncExitStack, closing
 from functools import partial
 from pathlib import Path
@@ -28,8 +28,7 @@ from shoal.maelstrom.run import QUIET, Place, Run, Watch
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.node.edge.clock import SystemClock
 from shoal.node.interfaces import Timer
-from shoal.process_pool import play_seeds
-from shoal.report.difference import first_difference
+from shoal.search.runs import confirmed
 from shoal.simulator.loop import VirtualClock, VirtualLoop
 from shoal.simulator.loop import run as run_on_virtual_time
 
@@ -54,25 +53,9 @@ def play(settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) ->
     return run_on_virtual_time(_play(settings, choice, seed, watch))
 
 
-def play_many(settings: Settings, choice: Choice, seeds: Iterable[int]) -> Iterator[Result]:
-    """Play the seeds, and yield their results in order. Stop after the first failure.
-
-    In real time, runs are sequential: programs that compete for the CPU would look slow.
-    """
-    play_one = partial(play, settings, choice)
-    for result in map(play_one, seeds) if is_real_time(settings, choice) else play_seeds(play_one, seeds):
-        yield result
-        if result.mistakes:
-            return
-
-
 def replayed(settings: Settings, choice: Choice, result: Result) -> Result:
     """Replay a failed seed, and return the result with the first difference between the runs, if any."""
-    if not result.run_log:
-        return result
-    again = play(settings, choice, result.seed, Watch(run_log=True))
-    differs = first_difference(result.run_log, again.run_log)
-    return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
+    return confirmed(result, partial(play, settings, choice, result.seed, Watch(run_log=True)))
 
 
 def is_real_time(settings: Settings, choice: Choice) -> bool:

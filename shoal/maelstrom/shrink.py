@@ -7,9 +7,7 @@ steps, its expectations would be wrong for a right program too.
 from __future__ import annotations
 
 import math
-import re
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -19,6 +17,7 @@ from shoal.maelstrom.run import BROKEN, FLOOD, Watch
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.transcript import Played
 from shoal.scenario.results.fault_effects import counted
+from shoal.search.shrinking import Shrinking
 
 RUNS_MAX = 40
 SECONDS_MAX = 60.0
@@ -53,8 +52,7 @@ def shrink(
     if reason := _why_not(settings, first.result):
         return Shrunk(settings, first, {}, f"Nothing is shrunk, because {reason}.")
     shrinker = _Shrinker(settings, first, play, seeds, progress)
-    while any([shrinker.take_first(one) for one in (_shorter, _fewer_kinds, _slower, _rarer)]):  # noqa: C419
-        pass
+    shrinker.smallest(settings)
     progress("")
     runs = counted(shrinker.runs, "run")
     smaller, best = shrinker.settings, shrinker.best
@@ -66,7 +64,7 @@ def shrink(
     return Shrunk(smaller, best, changed, f"Shrunk in {runs}, {sizes}.")
 
 
-class _Shrinker:
+class _Shrinker(Shrinking[Settings, Played]):
     def __init__(
         self,
         settings: Settings,
@@ -75,39 +73,33 @@ class _Shrinker:
         seeds: Sequence[int],
         progress: Callable[[str], None],
     ) -> None:
-        self.settings, self.best, self.runs = settings, first, 0
+        assert first.result.first_mistake is not None, "only a failed run is shrunk"
+        super().__init__(first.result.first_mistake, RUNS_MAX, SECONDS_MAX)
+        self.settings, self.best = settings, first
         self._play, self._seeds, self._progress = play, seeds, progress
-        self._tried: list[Settings] = []
-        self._end = time.monotonic() + SECONDS_MAX
 
-    def take_first(self, candidates: Callable[[Settings, Finding], Iterator[Settings]]) -> bool:
-        """Go on with the first candidate that fails in the same way. Return whether there is one."""
-        result = self.best.result
-        finding = result.first_mistake
-        assert finding is not None, "only a failed run is shrunk"
-        for candidate in candidates(self.settings, finding):
-            if candidate in self._tried:
-                continue
-            self._tried.append(candidate)
-            for seed in dict.fromkeys((result.seed, *self._seeds)):
-                if self.runs >= RUNS_MAX or time.monotonic() > self._end:
-                    return False
-                self.runs += 1
-                so_far = _size(self.settings, result)
-                self._progress(f"shrinking: run {self.runs} of at most {RUNS_MAX}; so far {so_far}")
-                played = Played.by(partial(self._play, candidate, seed))
-                found = played.result.first_mistake
-                is_same = found is not None and _manner(found) == _manner(finding)
-                if is_same and _rank(candidate, played.result) < _rank(self.settings, result):
-                    self.settings, self.best = candidate, played
-                    return True
-        return False
+    def _passes(self) -> Sequence[Callable[[Settings], Settings]]:
+        return [
+            partial(self._first_failing, smaller) for smaller in (_shorter, _fewer_kinds, _slower, _rarer)
+        ]
 
+    def _first_failing(
+        self, candidates: Callable[[Settings, Finding], Iterator[Settings]], settings: Settings
+    ) -> Settings:
+        return next(filter(self._still_fails, candidates(settings, self._failure)), settings)
 
-def _manner(finding: Finding) -> tuple[str, ...]:
-    """Return what a smaller run must keep. One rule of a teacher can have many assertions."""
-    words = re.sub(r"\S*\d\S*", "", finding.sentence) if finding.kind == "broken rule" else ""
-    return finding.kind, finding.subject, words
+    def _attempts(self, candidate: Settings) -> Generator[Played, None, None]:
+        so_far = _size(self.settings, self.best.result)
+        for seed in dict.fromkeys((self.best.result.seed, *self._seeds)):
+            self._progress(f"shrinking: run {self.runs + 1} of at most {RUNS_MAX}; so far {so_far}")
+            yield Played.by(partial(self._play, candidate, seed))
+
+    def _failure_of(self, candidate: Settings, outcome: Played) -> Finding | None:
+        is_smaller = _rank(candidate, outcome.result) < _rank(self.settings, self.best.result)
+        return outcome.result.first_mistake if is_smaller else None
+
+    def _keep(self, candidate: Settings, outcome: Played) -> None:
+        self.settings, self.best = candidate, outcome
 
 
 def _why_not(settings: Settings, result: Result) -> str:

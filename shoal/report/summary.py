@@ -13,6 +13,7 @@ from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.report.traffic_table import table_lines
 from shoal.scenario.checks.started import has_programs
+from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, Sample, ServiceResult
@@ -81,6 +82,7 @@ def _measurements(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from exit_lines(result)
     yield from fault_lines(result.faults, result.risks)
     yield from result.notes
+    yield from AssertionTally(result.assertions).lines()
     yield from _outputs(result)
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)

@@ -17,6 +17,8 @@ from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.engines.choice import engine_for
+from shoal.engines.engine import EngineOptions
 from shoal.guest.choice import load_for_virtual_time
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.idle_faults import idle_faults
@@ -164,10 +166,8 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
         return play_live(load(Path(scenario), read_model=read_model), seed=seed)
     read, choice = load_for_virtual_time(Path(scenario), guest=guest)
     if choice.is_guest:
-        from shoal.guest.experiment import Experiment  # slow to import
-
-        with closing(Experiment(read)) as experiment:
-            result = experiment.replayed(read, experiment.play(read, seed))
+        with closing(engine_for(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
+            result = engine.checked(read, engine.play(read, seed, None), has_pages=False)
     else:
         result = replayed(read, play_simulated(read, seed).result)
     return replace(result, engine_reason=str(choice))

@@ -16,7 +16,6 @@ from typing import TypeAlias
 import msgspec
 
 from shoal.node.interfaces import Channel
-from shoal.report.difference import first_difference
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.timeline import Timeline
@@ -26,6 +25,7 @@ from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.validation.needs import live_only, stand_ins
 from shoal.scenario.worlds.exchanges import Exchange, describe_exchange
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.search.runs import confirmed
 from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
 from shoal.simulator.messages import ContainerMessages
@@ -103,11 +103,7 @@ def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
 
 def replayed(scenario: Scenario, result: Result) -> Result:
     """Play a failed seed again, and add the first difference between the two runs, if there is one."""
-    if not result.run_log:
-        return result
-    again = _run(scenario, result.seed, _Options(is_replay=True))
-    differs = first_difference(result.run_log, again.result.run_log)
-    return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
+    return confirmed(result, lambda: _run(scenario, result.seed, _Options(is_replay=True)).result)
 
 
 def with_messages(scenario: Scenario, result: Result) -> Result:

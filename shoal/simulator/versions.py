@@ -27,12 +27,12 @@ for file in itertools.islice(files, int(sys.argv[1])):
             names.update(alias.name.partition(".")[0] for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and not node.level:
             names.add(node.module.partition(".")[0])
-found = set()
-for package in metadata.distributions():
+found = {}
+for package in metadata.distributions(path=[*sys.argv[2:], *sys.path]):
     modules = (package.read_text("top_level.txt") or package.metadata["Name"].replace("-", "_")).split()
     if names.intersection(modules):
-        found.add(package.metadata["Name"] + " " + package.version)
-print(", ".join(["Python " + platform.python_version(), *sorted(found)]))
+        found.setdefault(package.metadata["Name"], package.version)  # a copy beside the program comes first
+print(", ".join(["Python " + platform.python_version(), *sorted(map(" ".join, found.items()))]))
 """
 
 

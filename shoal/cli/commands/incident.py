@@ -133,7 +133,7 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
         from shoal.simulator.explore import explore
 
         chosen = chosen_seeds(seeds, seed)
-        runs = played(explore(scenario, chosen), chosen, silent=as_json)
+        runs = played(explore(scenario, chosen), len(chosen))
         seed = next((one.seed for one in runs if not found.shows(one, fixed=fixed)), chosen[-1])
         runs.close()
         last = f"The last was {seed}{'.' if as_json else ':'}"

@@ -18,8 +18,8 @@ from shoal.cli.output import (
     seed_option,
     with_options,
 )
-from shoal.cli.scenario_results import keep_option, make_empty_folder, report_option
-from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
+from shoal.cli.scenario_results import junit_option, keep_option, make_empty_folder, report_option
+from shoal.cli.seeds import requested_search, search_options
 from shoal.maelstrom.adversary import LASTING_KINDS
 from shoal.maelstrom.faults import KINDS
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
@@ -153,7 +153,7 @@ SHARED = (
 """Maelstrom's options."""
 OURS = (
     seed_option("Seed of all random choices."),
-    click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP),
+    search_options,
     click.option("--clock", type=click.Choice(("virtual", "real")),
                  help="Clock of the programs.  [default: virtual, if the program can run on it]"),
     click.option("--in-containers", is_flag=True,
@@ -165,6 +165,7 @@ OURS = (
     click.option("--shrink", is_flag=True,
                  help="After a failure, look for a shorter run with fewer faults that fails alike."),
     report_option,
+    junit_option,
     keep_option,
 )  # fmt: skip
 
@@ -195,7 +196,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     from shoal.node.errors import Failed
 
     _check_dashes(arguments)
-    seeds = _seeds(options)
+    request = requested_search(options, "--test-count" if options["seeds"] is None else "--seeds")
     if options["in_containers"]:
         _check_for_containers(options)
     elif ctx.get_parameter_source("name") is ParameterSource.COMMANDLINE:
@@ -220,7 +221,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
             )
         make_empty_folder(options["keep"])
         return Test(settings, choice, options, ctx.meta[WORDS], as_json, tuple(_unused(ctx, options))).run(
-            seeds
+            request
         )
     except (NoStart, Failed, ClusterError) as error:
         print_error(str(error))
@@ -305,10 +306,3 @@ def _settings(options: dict[str, Any]) -> Settings:
         cluster=options["name"] if options["in_containers"] else "",
         jail=Limits() if options["jail"] else None,
     )
-
-
-def _seeds(options: dict[str, Any]) -> Sequence[int]:
-    for option, text in (("--seeds", options["seeds"]), ("--test-count", options["test_count"])):
-        if text is not None:
-            return chosen_seeds(text, options["seed"], option=option)
-    return [options["seed"]]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,26 +13,26 @@ from shoal.cli.output import json_option, machines_options, print_error, python_
 from shoal.cli.parameter_types import CLUSTER, TIME
 from shoal.cli.scenario_results import FILE, Reports, printed_result, report_options
 from shoal.cli.seed_ranges import is_count
-from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
-from shoal.cli.terminal import live_line
+from shoal.cli.seeds import SearchRequest, played, requested_search, search_options
+from shoal.cli.terminal import StatusLine, live_line, log_line
 
 if TYPE_CHECKING:
-    from shoal.cli.engines import Engine
+    from shoal.engines.engine import Engine
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
 
 _PROMPT = (
     "opens a prompt in a single run",
-    ("seeds", "reconvergence", "shrink", "trace", "report", "junit", "json"),
+    ("seeds", "budget", "reconvergence", "shrink", "trace", "report", "junit", "json"),
 )
 EXCLUDES = {
     "keep": ("keeps one whole run", ("reconvergence", "debug", "stop-at")),
     "debug": _PROMPT,
     "stop-at": _PROMPT,
-    "reconvergence": ("measures all seeds", ("shrink",)),
-    "trace": ("shows a single run", ("seeds",)),
-    "without": ("forks a single run", ("seeds",)),
-    "replay": ("checks a single run", ("seeds",)),
+    "reconvergence": ("measures all seeds", ("shrink", "budget", "keep-going")),
+    "trace": ("shows a single run", ("seeds", "budget")),
+    "without": ("forks a single run", ("seeds", "budget")),
+    "replay": ("checks a single run", ("seeds", "budget")),
 }
 """What an option does, and the options that it cannot be used with."""
 REQUIRES = {
@@ -45,7 +45,7 @@ REQUIRES = {
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
 @seed_option("Seed of all random choices; 0 uses no random delays.")
-@click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP)
+@search_options
 @click.option(
     "--shrink",
     is_flag=True,
@@ -76,7 +76,7 @@ REQUIRES = {
 @machines_options
 @report_options
 @json_option
-def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Reports, **options: Any) -> int:
+def command(file: Path, as_json: bool, reports: Reports, **options: Any) -> int:
     """Play a scenario on virtual time, from a seed.
 
     \b
@@ -84,6 +84,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     shoal sim examples/partition.yaml --seed 7 --trace trace.txt
     shoal sim examples/partition.yaml --seeds 1000 --shrink
     shoal sim examples/partition.yaml --seeds 3,7,20-25
+    shoal sim mine.yaml --budget 10m --keep-going      list all failures
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
@@ -96,31 +97,70 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     """
     from contextlib import closing
 
-    from shoal.cli.engines import engine_for
+    from shoal.cli.debug import open_prompt
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.files.load import ScenarioError
     from shoal.scenario.worlds.testbed import Unsupported
 
     options |= {"json": as_json, "keep": reports.folder}
-    _check_options(options | {"seeds": seeds, "report": reports.html, "junit": reports.junit})
-    chosen = () if seeds is None else chosen_seeds(seeds, seed)
+    _check_options(options | {"report": reports.html, "junit": reports.junit})
+    seed, request = options["seed"], requested_search(options)
     try:
-        scenario, engine = engine_for(file, seed, options)
+        scenario, engine = _prepared(file, options)
         with closing(engine):
             if options["debug"] or options["stop_at"] is not None:
-                verdict = engine.debug(scenario, seed)
+                verdict = open_prompt(engine, scenario, seed, options["stop_at"])
                 _show_engine(engine, scenario)
                 for reason in verdict.undecided:
                     click.echo(f"not decided: {reason}", err=True)
                 return verdict.exit_code
-            if seeds is None:
+            if request is None:
                 result = engine.play(scenario, seed, None if as_json else _emit)
-                return _finish(engine, scenario, result, reports, shows=True, as_json=as_json)
-            return _many(engine, scenario, seeds, chosen, reports, as_json=as_json)
+                return _finish(engine, scenario, result, reports, options)
+            return _many(engine, scenario, request, reports, options)
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         print_error(str(error))
         return 2
+
+
+def _prepared(file: Path, options: dict[str, Any]) -> tuple[Scenario, Engine]:
+    """Read a scenario, and choose its engine. Raises ScenarioError, Unsupported, NodeError, UsageError."""
+    from msgspec.structs import replace
+
+    from shoal.engines.choice import engine_for
+    from shoal.engines.engine import EngineOptions
+    from shoal.guest.choice import load_for_virtual_time
+    from shoal.guest.progress import Progress
+    from shoal.scenario.results import guest_run
+
+    scenario, choice = load_for_virtual_time(
+        file, guest=options["guest"], traces=bool(options["trace"]), has_cluster=bool(options["name"])
+    )
+    scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
+    if choice.is_guest and options["trace"]:
+        raise click.UsageError(f"--trace shows the simulator's events: use --keep. This plays {choice}")
+    for name in ("replay", "name"):
+        if options[name] and not choice.is_guest:
+            raise click.UsageError(f"--{name} is for the guest kernel: add --guest")
+    if options["replay"] and not guest_run.ID.fullmatch(options["replay"]):
+        raise click.BadParameter("copy it from the command that the run has printed", param_hint="--replay")
+    engine_options = EngineOptions(
+        guest=options["guest"],
+        python=options["python"],
+        without=options["without"],
+        replay=options["replay"] or "",
+        cluster=options["name"] or "",
+        trace=options["trace"],
+        keep=options["keep"],
+        progress=Progress(log_line, StatusLine()),
+    )
+    engine = engine_for(file, engine_options, choice)
+    if options["without"]:
+        engine.as_played(scenario, options["seed"])  # to refuse a wrong fork at once
+    if choice.is_guest and not options["json"]:  # before the images and the kernel, which can take minutes
+        log_line(f"{scenario.title}: {choice}")
+    return scenario, engine
 
 
 def _emit(at: float, what: str) -> None:
@@ -134,34 +174,40 @@ def _show_engine(engine: Engine, scenario: Scenario) -> None:
     from shoal.report.summary import engine_lines
     from shoal.scenario.validation.needs import stand_ins
 
-    if not engine.choice.is_guest and not engine.options["json"]:
+    if not engine.choice.is_guest:
         for line in engine_lines(str(engine.choice), stand_ins(scenario)):
             click.echo(line, err=True)
 
 
 def _many(
-    engine: Engine, scenario: Scenario, seeds: str, chosen: Sequence[int], reports: Reports, *, as_json: bool
+    engine: Engine, scenario: Scenario, request: SearchRequest, reports: Reports, options: dict[str, Any]
 ) -> int:
     from shoal.dask_pool import machines_at
 
-    options = engine.options
+    as_json, again = options["json"], partial(engine.again, engine.file)
     with machines_at(options["on"], insecure=options["insecure"]) as machines:
-        results = engine.explore(scenario, chosen, machines)
+        results = engine.explore(scenario, request.seeds, machines)
         if options["reconvergence"]:
-            every = list(played(results, chosen, silent=as_json))
-            _show_engine(engine, scenario)
+            every = list(played(results, len(request.seeds)))
+            if not as_json:
+                _show_engine(engine, scenario)
             return _reconvergence(
-                scenario, engine.command(engine.file), seeds, every, reports, as_json=as_json
+                scenario, engine.command(engine.file), options["seeds"], every, reports, as_json=as_json
             )
-        result = until_one_fails(results, chosen, silent=as_json)
+        search = request.run(results, again, err=as_json)
+    result, reports.other_failures = search.runs.worst, search.other_failures
     if reports.pages and result.passed:
         result = engine.play(scenario, result.seed, None)  # passed runs of --seeds keep no events
-    # If all seeds have passed, their summary is enough.
-    return _finish(engine, scenario, result, reports, shows=as_json or not result.passed, as_json=as_json)
+    return _finish(engine, scenario, result, reports, options, search.as_json(again))
 
 
 def _finish(
-    engine: Engine, scenario: Scenario, result: Result, reports: Reports, *, shows: bool, as_json: bool
+    engine: Engine,
+    scenario: Scenario,
+    result: Result,
+    reports: Reports,
+    options: dict[str, Any],
+    search: dict[str, Any] | None = None,
 ) -> int:
     """Check that a failure repeats, show the result, shrink it, and write the reports."""
     from msgspec.structs import replace
@@ -169,24 +215,27 @@ def _finish(
     result = engine.checked(scenario, result, has_pages=bool(reports.pages))
     result = replace(result, engine_reason=str(engine.choice))
     again = engine.again(engine.file, result)
-    if shows:
-        with printed_result(engine.as_played(scenario, result.seed), result, again, as_json=as_json):
-            _shrink_and_report(engine, scenario, result, reports, as_json=as_json)
+    as_json = options["json"]
+    if search is None or as_json or not result.passed:  # if all seeds have passed, their summary is enough
+        with printed_result(
+            engine.as_played(scenario, result.seed), result, again, as_json=as_json, search=search
+        ):
+            _shrink_and_report(engine, scenario, result, reports, options)
     else:
         _show_engine(engine, scenario)
-        _shrink_and_report(engine, scenario, result, reports, as_json=as_json)
+        _shrink_and_report(engine, scenario, result, reports, options)
     return result.verdict.exit_code
 
 
 def _shrink_and_report(
-    engine: Engine, scenario: Scenario, result: Result, reports: Reports, *, as_json: bool
+    engine: Engine, scenario: Scenario, result: Result, reports: Reports, options: dict[str, Any]
 ) -> None:
     again = engine.again(engine.file, result)
-    if engine.options["shrink"] and result.replay_differs:
+    if options["shrink"] and result.replay_differs:
         click.echo("\nNothing is shrunk, because the run does not repeat.", err=True)
-    elif engine.options["shrink"] and result.verdict.findings:
-        scenario, result, again = _shrink(engine, scenario, result, is_quiet=as_json)
-    elif engine.options["shrink"] and result.undecided:
+    elif options["shrink"] and result.verdict.findings:
+        scenario, result, again = _shrink(engine, scenario, result, is_quiet=options["json"])
+    elif options["shrink"] and result.undecided:
         click.echo("\nNothing is shrunk, because nothing has failed.", err=True)
     reports.recording = engine.recording(scenario, result) if reports.pages else None
     reports.write(engine.as_played(scenario, result.seed), result, again)
@@ -200,6 +249,8 @@ def _check_options(options: dict[str, Any]) -> None:
         for other in others:
             if {name, other} <= given:
                 raise click.UsageError(f"--{name} {purpose}: use it without --{other}")
+    if "budget" in given:
+        given.add("seeds")
     for name, (purpose, other) in REQUIRES.items():
         if name in given and other not in given:
             raise click.UsageError(f"--{name} {purpose}: add --{other}")
@@ -261,9 +312,7 @@ def _shrink(
         return scenario, result, engine.again(file, result)
     shrunk, smaller = found
     into = file.with_name(f"{file.stem}.smaller.yaml")
-    settings = {
-        name: value for name, value in scenario.settings.items() if name not in engine.options["python"]
-    }
+    settings = {name: value for name, value in scenario.settings.items() if name not in engine.options.python}
     into.write_text(written(with_relative_folders(replace(shrunk, settings=settings), file.parent)))
     steps = f"{len(shrunk.timeline)} of {len(drawn.timeline)} steps"
     steps += f", and lasts {length_of(shrunk):g} of {length_of(drawn):g} s" if smaller.guest else ""

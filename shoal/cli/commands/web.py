@@ -40,7 +40,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
 
     from msgspec.structs import replace
 
-    from shoal.cli.engines import command_for
+    from shoal.engines.engine import command_for
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.faults.chaos import drawn

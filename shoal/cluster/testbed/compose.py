@@ -106,10 +106,13 @@ def _listed(files: Path | Sequence[Path]) -> tuple[Path, ...]:
 
 
 def read_model(
-    file: Path | Sequence[Path], warn: Callable[[str], None] = lambda _: None
+    file: Path | Sequence[Path],
+    warn: Callable[[str], None] = lambda _: None,
+    *,
+    variables: Mapping[str, str] | None = None,
 ) -> Mapping[str, Any]:
     """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
-    done, named = config(_listed(file)), ", ".join(map(str, _listed(file)))
+    done, named = config(_listed(file), variables=variables), ", ".join(map(str, _listed(file)))
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
         error = Unsupported if depends_on_caller else InvalidProject

@@ -6,7 +6,7 @@ import functools
 import json
 import os
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -64,16 +64,19 @@ def find_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[
     return files
 
 
-def config(files: Sequence[Path], *options: str) -> subprocess.CompletedProcess[str]:
-    """Run `docker compose config` on these files. Raises Unsupported."""
+def config(
+    files: Sequence[Path], *options: str, variables: Mapping[str, str] | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Run `docker compose config` with ``variables`` over those of the environment. Raises Unsupported."""
+    environment = {**os.environ, **(variables or {})}
     paths = tuple(Path(os.path.abspath(file)) for file in files)
     arguments = ("config", *options, "--format", "json")
     if folder := _outer_folder(paths):  # with --file, Compose would miss the other variables of that .env
         with env_file_options(folder) as env_file:
-            return run(*compose_command(), *env_file, *arguments, cwd=folder)
+            return run(*compose_command(), *env_file, *arguments, cwd=folder, env=environment)
     with env_file_options(files[0].parent) as env_file:
         named = [word for file in files for word in ("--file", str(file))]
-        return run(*compose_command(), *env_file, *named, *arguments)
+        return run(*compose_command(), *env_file, *named, *arguments, env=environment)
 
 
 def is_named_after_folder(files: Sequence[Path]) -> bool:

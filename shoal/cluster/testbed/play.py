@@ -25,6 +25,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput
+from shoal.scenario.schema.variables import variables_for
 from shoal.scenario.worlds.testbed import Unsupported
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
@@ -62,7 +63,10 @@ def play(
         made.on_interrupt = on_interrupt
         return made
 
-    model = read_model(scenario.compose_files, ComposeOutput(log).warn) if scenario.compose else None
+    model = None
+    if scenario.compose:
+        variables = variables_for(scenario, seed)
+        model = read_model(scenario.compose_files, ComposeOutput(log).warn, variables=variables)
 
     def play_there(testbed: LiveTestbed) -> Awaitable[Result]:
         return play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log, model)

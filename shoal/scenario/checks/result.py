@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.assertions import seen_assertions
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.checks.started import ended_with_errors
 from shoal.scenario.observers.leaders import rivals
@@ -22,6 +23,7 @@ def result_of(evidence: Evidence, verdict: Verdict, world: str, seed: int) -> Re
         samples=tuple(evidence.traffic.samples),
         rivals=rivals(evidence.watches.answers, evidence.watches.sole_roles),
         errors=ended_with_errors(evidence.scenario, evidence.output),
+        assertions=seen_assertions(evidence.output),
         broken=tuple(evidence.invariants.broken),
         verdict=Verdict(tuple(findings), verdict.undecided),
         troubles=tuple(map(str, evidence.parties.troubles)),

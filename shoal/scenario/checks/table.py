@@ -7,6 +7,7 @@ of the traffic, an invariant, the recovery, or Shoal itself.
 from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checks.assertions import assertions
 from shoal.scenario.checks.evidence import Check, Checked, Evidence
 from shoal.scenario.checks.idle_faults import idle_faults, unreached_faults
 from shoal.scenario.checks.rules import rules
@@ -26,6 +27,7 @@ CHECKS: tuple[Check, ...] = (
     traffic_limits,
     workloads,
     rules,
+    assertions,
     lambda run: run.automatic,
 )
 

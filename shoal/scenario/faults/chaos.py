@@ -18,20 +18,22 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import length_of
 from shoal.scenario.schema.targets import has_several, with_single_targets
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variables import variables_for
 from shoal.scenario.schema.variant import Variant
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
     """Return the scenario with its `chaos` entries expanded into timeline steps for this seed.
 
-    Each of its steps has one target.
+    Each of its steps has one target, and each of its variables one value.
     """
+    scenario = _with_values(scenario, seed)
     if not scenario.chaos:
         return with_single_targets(scenario, seed)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}
     waits: list[model.AnyStep] = []
-    choices: list[str] = []
+    choices = list(Variant.of(scenario).choices)
     lasts = scenario.lasts
     for number, chaos in enumerate(scenario.chaos):
         drawing = (Recipe if chaos.is_recipe else Drawing)(
@@ -55,8 +57,17 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     return with_single_targets(variant, seed)
 
 
+def _with_values(scenario: Scenario, seed: int) -> Scenario:
+    if all(len(values) == 1 for values in scenario.variables.values()):
+        return scenario
+    chosen = variables_for(scenario, seed)
+    sentence = f"this seed has set {', '.join(f'{name}={value}' for name, value in chosen.items())}"
+    variables = {name: (value,) for name, value in chosen.items()}
+    return replace(Variant.of(scenario), variables=variables, choices=(sentence,))
+
+
 def is_random(scenario: Scenario) -> bool:
     """Return whether the seed decides something about the faults of a scenario."""
-    return bool(scenario.chaos) or any(
+    return bool(scenario.chaos or scenario.variables) or any(
         has_several(one) or isinstance(one, model.DamageStep) for one in scenario.timeline
     )

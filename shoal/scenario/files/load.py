@@ -23,10 +23,10 @@ from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import NotText, decode_text
 from shoal.scenario.compose.placed import replica_names
-from shoal.scenario.compose.project import Project
 from shoal.scenario.compose.replicas import with_replicas
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain
+from shoal.scenario.files.projects import ReadModel, first_project, project_problems
 from shoal.scenario.files.write import written as written
 from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
@@ -59,8 +59,6 @@ Position: TypeAlias = tuple[int, int]
 Key: TypeAlias = tuple[str | int | None, ...]
 """The path to a value. A part is None where msgspec does not name the key of a mapping."""
 Positions: TypeAlias = dict[Key, Position]
-ReadModel: TypeAlias = Callable[[tuple[Path, ...]], Any]
-"""Returns the project that some Compose files describe."""
 
 
 class ScenarioError(Exception):
@@ -118,8 +116,8 @@ def resolved(
     if scenario.compose:
         scenario = _with_moved_project(scenario, lambda file: str((path.parent / file).absolute()))
         if read_model is not None:
-            project = Project.of(read_model(scenario.compose_files), scenario)
-            for key, reason in project.problems(scenario):
+            project = first_project(scenario, read_model)
+            for key, reason in project_problems(scenario, project, read_model):
                 raise _error(str(path), _position(positions, key), reason)
             scenario = with_replicas(scenario, replica_names(project))
     return with_folders(scenario, path.parent)

@@ -93,8 +93,19 @@ def fault_lines(
     if rest := effects[LINES_MAX:]:
         idle = sum(not effect.matched for effect in rest)
         yield f"and {counted(len(rest), 'more fault')}, {idle} of which touched nothing: --json lists all"
+    on_working, known = working_counts(effects)
+    if known:
+        yield working_line(on_working, known)
+
+
+def working_counts(effects: Sequence[FaultEffect]) -> tuple[int, int]:
+    """Count the random faults that met a working system, and all for which that is known."""
     met = {
         effect.id: effect.met_working_system for effect in effects if effect.met_working_system is not None
     }
-    if met:
-        yield f"{sum(met.values())} of {counted(len(met), 'random fault')} met a working system"
+    return sum(met.values()), len(met)
+
+
+def working_line(on_working: int, known: int) -> str:
+    """Format these two counts."""
+    return f"{on_working:,} of {counted(known, 'random fault')} met a working system"

@@ -8,6 +8,7 @@ import msgspec
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.judge.verdict import Line as Line
+from shoal.scenario.results.assertions import Assertion
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.traffic_figures import Sample as Sample
@@ -160,6 +161,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """Messages about the first programs under test that exited with an error, and have not run since."""
     allowed: tuple[str, ...] = ()
     """Messages about the first exits and outages of programs that did not fail the run."""
+    assertions: tuple[Assertion, ...] = ()
+    """Those of the Antithesis SDK that programs have printed."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""

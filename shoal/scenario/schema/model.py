@@ -343,6 +343,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     and so is one called `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
     """The node of each service or replica of `compose`; by default node-1. Replicas share a list in turns."""
+    variables: dict[str, tuple[str | int, ...]] = {}
+    """Variables of `compose`, each with the values from which the seed chooses."""
     data: dict[str, Folders] = {}
     """The data folders of each service of `compose`, as `data` of a container."""
     networks: dict[str, ScenarioNetwork] = {}

@@ -22,6 +22,7 @@ from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, with_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.scenario.schema.targets import has_several
+from shoal.scenario.schema.variables import wrong_variables
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import background_problems, wrong_allowances
 from shoal.scenario.validation.data_folders import disk_faults, without_data, wrong_data
@@ -43,6 +44,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
         if scenario.place:
             yield ("place",), "it places the services of a project: add compose"
         yield from _Names(scenario).problems()
+    yield from wrong_variables(scenario)
     yield from _times(scenario)
     yield from background_problems(scenario)
     yield from _lifecycle(scenario)

@@ -9,18 +9,18 @@ from unittest import mock
 import pytest
 from click.testing import CliRunner, Result
 
-from shoal.cli import engines  # noqa: F401 - if first imported under a mock, it would keep that mock
 from shoal.cli.main import shoal
 from shoal.cli.seed_ranges import parse_seeds
 from shoal.course.load import find
 from shoal.course.workplace import Workplace
+from shoal.engines import simulator  # noqa: F401 - if first imported under a mock, it would keep that mock
 from tests.shoal.maelstrom.runs import PROGRAMS
 
 SCENARIO = Path(__file__).parents[3] / "examples" / "partition.yaml"
 MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
-PLAYS_SEEDS = "shoal.cli.maelstrom_runs.Test._worst"
+PLAYS_SEEDS = "shoal.cli.maelstrom_runs.Test._virtual_runs"
 WITH_SEED = {
-    f"sim {SCENARIO}": "shoal.cli.engines.explore",
+    f"sim {SCENARIO}": "shoal.engines.simulator.explore",
     "incident run stale-dns": "shoal.simulator.explore.explore",
     MAELSTROM: PLAYS_SEEDS,
 }
@@ -79,7 +79,7 @@ def test_a_bad_value_is_refused_with_what_to_write(text: str, message: str) -> N
 )
 def test_a_command_plays_these_seeds(command: str, options: str, seeds: list[int]) -> None:
     arguments = arguments_of(WITH_SEED[command], f"{command} {options}")
-    assert [list(one) for one in arguments if isinstance(one, Sequence)] == [seeds]
+    assert [list(one) for one in arguments if isinstance(one, Sequence) and one] == [seeds]
 
 
 @pytest.mark.parametrize("command", WITH_SEED)

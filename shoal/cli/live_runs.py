@@ -1,0 +1,104 @@
+"""Plays the runs of `shoal play`, prints the result, and writes the reports."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Generator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+
+from shoal.cli.scenario_results import Reports, printed_result
+from shoal.cli.seeds import SearchRequest
+from shoal.cli.start_progress import StartProgress
+from shoal.cli.terminal import log_line
+from shoal.cluster.testbed.compose import variables_of
+from shoal.cluster.testbed.play import play
+from shoal.report.seeds import Seeds
+from shoal.report.summary import moment
+from shoal.scenario.faults.chaos import drawn, is_random
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.suggestions import suggested
+
+
+@dataclass(frozen=True, slots=True)
+class LiveRuns:
+    """One call of the command. Without ``cluster``, each run gets a new one."""
+
+    file: Path
+    scenario: Scenario
+    reports: Reports
+    cluster: str
+    python: str
+    allows_local: bool
+    as_json: bool
+
+    def single(self, seed: int) -> int:
+        """Play one seed, and return the exit code. Raises Unsupported."""
+        return self._finish(self._play(seed, self.reports, shows_events=not self.as_json))
+
+    def search(self, request: SearchRequest) -> int:
+        """Play seeds one after the other, and return the exit code. Raises Unsupported."""
+        search = request.run(self._runs(request.seeds), self._again, err=self.as_json)
+        self.reports.other_failures = search.other_failures
+        return self._finish(search.runs.worst, search.as_json(self._again))
+
+    def _runs(self, seeds: Sequence[int]) -> Generator[Result, None, None]:
+        """Record each run, because none repeats, and keep the recording of the worst."""
+        runs = Seeds[Result]()
+        for seed in seeds:
+            reports = replace(self.reports)
+            runs.add(result := self._play(seed, reports, shows_events=False))
+            if runs.worst is result:
+                self.reports.recording = reports.recording
+            yield result
+
+    def _play(self, seed: int, reports: Reports, *, shows_events: bool) -> Result:
+        starting, as_played = StartProgress(), drawn(self.scenario, seed)
+
+        def emit(at: float, what: str) -> None:
+            starting.clear()
+            if shows_events:
+                click.echo(moment(at, what))
+
+        def log(what: str) -> None:
+            starting.clear()
+            log_line(what)
+
+        interrupted: list[Result] = []
+        try:
+            return play(
+                self.scenario,
+                self.cluster,
+                seed=seed,
+                emit=emit,
+                progress=starting.show,
+                log=log,
+                beside=partial(reports.record, as_played),
+                on_interrupt=interrupted.append if reports.folder else None,
+                allow_local=self.allows_local,
+            )
+        except KeyboardInterrupt:
+            for result in interrupted:
+                reports.write(as_played, result, self._again(result))
+            raise
+
+    def _finish(self, result: Result, search: dict[str, Any] | None = None) -> int:
+        as_played, again = drawn(self.scenario, result.seed), self._again(result)
+        with printed_result(as_played, result, again, as_json=self.as_json, search=search):
+            self.reports.write(as_played, result, again)
+        return result.verdict.exit_code
+
+    def _again(self, result: Result) -> str:
+        """Return the command that plays the seed of a run."""
+        seed = str(result.seed) if result.seed or is_random(self.scenario) else ""
+        given = {"--name": self.cluster, "--seed": seed, "--python": self.python}
+        words = [word for option, value in given.items() if value for word in (option, value)]
+        if self.allows_local:
+            words.append("--allow-local")
+        assignments = variables_of(self.scenario.compose_files) if self.scenario.compose else []
+        return " ".join([*assignments, suggested(f"play {shlex.join([str(self.file), *words])}")])

@@ -1,0 +1,1 @@
+"""Gives commands and scripts one way to play, confirm and shrink a scenario on virtual time."""

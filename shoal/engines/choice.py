@@ -1,0 +1,18 @@
+"""Prepares the engine that was chosen for a scenario."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from shoal.engines.engine import Engine, EngineOptions
+from shoal.engines.simulator import Simulator
+from shoal.guest.choice import Choice
+
+
+def engine_for(file: Path, options: EngineOptions, choice: Choice) -> Engine:
+    """Return the engine for the scenario of a file. Close it after use."""
+    if not choice.is_guest:
+        return Simulator(file, options, choice)
+    from shoal.engines.guest import GuestKernel  # slow to import
+
+    return GuestKernel(file, options, choice)

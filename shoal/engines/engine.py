@@ -1,0 +1,95 @@
+"""Defines what the two engines of virtual time have in common: the simulator, and the guest kernel."""
+
+from __future__ import annotations
+
+import shlex
+from abc import ABC, abstractmethod
+from collections.abc import Generator, Mapping, Sequence
+from concurrent.futures import Executor
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from shoal.guest.choice import Choice
+from shoal.guest.progress import Progress
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.faults.fork import forked
+from shoal.scenario.play.log import Emit
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.suggestions import suggested
+
+if TYPE_CHECKING:
+    from shoal.web.runs import Recording
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EngineOptions:
+    """How a scenario is played. The fields are options of `shoal sim`."""
+
+    guest: bool = False
+    python: Mapping[str, str] = field(default_factory=dict)
+    """The setting that --python adds."""
+    without: Sequence[str] = ()
+    replay: str = ""
+    cluster: str = ""
+    """The running cluster that has the images."""
+    trace: Path | None = None
+    keep: Path | None = None
+    progress: Progress = field(default_factory=Progress)
+
+
+class Engine(ABC):
+    """Plays the scenario of ``file``."""
+
+    def __init__(self, file: Path, options: EngineOptions, choice: Choice) -> None:
+        self.file, self.options, self.choice = file, options, choice
+        self.without: Sequence[str] = options.without
+
+    def as_played(self, scenario: Scenario, seed: int) -> Scenario:
+        """Return the scenario with the faults that a seed draws, and as --without forks it."""
+        return forked(drawn(scenario, seed), self.without) if self.without else drawn(scenario, seed)
+
+    def command(self, file: Path) -> str:
+        """Return the command that plays a file in the same way."""
+        return command_for(file, self.options.python)
+
+    def again(self, file: Path, result: Result) -> str:
+        """Return the command that repeats a run."""
+        return " --without ".join([f"{self.command(file)} --seed {result.seed}", *self.without])
+
+    def recording(self, scenario: Scenario, result: Result) -> Recording | None:
+        """Return the recording of a run; None if the reports make it themselves."""
+        return None
+
+    def close(self) -> None:  # noqa: B027 - the simulator holds nothing
+        """Free what was prepared."""
+
+    @abstractmethod
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        """Play one seed."""
+
+    @abstractmethod
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        """Play the seeds on all processors or on other machines, and yield the results in their order."""
+
+    @abstractmethod
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        """Return the result with whether it repeats, and with all that explains it."""
+
+    @abstractmethod
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
+        """Return the smallest scenario that fails like a played one, and its result; None if none does."""
+
+
+def command_for(file: Path, python: Mapping[str, str]) -> str:
+    """Return the command that plays this file with this Python."""
+    words = ["sim", str(file)]
+    if python:
+        path = Path(python["python"])
+        if path.parent.parent.is_relative_to(Path.cwd()):  # so the command also works in another clone
+            path = path.relative_to(Path.cwd())
+        words += ["--python", str(path)]
+    return suggested(shlex.join(words))

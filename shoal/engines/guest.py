@@ -1,0 +1,101 @@
+"""The guest kernel as an engine."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Generator, Sequence
+from concurrent.futures import Executor
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from shoal.cluster.testbed.compose import read_model, variables_of
+from shoal.engines.engine import Engine, EngineOptions
+from shoal.guest.choice import Choice
+from shoal.guest.experiment import Experiment
+from shoal.guest.shrink import GuestShrinker
+from shoal.judge.verdict import Verdict
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.results import guest_run
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variables import blocks_of, variables_for
+
+if TYPE_CHECKING:
+    from shoal.web.runs import Recording
+
+
+class GuestKernel(Engine):
+    """Plays any program, in user-mode Linux. Its first run prepares the kernel and the images."""
+
+    def __init__(self, file: Path, options: EngineOptions, choice: Choice) -> None:
+        super().__init__(file, options, choice)
+        self._experiment: Experiment | None = None
+        self._variables: dict[str, str] = {}
+        """The values of `variables` for which that experiment was prepared."""
+        self._assignments: list[str] = []
+
+    def experiment(self, scenario: Scenario, seed: int) -> Experiment:
+        """Return the experiment that plays a seed. Other values of `variables` need a new one."""
+        options, variables = self.options, variables_for(scenario, seed)
+        if self._experiment is not None and variables == self._variables:
+            return self._experiment
+        self.close()
+        model = None
+        if scenario.compose:
+            model = read_model(scenario.compose_files, options.progress.log, variables=variables)
+            self._assignments = variables_of(scenario.compose_files)
+        self._experiment = Experiment(scenario, options.progress, options.cluster, model, options.keep)
+        self._variables = variables
+        if options.replay:
+            self._experiment.follow(guest_run.ReplayId.parse(options.replay), scenario, self.without)
+        return self._experiment
+
+    def command(self, file: Path) -> str:
+        words = [*self._assignments, super().command(file)]
+        if self.options.guest:
+            words.append("--guest")
+        if self.options.cluster:
+            words += ["--name", shlex.quote(self.options.cluster)]
+        return " ".join(words)
+
+    def again(self, file: Path, result: Result) -> str:
+        return super().again(file, result) + (f" --replay {result.guest.id}" if result.guest else "")
+
+    def recording(self, scenario: Scenario, result: Result) -> Recording:
+        return self.experiment(scenario, result.seed).recording(scenario, result, self.without)
+
+    def close(self) -> None:
+        if self._experiment is not None:
+            self._experiment.close()
+            self._experiment = None
+
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        return self.experiment(scenario, seed).play(scenario, seed, emit or ignore, self.without)
+
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        for block in blocks_of(scenario, seeds):
+            yield from self.experiment(scenario, block[0]).explore(scenario, block, machines)
+
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        experiment = self.experiment(scenario, result.seed)
+        if not (wanted := self.options.replay) or result.guest is None:
+            return experiment.replayed(scenario, result, self.without)
+        if not (difference := experiment.difference(wanted, scenario, result.guest, self.without)):
+            return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
+        result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
+        return experiment.replayed(scenario, result, self.without)
+
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
+        experiment = self.experiment(scenario, result.seed)
+        shrinker = GuestShrinker(experiment, result, self.options.progress.status)
+        if (shrunk := shrinker.shrink(scenario)) == scenario:
+            return None
+        if not (smaller := experiment.play(shrunk, shrinker.seed)).verdict.findings:
+            return None
+        self.without = ()
+        experiment.keep_date_for(shrunk)
+        return shrunk, smaller

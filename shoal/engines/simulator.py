@@ -1,0 +1,58 @@
+"""The simulator as an engine."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Generator, Sequence
+from concurrent.futures import Executor
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from shoal.engines.engine import Engine
+from shoal.scenario.play.log import Emit, ignore
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.programs import all_programs
+from shoal.simulator import play as simulator
+from shoal.simulator.explore import explore
+from shoal.simulator.shrink import Shrinker
+from shoal.simulator.versions import versions
+
+if TYPE_CHECKING:
+    pass
+
+
+class Simulator(Engine):
+    """Plays stub programs and Python programs, in this process."""
+
+    def play(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        trace: Path | None = self.options.trace
+        played = simulator.play(self.as_played(scenario, seed), seed, emit=emit or ignore, trace=bool(trace))
+        if trace is not None:
+            trace.write_text(played.trace)
+        return played.result
+
+    def explore(
+        self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
+    ) -> Generator[Result, None, None]:
+        return explore(scenario, seeds, machines=machines)
+
+    def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        scenario = self.as_played(scenario, result.seed)
+        result = simulator.replayed(scenario, result)
+        folders = sorted({program.files for _, program in all_programs(scenario) if program.files})
+        if folders and (has_pages or not result.passed):
+            result = replace(
+                result, versions=versions(scenario.settings.get("python", sys.executable), folders)
+            )
+        if result.verdict.findings and result.versions and not result.replay_differs:
+            result = simulator.with_messages(scenario, result)
+        return result
+
+    def shrink(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
+        self.without = ()
+        shrunk = Shrinker(result.seed, result.failures[0], self.options.progress.status).shrink(scenario)
+        smaller = simulator.play(shrunk, result.seed).result
+        return shrunk, simulator.with_messages(shrunk, smaller) if result.messages else smaller

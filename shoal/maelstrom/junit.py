@@ -1,0 +1,21 @@
+"""Writes Maelstrom runs as JUnit XML."""
+
+from __future__ import annotations
+
+import xml.etree.ElementTree as ElementTree
+from collections.abc import Callable, Sequence
+
+from shoal.maelstrom.result import Result
+from shoal.report.junit import Case, as_xml, suite
+
+
+def junit(results: Sequence[Result], again: Callable[[Result], str]) -> str:
+    """Return a test suite for each run. Findings are a failure, and an undecided run has an error."""
+    root = ElementTree.Element("testsuites")
+    for result in results:
+        case = Case("the program is right", None)
+        if not result.passed:
+            case.element = "failure" if result.mistakes else "error"
+            case.lines = [str(result.verdict), f"Play it again: {again(result)}"]
+        root.append(suite(f"{result.title} (seed {result.seed})", result.title, [case], None))
+    return as_xml(root)

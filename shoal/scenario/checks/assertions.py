@@ -1,0 +1,110 @@
+"""Judges the assertions that programs print through the local output of the Antithesis SDK.
+
+With ANTITHESIS_SDK_LOCAL_OUTPUT=/dev/stdout, the SDK prints a line of JSON when an assertion is first true,
+and when it is first false. A line with `hit: false` only declares one.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Literal, NamedTuple
+
+import msgspec
+
+from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.results.assertions import Assertion, AssertionTally
+from shoal.scenario.worlds.transcript import Printed
+
+FINDINGS_MAX = 100
+TEXT_MAX = 300
+_RECORD = re.compile(r'\{\s*"antithesis_assert"\s*:\s*')
+_NO_OUTPUT = re.compile(r"antithesis-sdk-go\W+Failed to (?:truncate|open)")
+
+
+class _Record(msgspec.Struct, frozen=True):
+    assert_type: Literal["always", "sometimes", "reachability"]
+    display_type: str
+    message: str
+    hit: bool
+    must_hit: bool
+    condition: bool
+    location: dict[str, Any] | None = None
+    details: Any = None
+
+    def assertion(self) -> Assertion:
+        is_false = self.assert_type == "always" and not self.condition
+        is_forbidden = self.assert_type == "reachability" and not self.must_hit
+        place = self.location or {}
+        return Assertion(
+            message=self.message[:TEXT_MAX],
+            kind=self.display_type[:TEXT_MAX],
+            location=f"{place['file']}:{place.get('begin_line', 0)}"[-TEXT_MAX:] if place.get("file") else "",
+            must_be_reached=self.must_hit,
+            is_reached=self.hit and (self.condition or self.assert_type != "sometimes"),
+            is_broken=self.hit and (is_false or is_forbidden),
+        )
+
+
+class _Printed(NamedTuple):
+    line: Line
+    record: _Record | None
+    """None if it cannot be read."""
+
+
+def assertions(run: Evidence) -> Verdict:
+    """Return a finding for each broken assertion. The run is undecided if one may have been missed."""
+    findings: dict[str, Finding] = {}
+    doubts: dict[str, str] = {}
+    lines = _sdk_lines(run.output)
+    for line, record in _records(lines):
+        if record is None:
+            doubts.setdefault(
+                line.who, f"{line.who} printed an assertion that cannot be read: {line.what[:TEXT_MAX]}"
+            )
+        elif (assertion := record.assertion()).is_broken and len(findings) < FINDINGS_MAX:
+            sentence = f'{line.who} has broken the assertion {assertion.kind} "{assertion.message}"'
+            if assertion.location:
+                sentence += f" at {assertion.location}"
+            if record.details:
+                sentence += f": {json.dumps(record.details)[:TEXT_MAX]}"
+            findings.setdefault(
+                assertion.message, Finding("assertion", sentence, line.at, subject=assertion.message)
+            )
+    for line in lines:
+        if _NO_OUTPUT.search(line.what):
+            doubts[line.who] = (
+                f"the Antithesis SDK in {line.who} cannot write its assertions: "
+                "give it a file, and print that with `tail -F` (docs/search.md)"
+            )
+    if users := {line.who for line in lines if '"antithesis_' in line.what}:
+        for gap in run.output.gaps_of(users):
+            doubts.setdefault(gap.container, f"assertions may be missing, because {gap}")
+    return Verdict(tuple(findings.values()), tuple(doubts.values()))
+
+
+def seen_assertions(output: Printed) -> tuple[Assertion, ...]:
+    """Return each assertion that was evaluated or declared, once."""
+    tally = AssertionTally(record.assertion() for _, record in _records(_sdk_lines(output)) if record)
+    return tuple(tally.known.values())
+
+
+def _sdk_lines(output: Printed) -> list[Line]:
+    return [line for line in output.lines if "antithesis" in line.what]
+
+
+def _records(lines: list[Line]) -> Iterator[_Printed]:
+    """Yield the records. One can begin in the middle of a line, since the program writes there, too."""
+    decoder = json.JSONDecoder()
+    for line in lines:
+        end = 0
+        while start := _RECORD.search(line.what, end):
+            try:
+                value, end = decoder.raw_decode(line.what, start.end())
+                record = msgspec.convert(value, _Record)
+            except (ValueError, RecursionError, msgspec.ValidationError):
+                yield _Printed(line, None)
+                break
+            yield _Printed(line, record)

@@ -1,0 +1,40 @@
+"""Reads the Compose project of a scenario, and checks it with each value of its `variables`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, TypeAlias
+
+from shoal.scenario.compose.placed import replica_names
+from shoal.scenario.compose.project import Project
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variables import variables_for
+from shoal.scenario.validation.limits import Problem
+
+ReadModel: TypeAlias = Callable[..., Mapping[str, Any]]
+"""Returns the project that some Compose files describe. It gets ``variables=`` if there are any."""
+
+
+def first_project(scenario: Scenario, read_model: ReadModel) -> Project:
+    """Return the project with the first value of each variable."""
+    options = {"variables": variables_for(scenario, 0)} if scenario.variables else {}
+    return Project.of(read_model(scenario.compose_files, **options), scenario)
+
+
+def project_problems(scenario: Scenario, first: Project, read_model: ReadModel) -> Iterator[Problem]:
+    """Yield the problems of that project, and of those in which one variable has another value."""
+    yield from first.problems(scenario)
+    for name, values in scenario.variables.items():
+        for value in values[1:]:
+            variables = variables_for(scenario, 0) | {name: str(value)}
+            project = Project.of(read_model(scenario.compose_files, variables=variables), scenario)
+            if project.model == first.model:
+                reason = f"{values[0]} and {value} give the same project: use ${{{name}}} in the Compose file"
+                yield ("variables", name), reason
+            for key, reason in project.problems(scenario):
+                yield key, f"with {name}={value}: {reason}"
+            if replica_names(project) != replica_names(first):
+                yield (
+                    ("variables", name),
+                    f"{value} gives other containers: write a scenario of its own for it",
+                )

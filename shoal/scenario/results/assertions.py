@@ -1,0 +1,63 @@
+"""Defines what a run, or a whole search, has seen of the assertions of the Antithesis SDK."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+from msgspec.structs import replace
+
+from shoal.judge.values import counted
+
+ASSERTIONS_MAX = 10_000
+LINES_MAX = 50
+
+
+class Assertion(msgspec.Struct, frozen=True, kw_only=True):
+    """One assertion in the user's programs, over all containers."""
+
+    message: str
+    kind: str
+    """The SDK's name for it, such as "Always" or "Sometimes"."""
+    location: str = ""
+    must_be_reached: bool
+    is_reached: bool
+    """Whether it was evaluated. A `sometimes` must also have been true."""
+    is_broken: bool
+
+
+class AssertionTally:
+    """Merges what is known about each assertion."""
+
+    def __init__(self, assertions: Iterable[Assertion] = ()) -> None:
+        self.known: dict[tuple[str, str], Assertion] = {}
+        self.add(assertions)
+
+    def add(self, assertions: Iterable[Assertion]) -> None:
+        """Add evaluations or declarations. Beyond ASSERTIONS_MAX, new assertions are not listed."""
+        for new in assertions:
+            key = new.kind, new.message
+            if old := self.known.get(key):
+                self.known[key] = replace(
+                    old, is_reached=old.is_reached or new.is_reached, is_broken=old.is_broken or new.is_broken
+                )
+            elif len(self.known) < ASSERTIONS_MAX:
+                self.known[key] = new
+
+    def unreached(self) -> list[Assertion]:
+        """Return those that a good test must reach, and that were not reached."""
+        return [entry for entry in self.known.values() if entry.must_be_reached and not entry.is_reached]
+
+    def lines(self, label: str = "") -> Iterator[str]:
+        """Yield the counts. With ``label``, also yield a line for each unreached assertion."""
+        if not self.known:
+            return
+        unreached, broken = self.unreached(), sum(entry.is_broken for entry in self.known.values())
+        first = "the first " if len(self.known) == ASSERTIONS_MAX else ""
+        seen = f"{first}{counted(len(self.known), 'assertion')} of the Antithesis SDK"
+        yield f"{seen}: {broken} broken, {len(unreached)} not reached"
+        if label:
+            for entry in unreached[:LINES_MAX]:
+                yield f'  {label} {entry.kind} "{entry.message}" {entry.location}'.rstrip()
+            if more := unreached[LINES_MAX:]:
+                yield f"  and {len(more):,} more: --json has all"

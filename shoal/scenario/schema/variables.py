@@ -1,0 +1,58 @@
+"""Chooses the values of a scenario's Compose `variables` for a seed."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import re
+from collections.abc import Iterator, Sequence
+
+from shoal.scenario.schema.model import Scenario
+
+SEEDS_IN_BLOCK = 4
+"""So many seeds in a row share their values, and with them one deployed project in the guest kernel."""
+VALUES_MAX = 50
+"""For all variables together: Compose reads the project once for each, to check it."""
+_OF_THIS_MACHINE = re.compile(
+    r"(GCONV_)?PATH|HOME|TMPDIR|ENV|SHELLOPTS|(LD|DOCKER|COMPOSE|BUILDX|XDG|GIT|SSH|BASH)_.*"
+)
+
+
+def variables_for(scenario: Scenario, seed: int) -> dict[str, str]:
+    """Return a value for each variable.
+
+    The first blocks of seeds take the values in their order. Later rounds shuffle each list on its own, so
+    that all combinations come up.
+    """
+    chosen = {}
+    for name, listed in scenario.variables.items():
+        values = list(listed)
+        round_number, place = divmod(seed // SEEDS_IN_BLOCK, len(values))
+        if round_number:
+            random.Random(f"{round_number}/variables/{name}").shuffle(values)
+        chosen[name] = str(values[place])
+    return chosen
+
+
+def blocks_of(scenario: Scenario, seeds: Sequence[int]) -> Iterator[Sequence[int]]:
+    """Split seeds wherever their values change."""
+    if all(len({*map(str, values)}) == 1 for values in scenario.variables.values()):
+        yield seeds
+        return
+    for _, block in itertools.groupby(seeds, lambda seed: variables_for(scenario, seed)):
+        yield list(block)
+
+
+def wrong_variables(scenario: Scenario) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield (path, message) for each error that shows without the project."""
+    if scenario.variables and not scenario.compose:
+        yield ("variables",), "these are the variables of a Compose file: add compose"
+    if sum(map(len, scenario.variables.values())) > VALUES_MAX:
+        yield ("variables",), f"all variables together have at most {VALUES_MAX} values"
+    for name, values in scenario.variables.items():
+        if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
+            yield ("variables", name), "the name of a variable has only letters, digits and _"
+        if _OF_THIS_MACHINE.fullmatch(name):
+            yield ("variables", name), f"{name} would change how Compose runs on this machine: rename it"
+        if not values or any("\0" in str(value) for value in values):
+            yield ("variables", name), "write a list of numbers or texts without NUL, as in [50, 1000]"

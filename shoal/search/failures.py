@@ -1,0 +1,37 @@
+"""Decides whether two runs have failed in the same way. Grouping and all shrinkers use this."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from shoal.judge.verdict import Finding
+
+TOLD_BY_TEXT = ("step", "traffic", "invariant", "crash")
+"""These kinds have many causes. The sentences of the others differ only in values, clients and plurals."""
+OF_A_MEMBER = ("exit", "recovery")
+"""It is the same bug whichever member shows it, and whichever fault the later sentences name."""
+_FIGURE = re.compile(r" [\d,]+ times\b|[0-9a-f]{6,}|\d+(?:[.,]\d+)*")
+
+
+class Signature(NamedTuple):
+    """What equal failures have in common."""
+
+    kind: str
+    subject: str
+    words: str = ""
+    is_about_operations: bool = False
+
+
+def signature(finding: Finding) -> Signature:
+    """Return a finding without its times, values and ids."""
+    if finding.kind in OF_A_MEMBER:
+        cause = finding.sentence.partition("\n")[0].partition(". ")[0]
+        return Signature(finding.kind, _FIGURE.sub("", finding.subject), _FIGURE.sub("", cause))
+    if finding.kind == "broken rule":  # a teacher's message can list any number of values
+        return Signature(finding.kind, finding.subject, re.sub(r"\s*\S*\d\S*", "", finding.sentence))
+    if finding.kind in TOLD_BY_TEXT:
+        return Signature(finding.kind, finding.subject, _FIGURE.sub("", finding.sentence))
+    # A rule of `judge` also fails on a history that it cannot read.
+    is_about_operations = finding.kind == "judge" and bool(finding.operations)
+    return Signature(finding.kind, finding.subject, is_about_operations=is_about_operations)

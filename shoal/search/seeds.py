@@ -1,0 +1,153 @@
+"""Takes the runs of an engine until one fails or the time is over, and sums them up.
+
+An engine is a generator of runs here. So it decides how they are played, and can choose the next run by the
+results so far. The search closes it when it has seen enough.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from dataclasses import dataclass, field
+from typing import Any, Generic
+
+from shoal.judge.values import counted
+from shoal.judge.verdict import EXIT_CODES
+from shoal.report.seeds import Seeds
+from shoal.scenario.results.assertions import AssertionTally
+from shoal.scenario.results.fault_effects import working_counts, working_line
+from shoal.scenario.results.result import Result
+from shoal.search.failures import Signature, signature
+from shoal.search.runs import Run
+
+GROUPS_MAX = 20
+"""The search ends at so many different failures. It keeps a whole run of each."""
+SEEDS_KEPT = 10
+
+
+@dataclass(frozen=True, slots=True)
+class SearchOptions:
+    """When a search ends."""
+
+    budget_s: float = math.inf
+    """It ends with the first run that is over after this real time."""
+    keeps_going: bool = False
+    """Whether it goes on after a failure."""
+
+
+@dataclass(slots=True)
+class FailureGroup(Generic[Run]):
+    """The runs whose first findings have one signature."""
+
+    first: Run
+    found_after_s: float
+    count: int = 0
+    seeds: list[int] = field(default_factory=list)
+    """The first SEEDS_KEPT."""
+
+    @property
+    def sentence(self) -> str:
+        """The first line of its first finding."""
+        return self.first.verdict.findings[0].sentence.partition("\n")[0]
+
+
+class Search(Generic[Run]):
+    """One search of ``planned`` seeds; None if only its budget ends it."""
+
+    def __init__(
+        self, planned: int | None, options: SearchOptions, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self.planned, self.options = planned, options
+        self.runs = Seeds[Run]()
+        self.groups: dict[Signature, FailureGroup[Run]] = {}
+        self.assertions = AssertionTally()
+        self.took_s = 0.0
+        self._clock = clock
+        self._faults = self._faults_on_working = 0
+
+    def play(self, runs: Generator[Run, None, None]) -> Generator[Run, None, None]:
+        """Count and yield each run, until the search ends."""
+        began = self._clock()
+        with closing(runs):
+            for run in runs:
+                self.took_s = self._clock() - began
+                self._add(run)
+                yield run
+                if self.took_s >= self.options.budget_s or self._has_found_enough:
+                    return
+
+    @property
+    def _has_found_enough(self) -> bool:
+        return len(self.groups) >= (GROUPS_MAX if self.options.keeps_going else 1)
+
+    def _add(self, run: Run) -> None:
+        self.runs.add(run)
+        if findings := run.verdict.findings:
+            group = self.groups.setdefault(signature(findings[0]), FailureGroup(run, self.took_s))
+            group.count += 1
+            if len(group.seeds) < SEEDS_KEPT:
+                group.seeds.append(run.seed)
+        if isinstance(run, Result):
+            self.assertions.add(run.assertions)
+            on_working, faults = working_counts(run.faults)
+            self._faults_on_working += on_working
+            self._faults += faults
+
+    @property
+    def played(self) -> int:
+        """The number of runs so far."""
+        return self.runs.counts.total()
+
+    @property
+    def other_failures(self) -> list[Run]:
+        """A run for each failure but the first."""
+        return [group.first for group in self.groups.values()][1:]
+
+    def lines(self, again: Callable[[Run], str]) -> Iterator[str]:
+        """Yield the summary. ``again`` returns the command that repeats a run."""
+        text = str(self.runs)
+        if self.planned is not None and self.played < self.planned:
+            text += f"; {self.planned - self.played} were not played"
+        if len(self.groups) >= GROUPS_MAX:
+            text += f"; a search ends at {GROUPS_MAX} different failures"
+        elif self.took_s >= self.options.budget_s and self.played != self.planned:
+            text += "; the budget is spent"
+        yield f"{text} ({hourly(self.played, self.took_s)})."
+        if self._faults:
+            yield f"Over all seeds, {working_line(self._faults_on_working, self._faults)}."
+        yield from self.assertions.lines("no seed has reached")
+        if self.options.keeps_going:
+            for number, group in enumerate(self.groups.values(), start=1):
+                seeds = ", ".join(map(str, group.seeds)) + (" ..." if group.count > SEEDS_KEPT else "")
+                yield f"Failure {number}, with {counted(group.count, 'seed')} ({seeds}): {group.sentence}"
+                yield f"  {again(group.first)}"
+
+    def as_json(self, again: Callable[[Run], str]) -> dict[str, Any]:
+        """Return the field `search` of `--json`."""
+        return {
+            "planned": self.planned,
+            "played": self.played,
+            "verdicts": {word: self.runs.counts[word] for word in EXIT_CODES},
+            "took_s": round(self.took_s, 3),
+            "random_faults": self._faults,
+            "met_working_system": self._faults_on_working,
+            "unreached": [assertion.message for assertion in self.assertions.unreached()],
+            "failures": [
+                {
+                    "kind": key.kind,
+                    "text": group.sentence,
+                    "count": group.count,
+                    "seeds": group.seeds,
+                    "found_after_s": round(group.found_after_s, 3),
+                    "again": again(group.first),
+                }
+                for key, group in self.groups.items()
+            ],
+        }
+
+
+def hourly(runs: int, seconds: float) -> str:
+    """Format the speed of a search."""
+    return f"{runs / max(seconds, 0.001) * 3600:,.0f} an hour"

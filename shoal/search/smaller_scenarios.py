@@ -1,0 +1,241 @@
+"""Shrinks a scenario that fails with one seed to a minimal one.
+
+It removes faults, and shortens and rounds their times. Every candidate must fail in the same way
+(Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002).
+
+A right program must still pass the result. So the user's other steps and programs stay: without the write,
+the read fails in any program. An invariant of Shoal's swarm holds in every scenario, so there all can go.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from typing import Any, TypeVar
+
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Finding
+from shoal.scenario.docker.container_body import FOREVER, command_of
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.faults.fewer import ROUNDING_S, ended_at, without_faults
+from shoal.scenario.files.load import written
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import length_of
+from shoal.scenario.schema.rules import describe_rule
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
+from shoal.scenario.validation.problems import problems
+from shoal.search.shrinking import Shrinking
+
+PLAYS_MAX = 400
+SECONDS_MAX = 150.0
+"""The time budget for shrinking, in real time."""
+SHORTEST_S = 0.001
+"""No fault becomes shorter than this."""
+AT_THE_END = ("recovery", "traffic")
+"""These failures show only at the end of a run."""
+
+
+Item = TypeVar("Item")
+
+
+class ScenarioShrinker(Shrinking[Scenario, Result]):
+    """Shrinks one failing scenario. ``emit`` gets a progress line for each candidate."""
+
+    def __init__(self, seed: int, failure: Finding, emit: Callable[[str], None]) -> None:
+        super().__init__(failure, PLAYS_MAX, self._budget_s())
+        self.seed = seed
+        """The seed with which the smallest scenario so far fails."""
+        self._emit = emit
+        self._pinned: set[str] = set()
+        """The ids of the faults that stay as they are."""
+
+    def shrink(self, scenario: Scenario) -> Scenario:
+        """Shrink until no candidate still fails, or the budget of runs or time is spent."""
+        scenario = self._without_rest(drawn(scenario, self.seed))
+        self._pin_written_faults(scenario)
+        return self.smallest(scenario)
+
+    def _budget_s(self) -> float:
+        return SECONDS_MAX
+
+    def _passes(self) -> Sequence[Callable[[Scenario], Scenario]]:
+        return self._fewer_faults, self._fewer_parts, self._shorter, self._rounder
+
+    def _failure_of(self, candidate: Scenario, outcome: Result) -> Finding | None:
+        return next(iter(outcome.verdict.findings), None)
+
+    def _keep(self, candidate: Scenario, outcome: Result) -> None:
+        self.seed = outcome.seed
+
+    def _without_rest(self, scenario: Scenario) -> Scenario:
+        """Drop the steps after the failure, and the judge's rules that are not broken."""
+        if self._failure.kind in AT_THE_END:
+            return scenario
+        rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
+        end = round(min(self._failure.at, length_of(scenario)) + ROUNDING_S, 3)
+        shorter = replace(ended_at(scenario, end), judge=rules)
+        return shorter if self._still_fails(shorter) else scenario
+
+    def _misses_something(self, scenario: Scenario) -> bool:
+        """Return whether the failure is that something expected has not happened."""
+        rules = [describe_rule(rule) for rule in scenario.judge if rule.at_least]
+        return self._failure.kind == "step" or self._failure.name in rules
+
+    def _pin_written_faults(self, scenario: Scenario) -> None:
+        """Keep the faults of the file if an expectation fails without them, too.
+
+        It may expect their effect, such as a refused write or a new leader.
+        """
+        random = scenario.until if isinstance(scenario, Variant) else {}
+        faults = self._faults(scenario)
+        of_file = {scenario.timeline[number].id for number in faults} - random.keys()
+        if of_file and self._misses_something(scenario):
+            known = self._failure, self.seed
+            if self._still_fails(_without(scenario, faults)):
+                self._pinned = of_file
+            self._failure, self.seed = known
+
+    def _still_fails(self, candidate: Scenario) -> bool:
+        if self._is_over or next(problems(candidate), None) is not None:
+            return False
+        size = f"{len(candidate.timeline)} steps in {length_of(candidate):g} s"
+        self._emit(f"shrinking: run {self.runs + 1} tries {size}")
+        return super()._still_fails(candidate)
+
+    # -- fewer parts ------------------------------------------------------------------------------
+
+    def _faults(self, scenario: Scenario) -> list[int]:
+        """Return the positions of the faults that may be removed or changed."""
+        return [
+            number
+            for number, step in enumerate(scenario.timeline)
+            if model.is_fault(step) and step.id not in self._pinned
+        ]
+
+    def _fewer_faults(self, scenario: Scenario) -> Scenario:
+        faults = self._faults(scenario)
+
+        def keeping(some: list[int]) -> Scenario:
+            return _without(scenario, {*faults} - {*some})
+
+        kept = (
+            []
+            if faults[1:] and self._still_fails(keeping([]))
+            else _fewest(faults, keeping, self._still_fails)
+        )
+        # Only a scenario that was played is known to fail: even one that means the same is another run.
+        return scenario if kept == faults else keeping(kept)
+
+    def _fewer_parts(self, scenario: Scenario) -> Scenario:
+        is_shoals = self._failure.kind == "invariant"
+        for field in ("timeline", "traffic", "invariants", "watch", "services", "containers", "networks"):
+            parts = _parts(scenario, field)
+            spare = [key for key, part in parts.items() if is_shoals or _is_unused(scenario, key, part)]
+            keeping = partial(_keeping, scenario, field, spare)
+            scenario = keeping(_fewest(spare, keeping, self._still_fails))
+        if scenario.services and not is_shoals:  # their tasks may need the hosts
+            return scenario
+        while scenario.nodes > 1 and self._still_fails(replace(scenario, nodes=scenario.nodes - 1)):
+            scenario = replace(scenario, nodes=scenario.nodes - 1)
+        return scenario
+
+    # -- shorter and rounder ----------------------------------------------------------------------
+
+    def _shorter(self, scenario: Scenario) -> Scenario:
+        for number in self._faults(scenario):
+            if not (duration := model.duration_of(scenario.timeline[number])):
+                continue
+            for halvings in range(1, 8):
+                lasts = duration / 2**halvings
+                changed = _changed(scenario, number, lasts=Seconds(round(lasts, 3)))
+                if lasts < SHORTEST_S or not self._still_fails(changed):
+                    break
+                scenario = changed
+        return scenario
+
+    def _rounder(self, scenario: Scenario) -> Scenario:
+        for number in self._faults(scenario):
+            for field in ("at", "lasts"):
+                value = getattr(scenario.timeline[number], field, None)
+                if value is None:
+                    continue
+                for rounder in _rounded(value):
+                    changed = _changed(scenario, number, **{field: rounder})
+                    if self._still_fails(changed):
+                        scenario = changed
+                        break
+        return scenario
+
+
+def _without(scenario: Scenario, faults: Collection[int]) -> Scenario:
+    """Return the scenario without some faults. It lasts as long as before, so that its workload does."""
+    return replace(without_faults(scenario, faults), lasts=Seconds(length_of(scenario)))
+
+
+def _fewest(
+    parts: Sequence[Item], made: Callable[[list[Item]], Scenario], fails: Callable[[Scenario], bool]
+) -> list[Item]:
+    """Remove halves, quarters, and so on down to single parts, as long as the scenario still fails."""
+    kept = list(parts)
+    size = max(1, len(kept) // 2)
+    while kept:
+        at, before = 0, len(kept)
+        while at < len(kept):
+            rest = kept[:at] + kept[at + size :]
+            if fails(made(rest)):
+                kept = rest
+            else:
+                at += size
+        if size == 1 and len(kept) == before:
+            break
+        size = max(1, size // 2)
+    return kept
+
+
+def _parts(scenario: Scenario, field: str) -> dict[Any, Any]:
+    """Return the entries of a field, by name or by position."""
+    value = getattr(scenario, field)
+    return value if isinstance(value, dict) else dict(enumerate(value))
+
+
+def _keeping(scenario: Scenario, field: str, spare: list[Any], kept: list[Any]) -> Scenario:
+    """Return the scenario with only the ``kept`` ones of the ``spare`` entries of a field."""
+    parts = {key: part for key, part in _parts(scenario, field).items() if key in kept or key not in spare}
+    return replace(
+        scenario, **{field: parts if isinstance(getattr(scenario, field), dict) else (*parts.values(),)}
+    )
+
+
+def _is_unused(scenario: Scenario, name: str, part: object) -> bool:
+    """Return whether a part is a network or a container without a program, and nothing else names it."""
+    is_idle = (
+        isinstance(part, ScenarioContainer)
+        and command_of(part) == FOREVER
+        and not (part.aliases or part.address or part.address6)
+    )
+    if not (is_idle or isinstance(part, ScenarioNetwork)):
+        return False
+    return len(re.findall(rf"(?<![\w-]){re.escape(name)}(?![\w-])", written(scenario))) == 1
+
+
+def _rounded(value: float) -> Iterator[Seconds]:
+    """Yield rounder values that are not longer, the roundest first."""
+    for unit in (10, 1, 0.1, 0.01):
+        rounder = math.floor(value / unit) * unit
+        if rounder == value:
+            return
+        if rounder > 0:
+            yield Seconds(round(rounder, 2))
+
+
+def _changed(scenario: Scenario, number: int, **fields: object) -> Scenario:
+    steps = list(scenario.timeline)
+    steps[number] = replace(steps[number], **fields)
+    return replace(scenario, timeline=tuple(steps))
