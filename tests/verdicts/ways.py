@@ -124,10 +124,19 @@ async def crash(*_):
     raise KeyError("planted")
 
 
+def sdk_line(kind, message, *, condition=False, hit=True):
+    """A line of the Antithesis SDK's local output."""
+    family = "always" if "Always" in kind else "sometimes" if kind == "Sometimes" else "reachability"
+    fields = {"hit": hit, "must_hit": "Unreachable" not in kind, "assert_type": family, "display_type": kind}
+    fields |= {"message": message, "id": message, "condition": condition, "details": {"term": 3}}
+    return json.dumps({"antithesis_assert": fields | {"location": {"file": "raft.go", "begin_line": 7}}})
+
+
 ADD, READ = {"function": "add", "argument": 7}, {"function": "read"}
 WAYS = {
     "all is checked": Way("passed", "", PAIR + "traffic: [{from: probe, to: web, every: 100ms}]\n" + CUT),
     "a model holds": Way("passed", "", app(*operations((ADD, None), (READ, [7]))) + SET),
+    "assertion": Way("failed", "one leader", app(sdk_line("Always", "one leader")) + NO_PANIC),
     "a workload holds": Way("passed", "", set_in_a_file("web")),
     "a workload loses writes": Way("failed", " lost", set_in_a_file("web", "/tmp/other")),
     "replicas never meet": Way("undecided", "make settle longer", set_in_a_file("[web, probe]")),

@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed.env_file import env_file_options
+from shoal.cluster.testbed.env_file import env_file_options, variable_options
 from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -68,13 +68,14 @@ def config(
     files: Sequence[Path], *options: str, variables: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[str]:
     """Run `docker compose config` with ``variables`` over those of the environment. Raises Unsupported."""
-    environment = {**os.environ, **(variables or {})}
+    variables = variables or {}
+    environment = {name: value for name, value in os.environ.items() if name not in variables}
     paths = tuple(Path(os.path.abspath(file)) for file in files)
     arguments = ("config", *options, "--format", "json")
     if folder := _outer_folder(paths):  # with --file, Compose would miss the other variables of that .env
-        with env_file_options(folder) as env_file:
+        with variable_options(folder, variables) as env_file:
             return run(*compose_command(), *env_file, *arguments, cwd=folder, env=environment)
-    with env_file_options(files[0].parent) as env_file:
+    with variable_options(files[0].parent, variables) as env_file:
         named = [word for file in files for word in ("--file", str(file))]
         return run(*compose_command(), *env_file, *named, *arguments, env=environment)
 

@@ -1,24 +1,25 @@
-"""Gives Compose a project's .env in UTF-8, the only encoding that it reads."""
+"""Gives Compose a project's .env in UTF-8, the only encoding that it reads, and a scenario's variables."""
 
 from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from shoal.node.text import NotText, decode_text
 from shoal.scenario.worlds.testbed import Unsupported
 
+_ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "$": "$$", "\n": "\\n"})
+
 
 @contextmanager
 def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
     """Yield the options that make Compose read a converted copy, if one is needed. Raises Unsupported."""
     file, content = folder / ".env", b""
-    is_off = os.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")
     with suppress(OSError):  # Compose reports that itself
-        if file.is_file() and not is_off and not os.environ.get("COMPOSE_ENV_FILES"):
+        if file.is_file() and not _is_off() and not os.environ.get("COMPOSE_ENV_FILES"):
             content = file.read_bytes()
     if b"\0" not in content and content.decode(errors="ignore").encode() == content:
         yield ()
@@ -31,3 +32,31 @@ def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
         copy.write(text.encode())
         copy.flush()
         yield "--env-file", copy.name
+
+
+@contextmanager
+def variable_options(folder: Path, variables: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
+    """Yield the options that make Compose read ``variables`` beside its usual files. Raises Unsupported.
+
+    In its environment, a name such as LD_PRELOAD would let a scenario run code on this machine.
+    """
+    with env_file_options(folder) as converted:
+        usual = converted
+        if not variables:
+            yield usual
+            return
+        if listed := os.environ.get("COMPOSE_ENV_FILES"):
+            usual = tuple(word for name in listed.split(",") for word in ("--env-file", name))
+        elif not usual and (folder / ".env").is_file() and not _is_off():
+            usual = "--env-file", str(folder / ".env")
+        with tempfile.NamedTemporaryFile(prefix="shoal-env-") as file:
+            file.writelines(
+                f'{name}="{value.translate(_ESCAPES)}"\n'.encode() for name, value in variables.items()
+            )
+            file.flush()
+            # First, so that the usual files can refer to the values; last, so that they win.
+            yield "--env-file", file.name, *usual, "--env-file", file.name
+
+
+def _is_off() -> bool:
+    return os.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")

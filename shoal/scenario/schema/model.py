@@ -368,8 +368,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     invariants: tuple[str, ...] = ()
     """The invariants to check, of those in `shoal scenario list-invariants`; without this, all."""
     lasts: Seconds = seconds(0.0)
-    """When the timeline ends; 0: after the last step and the last fault. The time to recover comes after
-    this."""
+    """When the timeline ends, and the time to recover begins; 0: after the last step and the last fault."""
     recovery: Seconds = seconds(15.0)
     """The swarm must recover within this time after the last fault: all nodes agree with the store, and
     containers in the same overlay network reach each other. If a host stays dead, its lease is added."""

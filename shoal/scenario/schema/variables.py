@@ -13,9 +13,7 @@ SEEDS_IN_BLOCK = 4
 """So many seeds in a row share their values, and with them one deployed project in the guest kernel."""
 VALUES_MAX = 50
 """For all variables together: Compose reads the project once for each, to check it."""
-_OF_THIS_MACHINE = re.compile(
-    r"(GCONV_)?PATH|HOME|TMPDIR|ENV|SHELLOPTS|(LD|DOCKER|COMPOSE|BUILDX|XDG|GIT|SSH|BASH)_.*"
-)
+_OF_THIS_MACHINE = re.compile(r"PATH|HOME|(DOCKER|COMPOSE)_.*")
 
 
 def variables_for(scenario: Scenario, seed: int) -> dict[str, str]:

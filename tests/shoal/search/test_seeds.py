@@ -1,0 +1,118 @@
+"""A search ends in time, groups equal failures, and is the same in every command."""
+
+import itertools
+import json
+import shlex
+
+import pytest
+from click.testing import CliRunner
+
+from shoal.cli import terminal
+from shoal.cli.main import shoal
+from shoal.cli.seeds import SearchRequest
+from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.results.result import Result
+from shoal.search.seeds import GROUPS_MAX, Search, SearchOptions
+from tests.shoal.maelstrom.runs import PROGRAMS
+from tests.verdicts.ways import WAYS, of_junit, typed
+
+ECHO = (
+    "maelstrom",
+    "test",
+    "-w",
+    "echo",
+    "--bin",
+    f"{PROGRAMS}/echo.py",
+    "--node-count",
+    1,
+    "--time-limit",
+    1,
+)
+
+
+def runs(findings):
+    for seed, finding in enumerate(findings):
+        yield Result(title="t", world="simulated", seed=seed, verdict=Verdict((finding,) if finding else ()))
+
+
+def searched(findings, **options):
+    search = Search(100, SearchOptions(**options), itertools.count().__next__)
+    list(search.play(engine := runs(findings)))
+    assert next(engine, None) is None, "the engine is closed"
+    return search
+
+
+def crash(name, text):
+    return Finding("exit", f"{name} has crashed{text}", 1.0, subject=name)
+
+
+def test_equal_failures_share_a_group():
+    findings = [
+        None,
+        crash("n1", ": bad index 17. It followed a kill"),
+        Finding("lost write", "1 of 9 writes was lost", 2.0),
+        crash("n2", " 3 times: bad index 1,204. It followed a pause"),
+        crash("n1", ": no snapshot. It followed a kill"),
+        Finding("lost write", "2 of 7 writes were lost", 3.0),
+    ]
+    assert searched(findings).played == 2
+    groups = searched(findings, keeps_going=True).groups.values()
+    assert [group.seeds for group in groups] == [[1, 3], [2, 5], [4]]
+
+
+def test_a_search_says_which_limit_has_ended_it():
+    (line,) = searched([None] * 100, budget_s=3).lines(str)
+    assert line == "3 seeds passed, 0 failed; 97 were not played; the budget is spent (3,600 an hour)."
+    search = searched([crash("n1", "x" * length) for length in range(100)], keeps_going=True)
+    assert search.played == GROUPS_MAX
+    assert "different failures" in next(search.lines(str))
+
+
+def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, capsys):
+    def interrupted():
+        yield from runs([crash("n1", ""), None])
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(terminal, "LOG_EVERY_S", 0)
+    request = SearchRequest(range(9), SearchOptions(keeps_going=True))
+    with pytest.raises(KeyboardInterrupt):
+        request.run(interrupted(), lambda run: f"--seed {run.seed}", err=False)
+    output = capsys.readouterr()
+    assert "2 of 9 seeds in " in output.err
+    assert output.out.endswith("Failure 1, with 1 seed (0): n1 has crashed\n  --seed 0\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "engine", ["sim", "maelstrom", pytest.param("play", marks=[pytest.mark.long, pytest.mark.alone])]
+)
+def test_each_command_goes_on_after_a_failure(engine, tmp_path, jails):
+    words = (*ECHO, "shout") if engine == "maelstrom" else (engine, WAYS["assertion"].file(tmp_path))
+    word, text = typed(*words, "--seeds", "3-4", "--keep-going", "--json", "--junit", tmp_path / "run.xml")
+    (failure,) = json.loads(text)["search"]["failures"]
+    assert (word, of_junit(tmp_path / "run.xml")[0], failure["seeds"]) == ("failed", "failed", [3, 4])
+    assert "--seed 3" in failure["again"]
+    assert {"--keep-going", "--junit", "--seeds"}.isdisjoint(shlex.split(failure["again"]))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", ["sim", "maelstrom"])
+def test_a_budget_needs_no_seeds(engine, tmp_path, jails):
+    words = ECHO if engine == "maelstrom" else (engine, WAYS["a model holds"].file(tmp_path))
+    word, text = typed(*words, "--budget", "1us", "--seed", 5, "--json", "--junit", tmp_path / "run.xml")
+    fields = json.loads(text)
+    assert (word, of_junit(tmp_path / "run.xml")[0]) == ("passed", "passed")
+    assert (fields["seed"], fields["search"]["played"], fields["search"]["planned"]) == (5, 1, None)
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("play a.yaml --keep-going", "add --seeds or --budget"),
+        ("sim a.yaml --budget 0s", "a time above 0"),
+        ("sim a.yaml --budget 1m --debug", "without --budget"),
+    ],
+)
+def test_an_option_that_cannot_act_is_refused(line, reason):
+    result = CliRunner().invoke(shoal, line.split())
+    assert (result.exit_code, reason in result.output) == (2, True)
