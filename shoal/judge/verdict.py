@@ -10,7 +10,7 @@ import enum
 import sys
 import traceback
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import CodeType
 from typing import Any, Literal
 
@@ -112,6 +112,8 @@ class Finding:
     """The nodes' last exchanges with stores and each other before it, if the world records them."""
     printed: tuple[Line, ...] = ()
     """The last lines that containers printed before it. ``who`` is the container."""
+    judged_as: str = field(default="", compare=False)
+    """The judge's own kind, such as "lost write", if a scenario reports it as "traffic" or "judge"."""
 
     @property
     def labelled(self) -> str:

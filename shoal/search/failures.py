@@ -20,7 +20,6 @@ class Signature(NamedTuple):
     kind: str
     subject: str
     words: str = ""
-    is_about_operations: bool = False
 
 
 def signature(finding: Finding) -> Signature:
@@ -30,8 +29,6 @@ def signature(finding: Finding) -> Signature:
         return Signature(finding.kind, _FIGURE.sub("", finding.subject), _FIGURE.sub("", cause))
     if finding.kind == "broken rule":  # a teacher's message can list any number of values
         return Signature(finding.kind, finding.subject, re.sub(r"\s*\S*\d\S*", "", finding.sentence))
-    if finding.kind in TOLD_BY_TEXT:
+    if finding.kind in TOLD_BY_TEXT and not finding.judged_as:
         return Signature(finding.kind, finding.subject, _FIGURE.sub("", finding.sentence))
-    # A rule of `judge` also fails on a history that it cannot read.
-    is_about_operations = finding.kind == "judge" and bool(finding.operations)
-    return Signature(finding.kind, finding.subject, is_about_operations=is_about_operations)
+    return Signature(finding.kind, finding.subject, finding.judged_as)

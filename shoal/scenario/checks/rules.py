@@ -81,7 +81,7 @@ def judge_rule(
         return judged._replace(verdict=Verdict(undecided=reasons)), history
     first = min(verdict.findings, key=lambda one: one.at)
     at = end if first.kind == SELDOM else first.at
-    finding = Finding("judge", first.sentence, at, first.operations, name)
+    finding = Finding("judge", first.sentence, at, first.operations, name, judged_as=first.kind)
     return judged._replace(verdict=Verdict((finding,))), history
 
 

@@ -66,7 +66,7 @@ def _with_containers(project: PlacedProject, scenario: Scenario) -> Iterator[Pro
     replicas = replica_names(project)
     whole = project.completed(with_replicas(scenario, replicas))
     own = dict(item for service in project.services for item in project.containers_of(service).items())
-    whole = replace(whole, compose="", place={}, data={}, containers=own | whole.containers)
+    whole = replace(whole, compose="", variables={}, place={}, data={}, containers=own | whole.containers)
     in_file = [number for number, step in enumerate(scenario.timeline) for _ in steps_for(step, replicas)]
     for path, reason in problems(whole):
         match path:

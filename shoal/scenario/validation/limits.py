@@ -13,6 +13,7 @@ import msgspec
 from shoal.node.services.validate_service import TASKS_MAX
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
 
 Key: TypeAlias = tuple[str | int, ...]
 Problem: TypeAlias = tuple[Key, str]
@@ -30,14 +31,16 @@ RANGES: dict[str, tuple[float, float]] = {
     "at": (0, model.DURATION_S_MAX),
 }
 """By the key in the file."""
-VALUES = ("vary", "is", "is_not", "body", "answer")
-"""The keys of a lab whose numbers are data, and not amounts."""
+VALUES = ("vary", "is", "is_not", "body", "answer", "variables")
+"""The keys of a lab or a scenario whose numbers are data, and not amounts."""
 
 
 def problems(struct: msgspec.Struct, key: Key = ()) -> Iterator[Problem]:
     """Yield (path, message) for each number that is out of its range."""
     must_fail = bool(getattr(struct, "fails", ""))  # such a step may test the engine's own limits
     for attribute, name in zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True):
+        if isinstance(struct, Variant) and attribute not in model.Scenario.__struct_fields__:
+            continue  # no user has written it
         if name not in VALUES and (name == "at" or not must_fail):
             value = getattr(struct, attribute)
             yield from _in_value(value, (*key, name), RANGES.get(name))

@@ -101,7 +101,7 @@ def _named(finding: Finding, name: str) -> Finding:
     """Return a finding of the judge as one of a scenario."""
     if finding.kind == "replicas differ":
         return dataclasses.replace(finding, subject=name)
-    return dataclasses.replace(finding, kind="traffic", subject=name)
+    return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind)
 
 
 def _basis(recording: Recording) -> Basis:

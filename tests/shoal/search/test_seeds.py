@@ -50,14 +50,15 @@ def test_equal_failures_share_a_group():
     findings = [
         None,
         crash("n1", ": bad index 17. It followed a kill"),
-        Finding("lost write", "1 of 9 writes was lost", 2.0),
+        Finding("traffic", "1 of 9 writes was lost", 2.0, judged_as="lost write"),
         crash("n2", " 3 times: bad index 1,204. It followed a pause"),
         crash("n1", ": no snapshot. It followed a kill"),
-        Finding("lost write", "2 of 7 writes were lost", 3.0),
+        Finding("traffic", "2 of 7 writes were lost", 3.0, judged_as="lost write"),
+        Finding("traffic", "n1 read 3", 3.0, judged_as="stale value"),
     ]
     assert searched(findings).played == 2
     groups = searched(findings, keeps_going=True).groups.values()
-    assert [group.seeds for group in groups] == [[1, 3], [2, 5], [4]]
+    assert [group.seeds for group in groups] == [[1, 3], [2, 5], [4], [6]]
 
 
 def test_a_search_says_which_limit_has_ended_it():
