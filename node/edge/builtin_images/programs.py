@@ -90,15 +90,26 @@ def _unpack(packages: Sequence[str], folder: Path) -> None:
 
 
 def copy_program(program: Program, folder: Path, name: str = "") -> None:
-    """Copy a program into an image's /usr/bin, and its shared libraries to their usual paths."""
+    """Copy a program into an image's /usr/bin, and its shared libraries to their usual paths.
+
+    The image has no ld.so.cache: the machine's changes with every package, and with it would the image.
+    So a library from elsewhere gets a link beside libc, where the loader looks by itself.
+    """
     target = folder / "usr/bin" / (name or program.path.name)
     shutil.copy(program.path, target)
+    copies = []
     for library in _libraries(program):
         inside = program.root if library.is_relative_to(program.root) else Path("/")
         copy = folder / library.relative_to(inside)
         copy.parent.mkdir(parents=True, exist_ok=True)
         if not copy.exists():
             shutil.copy(library, copy)
+        copies.append(copy)
+    usual = next((copy.parent for copy in copies if copy.name.startswith("libc.so")), folder / "usr/lib")
+    for copy in copies:
+        if not (usual / copy.name).exists():
+            usual.mkdir(parents=True, exist_ok=True)
+            (usual / copy.name).symlink_to(os.path.relpath(copy.resolve(), usual.resolve()))
 
 
 def _libraries(program: Program) -> Sequence[Path]:

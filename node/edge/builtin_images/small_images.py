@@ -109,7 +109,6 @@ def write_busybox(image: Image, packages: Packages, folder: Path) -> None:
         (folder / name).mkdir()
     for name, target in LINKS.items():
         (folder / name).symlink_to(target)
-    shutil.copy("/etc/ld.so.cache", folder / "etc")
     busybox = find("busybox", "busybox-static", packages)
     copy_program(busybox, folder)
     for name in applets(busybox):

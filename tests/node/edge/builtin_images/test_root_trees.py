@@ -307,3 +307,19 @@ async def test_a_cache_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(Failed, match=r"cannot write to .*/file/alpine-\w+: File exists"):
         await tree_of("alpine", tmp_path / "file")
+
+
+async def test_a_small_image_does_not_depend_on_the_other_packages_of_the_machine(cache: Path) -> None:
+    (layer,) = (await tree_of("alpine", cache)).layers
+    assert not (layer / "etc/ld.so.cache").exists()
+
+
+def test_a_library_from_an_unusual_folder_is_linked_beside_libc(tmp_path, monkeypatch) -> None:
+    package, image = tmp_path / "package", tmp_path / "image"
+    files = [package / name for name in ("bin/server", "lib/arch/libc.so.6", "opt/lib/libown.so")]
+    for file in (*files, image / "usr/bin/other"):
+        file.parent.mkdir(parents=True)
+        file.write_text(file.name)
+    monkeypatch.setattr(programs, "_libraries", lambda _: files[1:])
+    programs.copy_program(programs.Program(path=files[0], root=package), image)
+    assert (image / "lib/arch/libown.so").read_text() == "libown.so"
