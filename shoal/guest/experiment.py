@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from pathlib import Path
@@ -26,6 +26,7 @@ from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_of, result_of
 from shoal.guest.preparation import Preparation
 from shoal.guest.progress import Progress
+from shoal.guest.snapshots import SNAPSHOTS, Root, root_of
 from shoal.judge.verdict import Verdict
 from shoal.process_pool import in_order, play_seeds_on, processors_for
 from shoal.report.difference import first_difference
@@ -78,7 +79,8 @@ class Experiment:
         self._last: tuple[Result, Played] | None = None
 
     def close(self) -> None:
-        """Free the copy of the project's files."""
+        """End the snapshots, and free the copy of the project's files."""
+        SNAPSHOTS.drop(self)
         self._prepared.close()
 
     def follow(self, wanted: ReplayId, scenario: Scenario, without: Sequence[str] = ()) -> None:
@@ -111,11 +113,25 @@ class Experiment:
         cancelled: threading.Event | None = None,
     ) -> Iterator[Machine]:
         """Start a guest that plays a seed. ``without`` forks the run, and ``stop_s`` opens its prompt."""
+        root = self.root(scenario, seed)
+        with Machine(replace(root.boot, stop_s=stop_s)) as machine:
+            machine.send(root.deploy)
+            machine.play(self._prepared.request(scenario, without, seed), cancelled)
+            yield machine
+
+    @contextmanager
+    def _branched(
+        self, scenario: Scenario, seed: int, cancelled: threading.Event | None
+    ) -> Iterator[Machine]:
+        with SNAPSHOTS.lend(self.root(scenario, seed)) as machine:
+            machine.play(self._prepared.request(scenario, (), seed), cancelled)
+            yield machine
+
+    def root(self, scenario: Scenario, seed: int) -> Root:
+        """Return how the guest of a seed boots, and what it deploys."""
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
-        with Machine(replace(self._boot, seed=seed, stop_s=stop_s), cancelled) as machine:
-            machine.send(self._prepared.request(scenario, without, seed))
-            yield machine
+        return Root(self, replace(self._boot, seed=root_of(seed)), self._prepared.deploy_request(scenario))
 
     def play(
         self,
@@ -125,9 +141,24 @@ class Experiment:
         without: Sequence[str] = (),
         cancelled: threading.Event | None = None,
     ) -> Result:
-        """Play a seed of the scenario, or of a smaller one. A run that reaches a limit is undecided."""
+        """Play a seed of the scenario, or of a smaller one, from boot. A run at a limit is undecided."""
+        guest = self.started(scenario, seed, without, cancelled=cancelled)
+        return self._result(guest, scenario, seed, emit, without)
+
+    def branch(self, scenario: Scenario, seed: int, cancelled: threading.Event | None = None) -> Result:
+        """Play the same run as `play`, from a snapshot after the deploy."""
+        return self._result(self._branched(scenario, seed, cancelled), scenario, seed, ignore, ())
+
+    def _result(
+        self,
+        guest: AbstractContextManager[Machine],
+        scenario: Scenario,
+        seed: int,
+        emit: Emit,
+        without: Sequence[str],
+    ) -> Result:
         try:
-            with self.started(scenario, seed, without, cancelled=cancelled) as machine:
+            with guest as machine:
                 while isinstance(message := machine.receive(), Said):
                     self.show(message, emit)
                 if not isinstance(message, Played):
@@ -190,7 +221,7 @@ class Experiment:
     def explore(
         self, scenario: Scenario, seeds: Iterable[int], machines: Executor | None = None
     ) -> Generator[Result, None, None]:
-        """Play the seeds, one guest on each processor, and yield their results in order."""
+        """Play the seeds as branches, one guest on each processor, and yield their results in order."""
         if machines is not None:
             model, files = json.dumps(self.model), self._prepared.files_hash
             job = _Job(written(scenario), model, self._cluster, self._boot.date, files)
@@ -198,7 +229,7 @@ class Experiment:
             return
         pool, cancelled = ThreadPoolExecutor(count := len(processors_for())), threading.Event()
         try:
-            yield from in_order(pool, partial(self.play, scenario, cancelled=cancelled), seeds, 2 * count)
+            yield from in_order(pool, partial(self.branch, scenario, cancelled=cancelled), seeds, 2 * count)
         finally:
             cancelled.set()
             pool.shutdown(cancel_futures=True)
@@ -227,4 +258,4 @@ def _elsewhere(job: _Job, seed: int) -> Result:
     experiment = _on_worker(job)
     if experiment._prepared.files_hash != job.files_hash:
         raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
-    return experiment.play(parse(job.scenario), seed)
+    return experiment.branch(parse(job.scenario), seed)

@@ -19,7 +19,7 @@ import msgspec
 
 from shoal import timeouts
 from shoal.guest.kernel.build import Kernel
-from shoal.guest.messages import LENGTH, MARK, UNPACKING_DATE, Refused, Reply, Request, framed
+from shoal.guest.messages import LENGTH, MARK, UNPACKING_DATE, Deployed, Play, Refused, Reply, Request, framed
 from shoal.guest.modes import jailer, launcher_command
 from shoal.linux import namespaces
 from shoal.node.errors import InvalidParameter
@@ -37,6 +37,7 @@ STALLS_US = (300, 30_000, 3000)
 MANY_MAPPINGS = b"a process has reached vm.max_map_count"
 """What patch/mappings.c prints."""
 _PLAN = struct.Struct("<6Q")
+_ORDER = struct.Struct("<3Q")
 
 
 class GuestEnded(Exception):
@@ -69,17 +70,36 @@ class Boot:
     is_fast: bool = True
     """Whether to use the kernel's fast mode, if it has that and a jail."""
 
+    @property
+    def archive_bytes(self) -> int:
+        return sum(path.stat().st_size for path in self.archives)
+
+
+def _stall_us(seed: int) -> int:
+    return STALLS_US[seed % len(STALLS_US)] if seed else 0
+
 
 class Machine:
-    """A running guest. It ends with the context, with this process, and when ``cancelled`` is set."""
+    """A guest. It runs within the context, or from `start` to `close`, and ends with this process."""
 
-    def __init__(self, boot: Boot, cancelled: threading.Event | None = None) -> None:
-        self._boot, self._cancelled = boot, cancelled or threading.Event()
-        self._left_s = float(limit(SECONDS))
+    def __init__(self, boot: Boot, *, takes_snapshot: bool = False) -> None:
+        """With ``takes_snapshot`` it can play many runs, one after the other, but has no prompt."""
+        self._boot, self.takes_snapshot = boot, takes_snapshot
+        self.is_running = False
+        self._cancelled = threading.Event()
+        self._left_s = self._left_for_branch_s = float(limit(SECONDS))
         self._unsent, self._heard, self._console = bytearray(), bytearray(), bytearray()
         self._open = ExitStack()
 
     def __enter__(self) -> Machine:
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def start(self) -> None:
+        """Boot the guest."""
         boot = self._boot
         with ExitStack() as theirs, ExitStack() as ours:
             files = [theirs.enter_context(path.open("rb")) for path in (*boot.archives, boot.kernel.program)]
@@ -89,23 +109,25 @@ class Machine:
             ours.callback(self._end)
             descriptors = [plan, said, *(file.fileno() for file in files)]
             self._launcher: subprocess.Popen[bytes] | None = None
-            self._launcher = self._launch(descriptors, sum(path.stat().st_size for path in boot.archives))
+            self._launcher = self._launch(descriptors)
             self._open = ours.pop_all()
         stop_ns = NEVER_NS if boot.stop_s is None else max(1, round(boot.stop_s * 1e9))
-        stall_us = STALLS_US[boot.seed % len(STALLS_US)] if boot.seed else 0
+        stall_us = _stall_us(boot.seed)
         os.set_blocking(self._to_guest, False)
         mappings_max = int(namespaces.read("/proc/sys/vm/max_map_count") or 0)
         self._unsent += _PLAN.pack(boot.seed, len(boot.archives), STEP_NS, stall_us, stop_ns, mappings_max)
-        return self
+        self.is_running = True
 
-    def __exit__(self, *_: object) -> None:
+    def close(self) -> None:
+        """End the guest, with its snapshot."""
+        self.is_running = False
         self._open.close()
 
-    def _launch(self, descriptors: list[int], archive_bytes: int) -> subprocess.Popen[bytes]:
+    def _launch(self, descriptors: list[int]) -> subprocess.Popen[bytes]:
         boot = self._boot
         settings = {
             "descriptors": descriptors,
-            "memory_mb": boot.memory_mb + (archive_bytes >> 20),
+            "memory_mb": boot.memory_mb + (boot.archive_bytes >> 20),
             "shared": boot.shared,
             "date": boot.date,
             "way": jailer().way,
@@ -131,6 +153,12 @@ class Machine:
         """Queue a message, which goes out during `receive`."""
         self._unsent += framed(message)
 
+    def play(self, request: Play, cancelled: threading.Event | None = None) -> None:
+        """Queue a run, after Deploy or after the end of a branch. ``cancelled`` makes `receive` raise."""
+        self._cancelled, self._left_s = cancelled or threading.Event(), self._left_for_branch_s
+        self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, _stall_us(request.seed))
+        self.send(request)
+
     def _write(self) -> None:
         try:
             del self._unsent[: os.write(self._to_guest, self._unsent)]
@@ -147,6 +175,9 @@ class Machine:
             raise GuestEnded(f"the guest has sent what Shoal cannot read ({error}): report it") from None
         if isinstance(message, Refused):
             raise Unsupported(message.reason)
+        if isinstance(message, Deployed):  # the deploy counts for each branch, as for a run from boot
+            self._left_for_branch_s = self._left_s
+            return self.receive()
         return message
 
     def _frame(self) -> bytes | None:

@@ -36,15 +36,25 @@ class Image(msgspec.Struct, frozen=True):
     document: bytes
 
 
-class Play(Message, frozen=True):
-    """Asks the guest to play a scenario."""
+class Deploy(Message, frozen=True):
+    """Asks the guest to start a cluster and the user's system. Equal messages can share a snapshot."""
 
     scenario: str
+    """Only the part that is deployed."""
     model: dict[str, Any] | None
     """Its Compose project, with images in place of builds."""
     images: tuple[Image, ...]
     shared: tuple[str, ...]
     """Folders of the host that are mounted, read-only."""
+    etcd_members: int
+    observes_packets: bool
+    times_output: bool
+
+
+class Play(Message, frozen=True):
+    """Asks the guest to play a scenario on what it has deployed."""
+
+    scenario: str
     without: tuple[str, ...] = ()
     seed: int = 0
 
@@ -70,6 +80,10 @@ class Said(Message, frozen=True):
 
     at: float | None
     what: str
+
+
+class Deployed(Message, frozen=True):
+    """The guest has reached the moment of its snapshot."""
 
 
 class Refused(Message, frozen=True):
@@ -127,8 +141,8 @@ class Command(Message, frozen=True):
     words: tuple[str, ...]
 
 
-Request = Play | Unpack | Command
-Reply = Data | Said | Refused | Played | Stopped
+Request = Deploy | Play | Unpack | Command
+Reply = Data | Said | Deployed | Refused | Played | Stopped
 
 
 def framed(message: Message) -> bytes:

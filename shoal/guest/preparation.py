@@ -15,6 +15,7 @@ from msgspec import structs
 
 from shoal.cluster.layout import FROM_ENVIRONMENT
 from shoal.cluster.testbed.compose_files import is_named_after_folder
+from shoal.cluster.testbed.play import etcd_members_for
 from shoal.guest.archives import images, system
 from shoal.guest.archives.built_in import built_in
 from shoal.guest.archives.cpio import path_of
@@ -24,13 +25,15 @@ from shoal.guest.dates import start_date
 from shoal.guest.inputs import Input, hash_of
 from shoal.guest.kernel.build import CACHE, kernel
 from shoal.guest.machine import MEMORY, Boot, GuestEnded
-from shoal.guest.messages import Play
+from shoal.guest.messages import Deploy, Play
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import interpreter
 from shoal.scenario.compose.portable import derived_names, portable
 from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import with_moved_folders, written
+from shoal.scenario.play.deployment import deployed_part
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.worlds.testbed import Unsupported
 
 
@@ -141,16 +144,33 @@ class Preparation:
 
     def request(self, scenario: Scenario, without: Sequence[str] = (), seed: int = 0) -> Play:
         """Return the message that makes a guest play the scenario, or a smaller one."""
+        return Play(self._text(scenario), tuple(without), seed)
+
+    def deploy_request(self, scenario: Scenario) -> Deploy:
+        """Return the message that comes before `request`."""
+        return Deploy(
+            scenario=self._text(deployed_part(scenario)),
+            model=json.loads(self._with_tags(json.dumps(self._model))),
+            images=tuple(self._images.stored),
+            shared=tuple(self.boot.shared),
+            etcd_members=etcd_members_for(scenario),
+            observes_packets=not measures_throughput(scenario),
+            times_output=bool(scenario.judge),
+        )
+
+    def _text(self, scenario: Scenario) -> str:
+        """Return a scenario's file, with the paths and images of the guest."""
         settings = {name: value for name, value in scenario.settings.items() if name not in FROM_ENVIRONMENT}
         settings.pop("python", None)
         if "python" in self._images.built_in:
             settings["python"] = self._python
         scenario = structs.replace(scenario, settings=settings, compose=scenario.compose and "compose.yaml")
-        text, model = written(with_moved_folders(scenario, self._mounts.place_of)), json.dumps(self._model)
+        return self._with_tags(written(with_moved_folders(scenario, self._mounts.place_of)))
+
+    def _with_tags(self, text: str) -> str:
         for name, tag in self._images.renamed.items():
-            text, model = text.replace(name, tag), model.replace(name, tag)
-        stored, shared = tuple(self._images.stored), tuple(self.boot.shared)
-        return Play(text, json.loads(model), stored, shared, tuple(without), seed)
+            text = text.replace(name, tag)
+        return text
 
 
 def _has_match(path: Path, pattern: re.Pattern[bytes]) -> bool:

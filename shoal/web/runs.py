@@ -110,19 +110,19 @@ class _WorldObserver:
 
 @contextlib.asynccontextmanager
 async def recorded_live(
-    recording: Recording, scenario: Scenario, name: str, testbed: Testbed
+    recording: Recording, scenario: Scenario, name: str, testbed: Testbed, *, captures: bool = True
 ) -> AsyncIterator[None]:
     """Record a live cluster within the context, with the packets that pass the switchboards anyway.
 
-    If throughput is measured, no packets are captured.
+    If throughput is measured, or without ``captures``, no packets are captured.
     """
     from shoal.web.collector import Collector  # gRPC is slow to import
 
-    journal, measures = recording.journal, measures_throughput(scenario)
+    journal, captures = recording.journal, captures and not measures_throughput(scenario)
     collector = Collector(
         name,
         journal,
-        lambda: () if measures else _networks(journal),
+        lambda: _networks(journal) if captures else (),
         is_passive=True,
         is_unchanged=testbed.is_unchanged,
     )

@@ -80,16 +80,18 @@ def play(
 
 @contextmanager
 def own_cluster(
-    scenario: Scenario, progress: lifecycle.Progress, model: Mapping[str, Any] | None = None
+    scenario: Scenario,
+    progress: lifecycle.Progress,
+    model: Mapping[str, Any] | None = None,
+    etcd_members: int = 0,
 ) -> Iterator[str]:
     """Run a cluster that suits the scenario and its project until the context ends; yield its name."""
     name = temporary_name("play")
-    loses = any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline)
     options = ClusterOptions(
         name=name,
         nodes=scenario.nodes,
         settings=host_settings(model or {}) | scenario.settings,
-        etcd_members=3 if loses else 1,
+        etcd_members=etcd_members or etcd_members_for(scenario),
         temporary=True,
         broker="",  # nobody subscribes to it, and it takes a second of processor time to start
     )
@@ -98,6 +100,11 @@ def own_cluster(
         yield name
     finally:
         lifecycle.stop(name)
+
+
+def etcd_members_for(scenario: Scenario) -> int:
+    """Return how many members the store of a scenario's cluster needs."""
+    return 3 if any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline) else 1
 
 
 def cancel_on_signals() -> None:

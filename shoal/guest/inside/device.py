@@ -9,9 +9,10 @@ from typing import cast
 
 import msgspec
 
-from shoal.guest.messages import LENGTH, MARK, Message, Missing, Request, Status, framed
+from shoal.guest.messages import LENGTH, MARK, Deployed, Message, Missing, Play, Request, Status, framed
 
-STATUS, WAIT_FOR_STOP, MISSING = 0x5301, 0x5302, 0x5304
+STATUS, WAIT_FOR_STOP, MISSING, BRANCH, END_BRANCH = 0x5301, 0x5302, 0x5304, 0x5305, 0x5306
+RNDRESEEDCRNG = 0x5207
 MISSING_MAX = 256
 _MISSING = struct.Struct("<8x2Q16s96s")
 _STATUS = struct.Struct("<5Q16s72s")
@@ -31,6 +32,21 @@ class Device:
         """Wait for the host's next message."""
         (size,) = LENGTH.unpack(self._read(len(MARK) + LENGTH.size).removeprefix(MARK))
         return cast(Request, msgspec.msgpack.decode(self._read(size), type=Request))
+
+    def branch(self) -> Play:
+        """Let the host take a snapshot. Return once in each branch, with new random numbers and its task."""
+        self.say(Deployed())
+        fcntl.ioctl(self._file, BRANCH)
+        asked = self.hear()
+        assert isinstance(asked, Play), "Machine.play sends it with the kernel's order"
+        with open("/dev/urandom", "wb", buffering=0) as pool:  # random(4)
+            pool.write(asked.seed.to_bytes(8))
+            fcntl.ioctl(pool, RNDRESEEDCRNG)
+        return asked
+
+    def end_branch(self) -> None:
+        """Go back to the snapshot. This returns only if there is none."""
+        fcntl.ioctl(self._file, END_BRANCH)
 
     def status(self, origin: float) -> Status:
         """Return the kernel's counts. ``origin`` is the monotonic time at which the timeline began."""

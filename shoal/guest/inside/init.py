@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from shoal.guest.inside.device import Device
-from shoal.guest.messages import HOME, Play, Unpack
+from shoal.guest.messages import HOME, Deploy, Unpack
 from shoal.linux import syscalls
 
 MS_RDONLY, MS_REMOUNT, MS_MOVE = 1, 0x20, 0x2000
@@ -59,7 +59,7 @@ def main() -> None:
     subprocess.run(["/shoal/bin/ip", "link", "set", "lo", "up"], check=True)
     device = Device()
     request = device.hear()
-    if isinstance(request, Play):
+    if isinstance(request, Deploy):
         from shoal.guest.inside.play import play
 
         _share(request.shared)
@@ -67,7 +67,7 @@ def main() -> None:
     else:
         from shoal.guest.inside.layers import send_layers
 
-        assert isinstance(request, Unpack), "a command only answers Stopped"
+        assert isinstance(request, Unpack), "the other requests follow Deploy"
         send_layers(device, request)
 
 

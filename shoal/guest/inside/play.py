@@ -6,26 +6,31 @@ Every run does the same here, whatever the host wants to show of it: else an opt
 from __future__ import annotations
 
 import asyncio
+import gc
 import sys
 import threading
 
+from msgspec.structs import replace
+
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.play import own_cluster, play_on
+from shoal.cluster.testbed.compose import ComposeOutput, RunningProject
+from shoal.cluster.testbed.play import own_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import Device
 from shoal.guest.inside.layers import add_images, store_layers
 from shoal.guest.inside.testbed import GuestTestbed
-from shoal.guest.messages import Command, Data, Missing, Play, Played, Refused, Said, Status, Stopped
+from shoal.guest.messages import Command, Data, Deploy, Missing, Played, Refused, Said, Status, Stopped
 from shoal.node.config import ConfigError
-from shoal.node.errors import NodeError
+from shoal.node.errors import InvalidParameter, NodeError
 from shoal.scenario.compose.project import Project
+from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.faults.fork import forked
 from shoal.scenario.files.load import parse
+from shoal.scenario.play.deployment import Deployment, deploy
 from shoal.scenario.play.prompt import Prompt
 from shoal.scenario.play.timeline import Timeline
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.runs import Recording, recorded_live
 
@@ -84,23 +89,21 @@ class _Stop:
         return said.decode(errors="replace").strip()
 
 
-def play(device: Device, asked: Play) -> None:
-    """Play a scenario, and send its result. The host ends the guest, so nothing is cleaned up."""
+def play(device: Device, asked: Deploy) -> None:
+    """Deploy, play what the host then asks for, and send the result. The host ends the guest."""
     try:
-        scenario = drawn(parse(asked.scenario), asked.seed)
-        scenario = forked(scenario, asked.without) if asked.without else scenario
+        scenario = parse(asked.scenario)
         store_layers()
-        with own_cluster(scenario, lambda _: None, asked.model) as name:
+        with own_cluster(scenario, lambda _: None, asked.model, asked.etcd_members) as name:
             asyncio.run(_play(device, asked, scenario, name))
     except (Unsupported, ClusterError, ConfigError, NodeError) as error:
         device.say(Refused(str(error)))
 
 
-async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> None:
-    testbed = GuestTestbed(
-        name, observes=not measures_throughput(scenario), times_output=bool(scenario.judge)
-    )
+async def _play(device: Device, asked: Deploy, deployed: Scenario, name: str) -> None:
+    testbed = GuestTestbed(name, observes=asked.observes_packets, times_output=asked.times_output)
     stop, recording = _Stop(device, testbed, name), Recording(keeps_output=True)
+    project = Project.of(asked.model, deployed) if asked.model else None
 
     def emit(at: float, what: str) -> None:
         stop.arm()
@@ -110,27 +113,51 @@ async def _play(device: Device, asked: Play, scenario: Scenario, name: str) -> N
         if problem := add_images(config.socket_path, asked.images):
             raise Unsupported(problem)
     async with testbed:
-        prompt = asyncio.create_task(stop.serve(_homes(scenario, asked)))
-        async with recorded_live(recording, scenario, name, testbed):
-            result = await play_on(
-                testbed,
-                scenario,
-                lambda whole: Timeline(whole, testbed, asked.seed, emit=emit),
-                lambda what: device.say(Said(None, what)),
-                asked.model,
-            )
+        prompt = asyncio.create_task(stop.serve(_homes(deployed, project)))
+        async with recorded_live(recording, deployed, name, testbed, captures=asked.observes_packets):
+            deployment = await _deploy(device, testbed, deployed, project)
+            gc.freeze()  # a collection would touch every page, which each branch must map again
+            scenario, seed = _next_branch(device)
+            notes = tuple(project.notes(scenario)) if project else ()
+            whole = project.completed(scenario) if project else scenario
+            result = await Timeline(whole, testbed, seed, emit=emit, deployment=deployment).play()
+        result = replace(result, notes=(*notes, *result.notes))
         journal, status = recording.journal, stop.status()
         times = recording.origin, journal.begin, journal.now
         device.say(Played(result, status, recording.printed, *times, tuple(journal.records), stop.missing()))
+        device.end_branch()
         stop.is_reached.set()
         await prompt
 
 
-def _homes(scenario: Scenario, asked: Play) -> dict[str, str]:
+async def _deploy(
+    device: Device, testbed: LiveTestbed, scenario: Scenario, project: Project | None
+) -> Deployment:
+    docker = DockerClient(testbed)
+    if project is None:
+        return await deploy(scenario, testbed, docker, None)
+    output = ComposeOutput(lambda what: device.say(Said(None, what)))
+    running = RunningProject(project, testbed, output.log, output.warn)
+    testbed.undo_first.append(running.down)
+    return await deploy(project.completed(scenario), testbed, docker, running.up)
+
+
+def _next_branch(device: Device) -> tuple[Scenario, int]:
+    """Return the scenario, with its faults drawn, and the seed. Raises InvalidParameter for a wrong fork."""
+    asked = device.branch()
+    scenario = drawn(parse(asked.scenario), asked.seed)
+    try:
+        return forked(scenario, asked.without), asked.seed
+    except InvalidParameter as error:
+        device.say(Refused(str(error)))
+        device.end_branch()
+        raise
+
+
+def _homes(scenario: Scenario, project: Project | None) -> dict[str, str]:
     """Return the node of each container."""
     containers = scenario.containers
-    if asked.model is not None:
-        project = Project.of(asked.model, scenario)
+    if project is not None:
         containers = project.completed(scenario).containers
         for service in project.services:
             containers = containers | project.containers_of(service)

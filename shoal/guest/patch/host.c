@@ -13,6 +13,8 @@
 #define STATUS 0x5301
 #define WAIT_FOR_STOP 0x5302
 #define MISSING 0x5304
+#define BRANCH 0x5305
+#define END_BRANCH 0x5306
 
 struct seeded_plan seeded_plan;
 static u64 stop_at = U64_MAX;
@@ -33,10 +35,15 @@ static void transfer(int fd, char *bytes, long size)
 	}
 }
 
+void seeded_receive(void *bytes, long size)
+{
+	transfer(FROM_HOST, bytes, size);
+}
+
 static int __init read_plan(char *text, int *add)
 {
 	*add = 0;
-	transfer(FROM_HOST, (char *)&seeded_plan, sizeof(seeded_plan));
+	seeded_receive(&seeded_plan, sizeof(seeded_plan));
 	return 0;
 }
 __uml_setup("seeded", read_plan, "seeded\n    Read the plan of the run from file descriptor 3.\n\n");
@@ -105,7 +112,7 @@ void __init free_initrd_mem(unsigned long start, unsigned long end)
 static ssize_t hear(struct file *file, char __user *to, size_t size, loff_t *position)
 {
 	size = min(size, sizeof(piece));
-	transfer(FROM_HOST, piece, size);
+	seeded_receive(piece, size);
 	return copy_to_user(to, piece, size) ? -EFAULT : size;
 }
 
@@ -135,6 +142,14 @@ static long control(struct file *file, unsigned int request, unsigned long argum
 {
 	u64 origin;
 
+	if (request == BRANCH) {
+		seeded_branch();
+		return 0;
+	}
+	if (request == END_BRANCH) {
+		seeded_end_branch();
+		return 0;
+	}
 	if (request == STATUS)
 		return copy_to_user((void __user *)argument, &seeded_status, sizeof(seeded_status)) ? -EFAULT : 0;
 	if (request == MISSING)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Lets a process have more scattered pages than the host's vm.max_map_count.
+ * Lets a process have more scattered pages than the host's vm.max_map_count, and saves page faults.
  *
  * Each address space of the guest is a process of the host, which has one mapping for each run of pages that are
  * neighbours in the guest's physical memory. Those mappings are only a cache of the page tables, as a TLB is. When the
@@ -10,10 +10,13 @@
  * back takes no virtual time, and is not counted anywhere.
  */
 #include <linux/mm.h>
+#include <linux/mman.h>
 #include <as-layout.h>
+#include <kern_util.h>
 #include "seeded.h"
 
 #define PAGE_FAULT 14
+#define BLOCK_PAGES 16   /* how many pages one fault maps, in the hope that they are used next */
 #define OWN_MAPPINGS 100 /* more than the host's process needs for itself */
 #define NOTICE "a process has reached vm.max_map_count\n" /* for ../machine.py */
 
@@ -24,7 +27,17 @@ int __real_map(struct mm_id *id, ulong address, ulong size, int protection, int 
 int __wrap_map(struct mm_id *id, ulong address, ulong size, int protection, int fd, u64 offset)
 {
 	pages_mapped[id->pid % ARRAY_SIZE(pages_mapped)] += size / PAGE_SIZE;
-	return __real_map(id, address, size, protection, fd, offset);
+	if (protection == PROT_EXEC) /* nothing swaps, so a read need not fault to set the accessed bit */
+		protection |= PROT_READ;
+	int error = __real_map(id, address, size, protection, fd, offset);
+
+	seeded_skip_descriptor(id);
+	return error;
+}
+
+static bool has_room(struct mm_id *id)
+{
+	return pages_mapped[id->pid % ARRAY_SIZE(pages_mapped)] + OWN_MAPPINGS < seeded_plan.mappings_max;
 }
 
 /* Applies the queued mappings now if the host might refuse them. Otherwise they go with the return to user space. */
@@ -33,7 +46,7 @@ void seeded_flush_mappings(void)
 	struct mm_id *id = &current->mm->context.id;
 	int error;
 
-	if (pages_mapped[id->pid % ARRAY_SIZE(pages_mapped)] + OWN_MAPPINGS < seeded_plan.mappings_max)
+	if (has_room(id))
 		return;
 	error = syscall_stub_flush(id);
 	if (error == -ENOMEM) {
@@ -64,15 +77,15 @@ static pte_t *entry_of(struct mm_struct *mm, ulong address)
 	return pmd_present(*pmd) ? pte_offset_kernel(pmd, address) : NULL;
 }
 
-/* The rule of arch/um/kernel/tlb.c, which emulates the accessed and dirty bits by faults. */
+/* The rule of arch/um/kernel/tlb.c, which emulates the accessed and dirty bits by faults, and of __wrap_map. */
 static bool permits(pte_t entry, bool is_write)
 {
-	if (!pte_present(entry) || !pte_read(entry) || !pte_young(entry))
+	if (!pte_present(entry) || !pte_read(entry))
 		return false;
-	return !is_write || (pte_write(entry) && pte_dirty(entry));
+	return !is_write || (pte_write(entry) && pte_dirty(entry) && pte_young(entry));
 }
 
-/* Returns whether a fault was only for a dropped mapping. If so, queues its run of pages, within one page table. */
+/* Returns whether a fault was only for a dropped mapping. If so, queues it and its neighbours, within one page table. */
 bool seeded_map_again(struct faultinfo *fault)
 {
 	ulong address = FAULT_ADDRESS(*fault);
@@ -87,9 +100,38 @@ bool seeded_map_again(struct faultinfo *fault)
 		first--;
 	while (last < PTRS_PER_PTE - 1 && pte_val(table[last]) + PAGE_SIZE == pte_val(table[last + 1]))
 		last++;
-	for (ulong i = first; i <= last; i++)
-		set_pte_at(current->mm, base + i * PAGE_SIZE, &table[i], table[i]);
+	if (has_room(&current->mm->context.id)) { /* a new stub, as after a snapshot */
+		first = round_down(pte_index(address), BLOCK_PAGES);
+		last = first + BLOCK_PAGES - 1;
+	}
+	for (ulong i = first; i <= last; i++) {
+		if (pte_present(table[i]))
+			set_pte_at(current->mm, base + i * PAGE_SIZE, &table[i], table[i]);
+	}
 	return true;
+}
+
+/* Gives a heap that grows page by page its next pages at once. Call it after a fault was handled. */
+void seeded_fault_ahead(struct faultinfo *fault)
+{
+	struct mm_struct *mm = current->mm;
+	ulong address = FAULT_ADDRESS(*fault) & PAGE_MASK, end = 0;
+	pte_t *entry = entry_of(mm, address - PAGE_SIZE);
+	int code;
+
+	if (fault->trap_no != PAGE_FAULT || !FAULT_WRITE(*fault) || !entry || !permits(*entry, true))
+		return;
+	mmap_read_lock(mm);
+	struct vm_area_struct *area = vma_lookup(mm, address);
+
+	if (area && vma_is_anonymous(area))
+		end = min(area->vm_end, address + BLOCK_PAGES * PAGE_SIZE);
+	mmap_read_unlock(mm);
+	for (address += PAGE_SIZE; address < end; address += PAGE_SIZE) {
+		entry = entry_of(mm, address);
+		if (!entry || !pte_none(*entry) || handle_page_fault(address, 0, true, true, &code))
+			return;
+	}
 }
 
 /* The kernel would send SIGSEGV, for example after the host's OOM killer, and the program would get the blame. */

@@ -103,6 +103,8 @@ void __wrap_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void 
 		return;
 	seeded_status.faults++;
 	__real_segv_handler(signal, info, regs, context);
+	if (UPT_IS_USER(regs))
+		seeded_fault_ahead(UPT_FAULTINFO(regs));
 }
 
 typedef struct seq_operations seq_operations;

@@ -40,6 +40,12 @@ ssize_t __wrap_os_getrandom(void *buffer, size_t size, unsigned int flags)
 	return size;
 }
 
+void seeded_reseed(u64 seed, u64 stall_us)
+{
+	for_schedule ^= next(&seed);
+	seeded_plan.stall_us = stall_us;
+}
+
 /* These would mix addresses of the host into the entropy pool. */
 void __wrap_add_device_randomness(const void *buffer, size_t size) {}
 void __wrap_add_interrupt_randomness(int irq) {}
@@ -91,6 +97,9 @@ void __wrap_handle_syscall(struct uml_pt_regs *regs)
 {
 	int number = PT_SYSCALL_NR(regs->gp);
 
+	/* The monitor thread of Go, in Shoal's etcd and in Compose, sleeps for 20 us at a time. */
+	if (number == __NR_nanosleep && !seeded_in_container())
+		current->timer_slack_ns = 10 * NSEC_PER_MSEC;
 	seeded_close_page();
 	ndelay(1 + next(&for_schedule) % (2 * seeded_plan.step_ns));
 	if (seeded_plan.stall_us && seeded_in_container())
@@ -198,7 +207,7 @@ static void *watch_for_spins(void *unused)
 
 int pthread_create(ulong *thread, void *attributes, void *(*start)(void *), void *argument);
 
-static int __init start_watching(void)
+int seeded_watch_for_spins(void)
 {
 	u64 all = ~0ULL, before;
 	ulong thread;
@@ -209,4 +218,4 @@ static int __init start_watching(void)
 	syscall(__NR_rt_sigprocmask, SIG_SETMASK, &before, NULL, sizeof(all));
 	return 0;
 }
-pure_initcall(start_watching);
+pure_initcall(seeded_watch_for_spins);

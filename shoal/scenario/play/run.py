@@ -61,13 +61,18 @@ class Run:
     """One experiment on a testbed. ``emit`` is called with the time and text of each progress line."""
 
     def __init__(
-        self, scenario: model.Scenario, testbed: Testbed, seed: int = 0, emit: Emit = ignore
+        self,
+        scenario: model.Scenario,
+        testbed: Testbed,
+        seed: int = 0,
+        emit: Emit = ignore,
+        docker: DockerClient | None = None,
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self.parties = Parties(scenario.invariants, testbed.troubles, tests_programs=has_programs(scenario))
         self.invariants = _invariant_runner(testbed, self.parties, self._broke)
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
-        self.docker, self._services = DockerClient(testbed), ServiceHistory(self.log.say)
+        self.docker, self._services = docker or DockerClient(testbed), ServiceHistory(self.log.say)
         self.tasks = TaskScope(self._crashed)
         self.background = BackgroundSteps(self.tasks, self.do)
         self.faults = FaultRecord(testbed.now, self.docker.containers)

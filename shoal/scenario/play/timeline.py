@@ -18,11 +18,12 @@ from shoal import timeouts
 from shoal.judge.verdict import Verdict
 from shoal.scenario.compose.replicas import spared
 from shoal.scenario.docker.client import is_restarting
-from shoal.scenario.docker.set_up import StartProject, run_setup, set_up
+from shoal.scenario.docker.set_up import StartProject
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.observers.recovery_meter import RecoveryMeter
 from shoal.scenario.play.background import is_background
 from shoal.scenario.play.delays import Delays, held_by, late_faults
+from shoal.scenario.play.deployment import Deployment, deploy
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.play.progress import with_progress
 from shoal.scenario.play.run import Run, at_one_instant
@@ -54,9 +55,12 @@ class Timeline:
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
         allow_local: bool = False,
+        deployment: Deployment | None = None,
     ) -> None:
+        """With ``deployment``, the scenario's system is running already."""
+        self._deployment = deployment
         self._scenario, self._testbed, self._late = scenario, testbed, late
-        self._run = run = Run(scenario, testbed, seed, emit)
+        self._run = run = Run(scenario, testbed, seed, emit, deployment.docker if deployment else None)
         run.executor.allows_local = allow_local
         self.parties = run.parties
         self.on_interrupt: Callable[[Result], None] | None = None
@@ -76,14 +80,11 @@ class Timeline:
         """Play the scenario to its end, or to time ``until``."""
         run, is_whole = self._run, False
         try:
-            problem = await set_up(self._scenario, self._testbed, run.docker, project)
-            if not problem:
-                await run.recovery.spread()
-                problem = await run_setup(self._scenario, run.docker)
+            deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
             self._testbed.begin()
-            if problem:
+            if deployment.problem:
                 run.stalls.look_at_load()
-                run.log.fail("step", SET_UP, problem)
+                run.log.fail("step", SET_UP, deployment.problem)
             else:
                 is_whole = await self._play_until(until)
         except asyncio.CancelledError:

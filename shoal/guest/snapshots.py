@@ -1,0 +1,137 @@
+"""Keeps guests that hold a snapshot, within a bound on memory, and lends each to one run at a time.
+
+    boot with the root's seed --Deploy--> snapshot --Play, seed 4--> Played
+                                             |-------Play, seed 5--> Played
+
+Until the snapshot, a guest knows only its root and what to deploy. A run from boot gets the same messages in
+the same order. So a snapshot is only a cache: losing one, or having no room for one, changes no run.
+patch/snapshot.c has the kernel's side.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.guest.machine import Boot, Machine
+from shoal.guest.messages import Deploy
+from shoal.process_pool import processors_for
+
+FIRST_ROOT_SEEDS = 4
+SPARE = 2
+"""How many snapshots are kept beyond one for each processor."""
+WORKING_BYTES = 1 << 30
+"""What a guest is expected to use beyond its archives."""
+IDLE_S = 120.0
+"""An unused snapshot ends after this time, since nobody tells a worker of Dask that a search is over."""
+
+
+def root_of(seed: int) -> int:
+    """Return the seed of a run's boot and deploy: 0 for the seeds 0 to 3, 1 up to 15, 2 up to 35, and so on.
+
+    So a short search already sees several starts, and a long one spends little on them.
+    """
+    return math.isqrt(seed // FIRST_ROOT_SEEDS)
+
+
+@dataclass(frozen=True, slots=True)
+class Root:
+    """All that decides a guest's state after its deploy."""
+
+    owner: object
+    """Whose files the archives of ``boot`` are."""
+    boot: Boot
+    deploy: Deploy
+
+
+@dataclass(frozen=True, slots=True)
+class _Idle:
+    root: Root
+    machine: Machine
+    expiry: threading.Timer
+
+
+class Snapshots:
+    """A cache of guests, which drops the least recently used one first. It is thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._idle: list[_Idle] = []
+        self._lent = 0
+        self._capacity = 0
+
+    @contextmanager
+    def lend(self, root: Root) -> Iterator[Machine]:
+        """Yield a guest that has, or will get, the state of ``root``. Play one run on it, to its end.
+
+        If there is no room, the guest takes no snapshot. After an exception it is ended.
+        """
+        machine = self._take(root)
+        try:
+            if not machine.is_running:
+                machine.start()
+                machine.send(root.deploy)
+            yield machine
+        except BaseException:
+            machine.close()
+            raise
+        finally:
+            self._take_back(root, machine)
+
+    def drop(self, owner: object) -> None:
+        """End the idle guests of an owner."""
+        with self._lock:
+            for idle in [idle for idle in self._idle if idle.root.owner is owner]:
+                self._remove(idle).close()
+
+    def _take(self, root: Root) -> Machine:
+        with self._lock:
+            if not self._lent and not self._idle:
+                self._capacity = capacity_for(root.boot)
+            if self._lent >= self._capacity:
+                return Machine(root.boot)
+            self._lent += 1
+            for idle in self._idle:
+                if idle.root == root:
+                    return self._remove(idle)
+            if self._lent + len(self._idle) > self._capacity:
+                self._remove(self._idle[0]).close()
+            return Machine(root.boot, takes_snapshot=True)
+
+    def _take_back(self, root: Root, machine: Machine) -> None:
+        if not machine.takes_snapshot:
+            machine.close()
+            return
+        with self._lock:
+            self._lent -= 1
+            if machine.is_running:
+                expiry = threading.Timer(IDLE_S, self._expire, [machine])
+                expiry.daemon = True
+                self._idle.append(_Idle(root, machine, expiry))
+                expiry.start()
+
+    def _expire(self, machine: Machine) -> None:
+        with self._lock:
+            for idle in [idle for idle in self._idle if idle.machine is machine]:
+                self._remove(idle).close()
+
+    def _remove(self, idle: _Idle) -> Machine:
+        self._idle.remove(idle)
+        idle.expiry.cancel()
+        return idle.machine
+
+
+def capacity_for(boot: Boot) -> int:
+    """Return how many guests with a snapshot fit into the available memory. A snapshot doubles a guest."""
+    available = re.search(r"^MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
+    available_bytes = int(available[1]) << 10 if available else 0
+    return min(len(processors_for()) + SPARE, available_bytes // (2 * (boot.archive_bytes + WORKING_BYTES)))
+
+
+SNAPSHOTS = Snapshots()
+"""All experiments of a process share the bound."""

@@ -1,0 +1,47 @@
+"""Deploys what a scenario needs before its timeline begins."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.set_up import StartProject, run_setup, set_up
+from shoal.scenario.observers.recovery import Recovery
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Testbed
+
+DEPLOYED_KEYS = (
+    "nodes",
+    "compose",
+    "place",
+    "data",
+    "networks",
+    "containers",
+    "services",
+    "setup",
+    "settings",
+)
+"""All that a cluster's start and `deploy` may read of a scenario."""
+
+
+@dataclass(frozen=True, slots=True)
+class Deployment:
+    """A deployed system. ``docker`` knows its containers, and ``problem`` is why it did not start, or ""."""
+
+    docker: DockerClient
+    problem: str
+
+
+def deployed_part(scenario: Scenario) -> Scenario:
+    """Return a scenario that deploys the same, and then does nothing."""
+    return Scenario(title="deployment", **{key: getattr(scenario, key) for key in DEPLOYED_KEYS})
+
+
+async def deploy(
+    scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None
+) -> Deployment:
+    """Create the networks, containers and services, and run the commands of `setup`."""
+    if problem := await set_up(scenario, testbed, docker, project):
+        return Deployment(docker, problem)
+    await Recovery(testbed, docker).spread()
+    return Deployment(docker, await run_setup(scenario, docker))
