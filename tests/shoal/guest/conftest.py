@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
-import subprocess
 import tempfile
 from pathlib import Path
 
@@ -14,26 +12,13 @@ import pytest
 from shoal.guest.kernel.build import kernel
 from shoal.guest.progress import Progress
 from tests.node.images.terminal import Terminal
-from tests.support.compilers import go_program
-from tests.support.session import need_command
-
-PROGRAMS = Path(__file__).with_name("programs")
+from tests.shoal.guest.compiling import compile_programs
 
 
 @pytest.fixture(scope="session")
 def compiled(tmp_path_factory):
     folder = tmp_path_factory.mktemp("compiled")
-    go = {**os.environ, "CGO_ENABLED": "0", "GOTOOLCHAIN": "local"}
-    for command in (
-        [go_program(), "build", "-o", "store", PROGRAMS / "store.go"],
-        [go_program(), "build", "-o", "in-go", PROGRAMS / "probe.go"],
-        [need_command("gcc", "gcc"), "-static", "-pthread", "-o", "in-c", PROGRAMS / "probe.c"],
-        ["gcc", "-static", "-o", "scatter", PROGRAMS / "scatter.c"],
-        [need_command("rustc", "rustc"), "-Cstrip=symbols", "-o", "in-rust", PROGRAMS / "probe.rs"],
-        [need_command("javac", "default-jdk-headless"), "-d", ".", PROGRAMS / "Probe.java"],
-    ):
-        subprocess.run(command, cwd=folder, env=go, check=True)
-    shutil.copy(PROGRAMS / "probe.js", folder)
+    compile_programs(folder)
     return folder
 
 

@@ -56,3 +56,25 @@ containers:
   one: {on: node-1, files: app, command: [/app/in-c]}
 lasts: 2s
 """
+BRANCHING = """
+title: Three languages under random faults
+nodes: 2
+networks: {app: {}}
+containers:
+  store: {on: node-1, network: app, files: app, command: [/app/store, serve], restart: always}
+  in-c: {on: node-2, network: app, files: app, command: [/app/in-c], restart: always, data: /data}
+  in-java: {on: node-2, image: host, files: app, command: [java, -cp, /app, Probe], restart: always}
+traffic:
+  - {from: in-c, model: set, client: [/app/store, ask, store], add: "add {value}", read: read, every: 100ms}
+timeline:
+  - {at: 0s, do: exec, container: in-c, command: [dd, if=/dev/urandom, of=/data/file, count=4, conv=fsync]}
+chaos:
+  - containers: [store, in-c, in-java]
+    do: [kill, pause, loss]
+    every: [300ms, 600ms]
+    for: [100ms, 300ms]
+    from: 100ms
+    until: 1500ms
+lasts: 2s
+settle: 1s
+"""

@@ -35,12 +35,12 @@ def printed(folder, container, word):
 
 def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
     (sh.folder / "it.yaml").write_text(LANGUAGES)
-    first = sh.sim("it.yaml --seed 3 --keep first")
+    first = sh.sim("it.yaml --seed 6 --keep first")
     assert (first["world"], first["guest"]["forced"]) == ("guest kernel", 0)
     for number in range(1, RUNS):
         loops = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(number % 2)]
         try:
-            sh.sim(f"it.yaml --seed 3 --keep again-{number}")
+            sh.sim(f"it.yaml --seed 6 --keep again-{number}")
         finally:
             for loop in loops:
                 loop.kill()

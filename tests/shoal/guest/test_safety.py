@@ -5,8 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
-import time
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -17,6 +16,7 @@ from shoal.guest.kernel.build import CACHE, kernel
 from shoal.guest.kernel.source import DISTRIBUTION, VARIABLE, Source
 from shoal.guest.modes import Jailer
 from shoal.guest.progress import Progress
+from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
 from tests.tools.machines import on
 
@@ -29,28 +29,6 @@ def with_steps(*commands):
         + "timeline:\n"
         + "".join(f"  - {{at: 0s, do: exec, container: one, {one}}}\n" for one in commands)
     )
-
-
-def descendants(pid):
-    with suppress(OSError):
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            for child in (task / "children").read_text().split():
-                yield int(child)
-                yield from descendants(child)
-
-
-def command_of(pid):
-    with suppress(OSError):
-        return Path(f"/proc/{pid}/cmdline").read_text()
-    return ""
-
-
-def until(condition):
-    end = time.monotonic() + 120
-    while not (found := condition()):
-        assert time.monotonic() < end
-        time.sleep(0.05)
-    return found
 
 
 def test_a_run_that_reaches_a_limit_is_undecided(sh):

@@ -44,7 +44,7 @@ STYLES = {MISSED: "red", NOT_MEASURED: "red", UNCLEAR: "yellow"}
 def release_error() -> str:
     """Make both versions ready, once. Return why that failed, or ""."""
     try:
-        versions.prepare_release()
+        versions.prepare(versions.RELEASE)
         versions.CHECKOUT.compile()
     except (AssertionError, OSError) as error:
         return (

@@ -1,6 +1,7 @@
 """The sections of docs/benchmarks.md, in their order."""
 
 from tests.tools.bench import (
+    bench_branches,
     bench_disks,
     bench_grading,
     bench_judge,
@@ -18,6 +19,7 @@ SECTIONS = (
     bench_switchboard.SECTION,
     bench_judge.SECTION,
     bench_seeds.SECTION,
+    bench_branches.SECTION,
     bench_start.SECTION,
     bench_disks.SECTION,
     bench_workload.SECTION,

@@ -65,19 +65,28 @@ class Version:
 
 
 CHECKOUT, RELEASE = Version(HERE.parents[2]), Version(CACHE / RELEASE_COMMIT)
+BEFORE_SNAPSHOTS = Version(CACHE / "2dfa2889")
 
 
-def prepare_release() -> None:
-    """Take the release from git, and give it its own locked packages on the checkout's interpreter."""
-    if not RELEASE.root.exists():
+def prepare(version: Version) -> None:
+    """Take a version from git, and give it its own locked packages on the checkout's interpreter."""
+    if not version.root.exists():
         CACHE.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=CACHE) as folder:
-            run("git", "archive", "--prefix=tree/", "-o", f"{folder}/tar", RELEASE_COMMIT, cwd=CHECKOUT.root)
+            run(
+                "git",
+                "archive",
+                "--prefix=tree/",
+                "-o",
+                f"{folder}/tar",
+                version.root.name,
+                cwd=CHECKOUT.root,
+            )
             run("tar", "-xf", "tar", cwd=folder)
-            shutil.move(f"{folder}/tree", RELEASE.root)
+            shutil.move(f"{folder}/tree", version.root)
     environment = os.environ | {"PYTHON": os.path.realpath(sys._base_executable)}
-    run("sh", RELEASE.root / "requirements/setup.sh", "runtime", env=environment)
-    RELEASE.compile()
+    run("sh", version.root / "requirements/setup.sh", "runtime", env=environment)
+    version.compile()
 
 
 def both(measure: Callable[[Version], Figures]) -> Ways:

@@ -1,0 +1,74 @@
+"""The cache of snapshots keeps its bound. Its guests are fakes here."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+from types import SimpleNamespace
+
+import pytest
+
+from shoal.guest import snapshots
+from shoal.guest.snapshots import Root, Snapshots, capacity_for, root_of
+from tests.shoal.guest.processes import until
+
+
+class FakeMachine:
+    def __init__(self, boot, *, takes_snapshot=False):
+        self.takes_snapshot, self.is_running = takes_snapshot, False
+
+    def start(self):
+        self.is_running = True
+
+    def send(self, message):
+        pass
+
+    def close(self):
+        self.is_running = False
+
+
+@pytest.fixture
+def cache(monkeypatch):
+    monkeypatch.setattr(snapshots, "Machine", FakeMachine)
+    monkeypatch.setattr(snapshots, "capacity_for", lambda _: 2)
+    yield (made := Snapshots())
+    made.drop(None)
+
+
+def used(cache, boot):
+    with cache.lend(Root(None, boot, "deploy")) as machine:
+        return machine
+
+
+def test_the_least_recently_used_snapshot_makes_room(cache):
+    first, second = used(cache, 1), used(cache, 2)
+    assert used(cache, 1) is first
+    third = used(cache, 3)
+    assert [machine.is_running for machine in (first, second, third)] == [True, False, True]
+
+
+def test_a_run_for_which_there_is_no_room_boots(cache):
+    with ExitStack() as stack:
+        machines = [stack.enter_context(cache.lend(Root(None, 1, "deploy"))) for _ in range(3)]
+    assert [machine.takes_snapshot for machine in machines] == [True, True, False]
+    assert [machine.is_running for machine in machines] == [True, True, False]
+
+
+def test_an_interrupted_guest_is_not_used_again(cache):
+    with pytest.raises(KeyboardInterrupt), cache.lend(Root(None, 1, "deploy")) as machine:
+        raise KeyboardInterrupt
+    assert used(cache, 1) is not machine
+    assert not machine.is_running
+
+
+def test_an_idle_snapshot_expires(cache, monkeypatch):
+    monkeypatch.setattr(snapshots, "IDLE_S", 0)
+    machine = used(cache, 1)
+    until(lambda: not machine.is_running)
+
+
+def test_a_guest_that_does_not_fit_twice_gets_no_snapshot():
+    assert capacity_for(SimpleNamespace(archive_bytes=1 << 50)) == 0
+
+
+def test_the_seeds_of_each_root():
+    assert [root_of(seed) for seed in (0, 3, 4, 15, 16, 35, 36, 99)] == [0, 0, 1, 1, 2, 2, 3, 4]

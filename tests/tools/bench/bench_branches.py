@@ -1,0 +1,125 @@
+"""The CPU time of a search in the guest kernel, on the three etcd members of etcd/."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from itertools import count
+from pathlib import Path
+
+from shoal.cluster.live.etcd_binary import find_binary
+from shoal.guest.choice import load_for_virtual_time
+from shoal.guest.experiment import Experiment
+from shoal.guest.machine import Machine
+from shoal.guest.messages import Play
+from shoal.scenario.worlds.testbed import Unsupported
+from tests.tools.bench import cpu
+from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.versions import BEFORE_SNAPSHOTS, CHECKOUT, HERE, prepare
+
+BUILD = "from shoal.guest.kernel.build import Progress, kernel; kernel(Progress(), downloads=True)"
+FIRST_SEED, BRANCHES, EMPTY_BRANCHES = 16, 4, 5
+SEEDS_OF_ROOT = 20
+"""The seeds 16 to 35 share a root, and a search of 100 seeds has five roots."""
+
+
+@contextmanager
+def project() -> Iterator[Path]:
+    """Yield the scenario, in a folder that has its programs."""
+    CHECKOUT.run("python", "-c", BUILD)
+    cpu.adopt_orphans()
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(shutil.copytree(HERE / "etcd", f"{name}/etcd"))
+        (folder / "bin").mkdir()
+        for program in (folder / "client.py", find_binary(), find_binary().with_name("etcdctl")):
+            shutil.copy(program, folder / "bin")
+        yield folder / "alive.yaml"
+
+
+@contextmanager
+def schedules() -> Iterator[Ways]:
+    """Seeds as branches, against the seeds of the last version without snapshots."""
+    prepare(BEFORE_SNAPSHOTS)
+    BEFORE_SNAPSHOTS.run("python", "-c", BUILD)
+    with project() as file:
+        scenario, _ = load_for_virtual_time(file)
+        seeds, old_seeds = count(FIRST_SEED), count(FIRST_SEED)
+
+        def branch(experiment: Experiment) -> None:
+            result = experiment.branch(scenario, next(seeds))
+            assert result.guest is not None, result.undecided
+
+        def branches() -> dict[str, float]:
+            with closing(Experiment(scenario)) as experiment:
+                first_s = cpu.spent_s(partial(branch, experiment))
+                later_s = sum(cpu.spent_s(partial(branch, experiment)) for _ in range(BRANCHES)) / BRANCHES
+            root_s = first_s + (SEEDS_OF_ROOT - 1) * later_s
+            return {"branch": 60 / later_s, "search": 60 * SEEDS_OF_ROOT / root_s}
+
+        def before() -> float:
+            words = HERE / "script_guest_seed.py", file, str(next(old_seeds))
+            return 60 / float(BEFORE_SNAPSHOTS.run("python", *words))
+
+        yield {"checkout": branches, "before": before}
+
+
+def empty_branch(machine: Machine) -> None:
+    """Start a branch, which reads its scenario, refuses a fork of it, and ends."""
+    machine.play(Play("title: Nothing", without=("1@0",)))
+    with suppress(Unsupported):
+        while True:
+            machine.receive()
+
+
+@contextmanager
+def empty_branches() -> Iterator[Ways]:
+    """A branch that plays nothing, against a whole run from boot."""
+    with project() as file:
+        scenario, _ = load_for_virtual_time(file)
+        with closing(Experiment(scenario)) as experiment:
+            root = experiment.root(scenario, FIRST_SEED)
+            with Machine(root.boot, takes_snapshot=True) as machine:
+                machine.send(root.deploy)
+                empty_branch(machine)
+
+                def empty() -> float:
+                    return (
+                        cpu.spent_s(lambda: [empty_branch(machine) for _ in range(EMPTY_BRANCHES)])
+                        / EMPTY_BRANCHES
+                    )
+
+                yield {
+                    "empty": empty,
+                    "boot": lambda: cpu.spent_s(lambda: experiment.play(scenario, FIRST_SEED)),
+                }
+
+
+SECTION = Section(
+    "Searches in the guest kernel",
+    """
+Three etcd members serve clients that stay alive, under random partitions for 9 s. Schedules are compared with
+2dfa2889, the last version without [snapshots](guest-kernel.md#snapshots). An empty branch restores the
+snapshot, reads a scenario and ends; it is compared with this version's run from boot. The first run builds the
+kernels of both versions.
+""",
+    (
+        Benchmark(
+            "schedules",
+            schedules,
+            (
+                Row("schedules in a CPU minute, as branches", "runs", "checkout.branch", "before", least=4),
+                Row(
+                    "the same, with a boot and a snapshot for 20 seeds",
+                    "runs",
+                    "checkout.search",
+                    "before",
+                    least=4,
+                ),
+            ),
+        ),
+        Benchmark("empty-branch", empty_branches, (Row("an empty branch", "s", "empty", "boot", most=0.02),)),
+    ),
+)
