@@ -36,6 +36,8 @@ class EngineOptions:
     """The running cluster that has the images."""
     trace: Path | None = None
     keep: Path | None = None
+    is_guided: bool = False
+    """Whether a search may choose its seeds: the user has given a count or a budget, and no list."""
     progress: Progress = field(default_factory=Progress)
 
 

@@ -1,6 +1,6 @@
 """Shrinks a scenario that fails in the guest kernel: it removes faults, and shortens the run.
 
-Any change of a scenario changes the schedule from the start. So each candidate gets several seeds.
+Any change of a scenario changes the schedule from the deploy on. So each candidate gets several seeds.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator, Sequence
 
 from shoal.guest.experiment import Experiment
 from shoal.guest.machine import STALLS_US
+from shoal.guest.snapshots import root_of
 from shoal.scenario.faults.fewer import ended_at
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
@@ -36,7 +37,12 @@ class GuestShrinker(ScenarioShrinker):
 
     def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
         step = len(STALLS_US)  # these seeds stall threads alike
-        seeds = range(self.seed, self.seed + SEEDS * step, step)
+        near = [seed for seed in range(self.seed - SEEDS * step, self.seed + SEEDS * step, step) if seed > 0]
+        root = root_of(self.seed)  # its snapshot is there, and the failure may need its start
+        ranked = sorted(
+            {self.seed, *near}, key=lambda seed: (root_of(seed) != root, abs(seed - self.seed), seed)
+        )
+        seeds = ranked[:SEEDS]
         return self._experiment.explore(scenario, seeds)
 
     def _sooner(self, scenario: Scenario) -> Scenario:

@@ -21,6 +21,7 @@ from pathlib import Path
 from shoal.guest.machine import Boot, Machine
 from shoal.guest.messages import Deploy
 from shoal.process_pool import processors_for
+from shoal.scenario.schema.offspring import parent_of
 
 FIRST_ROOT_SEEDS = 4
 SPARE = 2
@@ -36,7 +37,7 @@ def root_of(seed: int) -> int:
 
     So a short search already sees several starts, and a long one spends little on them.
     """
-    return math.isqrt(seed // FIRST_ROOT_SEEDS)
+    return math.isqrt(parent_of(seed) // FIRST_ROOT_SEEDS)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """`make explore BRANCHES=100`: compares branches of programs in C, Go and Java with their runs from boot.
 
-Two runs are equal if they have the same system calls at the same times, and the same result, logs and recording.
+Equal runs have the same system calls at the same times, and the same result, logs and recording.
 """
 
 from __future__ import annotations

@@ -102,8 +102,8 @@ SECTION = Section(
     """
 Three etcd members serve clients that stay alive, under random partitions for 9 s. Schedules are compared with
 2dfa2889, the last version without [snapshots](guest-kernel.md#snapshots). An empty branch restores the
-snapshot, reads a scenario and ends; it is compared with this version's run from boot. The first run builds the
-kernels of both versions.
+snapshot, reads a scenario and ends; it is compared with this version's run from boot. The first run builds
+the kernels of both versions.
 """,
     (
         Benchmark(
