@@ -67,7 +67,7 @@ async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> Async
     """Start the project, and remove it with its volumes at the end. Raises Stopped."""
     project, calls = planner.project, Calls()
     scenario, is_first = project.completed(planner.scenario), not planner.result.graph.services
-    async with LiveTestbed(cluster, observes=False, is_new=is_first) as testbed:
+    async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:
         running = RunningProject(project, testbed, output.log if is_first else lambda _: None, output.warn)
         testbed.undo_first.append(running.down)
         run, observers = Run(scenario, testbed), PacketObservers(testbed)
