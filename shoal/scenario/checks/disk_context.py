@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-
-from msgspec.structs import replace
+from dataclasses import replace
 
 from shoal.judge.verdict import Finding
 from shoal.scenario.faults.record import Fault

@@ -27,6 +27,8 @@ from .fault_files import FAULTS, Faults
 
 CALL_S = 0.01
 """How long the call at a crash point takes. Other threads go on meanwhile, as they do with a real disk."""
+ABANDONED_S = 120.0
+"""So long after the end of its time, a point no longer blocks the disk: its client must have died."""
 _ARMED, _HIT = ".armed", ".hit"
 
 
@@ -134,7 +136,8 @@ class CrashPoints:
                 with contextlib.suppress(FileNotFoundError):
                     points[stem] = self._load(name)
         self._points, self._listed = points, listed
-        self._is_hit = any(armed and stem + _HIT in listed for stem, armed in points.items())
+        hits = (armed for stem, armed in points.items() if armed and stem + _HIT in listed)
+        self._is_hit = any(time.monotonic() < armed.until + ABANDONED_S for armed in hits)
 
     def _load(self, name: str) -> _Armed | None:
         with open(self._faults.open(name, os.O_RDONLY)) as file:

@@ -1,0 +1,19 @@
+# All members must have the same keys after their crashes.
+# In etcd 3.5.1 they can differ, but that is rare.
+# The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
+#     make explore BUGS=etcd-13766
+title: Three members of etcd
+compose: ./compose.yaml
+nodes: 1
+data: {n1: /data, n2: /data, n3: /data}
+setup: [{containers: [n1, n2, n3], command: [python3, -S, /app/client.py, read]}]
+traffic:
+  - from: [n1, n2, n3]
+    model: set
+    client: [python3, -S, /app/client.py]
+    add: {command: "add {value}", ok: ^OK$}
+    read: read
+    every: 300ms
+    settle: 8s
+    recovery: 15s
+chaos: [{containers: [n1, n2, n3]}]

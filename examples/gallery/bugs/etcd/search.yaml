@@ -1,0 +1,19 @@
+# A cluster of one member must keep what it has confirmed.
+# etcd 3.5.1 does not.
+# The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
+#     make explore BUGS=etcd-14370
+title: One member of etcd
+compose: ./compose.yaml
+nodes: 1
+data: {db: /data}
+setup: [{containers: [db], command: [python3, -S, /app/client.py, read]}]
+traffic:
+  - from: db
+    model: set
+    client: [python3, -S, /app/client.py]
+    add: {command: "add {value}", ok: ^OK$}
+    read: read
+    every: 200ms
+    settle: 5s
+    recovery: 15s
+chaos: [{containers: [db]}]

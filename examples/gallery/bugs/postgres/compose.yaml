@@ -1,0 +1,14 @@
+services:
+  db:
+    image: host
+    restart: always
+    volumes: ["${BUILD:?the folder of the build}:${BUILD}:ro"]
+    environment: {PATH: "${BUILD}/bin:/usr/bin:/bin", PGDATA: /data/db, PGHOST: /tmp, PGUSER: postgres}
+    command:
+      - sh
+      - -ec
+      - |
+        as_nobody="setpriv --reuid 65534 --regid 65534 --clear-groups"
+        test -d /data/db || { chown 65534 /data; $$as_nobody initdb --no-sync -U postgres; sync; }
+        exec $$as_nobody postgres -k /tmp
+    stop_signal: SIGINT
