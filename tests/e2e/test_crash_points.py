@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -110,3 +111,47 @@ def test_a_point_that_is_not_reached_is_no_pass(cluster: None) -> None:
     text = "title: t\nnodes: 1\ncontainers: {db: {on: node-1, image: python, data: /data}}\n"
     text += "timeline: [{at: 0s, do: kill, container: db, for: 1s, point: {within: 100ms}}]"
     assert "db did not come to this point within 100ms" in play(parse(text), NAME).verdict.undecided[0]
+
+
+REPLACES_WITHOUT_SYNC = """
+import os, time
+os.chdir("/data")
+if os.path.exists("state"):
+    print("found", repr(open("state").read()), flush=True); open("/checked", "w"); time.sleep(1000)
+while True:
+    with open("new", "w") as file: file.write("whole")
+    os.rename("new", "state"); os.fsync(os.open(".", os.O_RDONLY)); time.sleep(0.05)
+"""
+
+
+@pytest.mark.parametrize("disk", ["strict", "ext4"])
+def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
+    point = {"when": "after", "call": "sync", "nth": 2, "within": f"{TIMEOUT_S}s"}
+    program = ["python", "-c", REPLACES_WITHOUT_SYNC]
+    scenario = {
+        "title": "t",
+        "nodes": 1,
+        "containers": {"db": {"on": "node-1", "image": "python", "data": "/data", "command": program}},
+        "timeline": [
+            {
+                "at": "0s",
+                "do": "kill",
+                "container": "db",
+                "for": "10ms",
+                "power": True,
+                "disk": disk,
+                "point": point,
+            },
+            {"at": "0s", "do": "wait", "until": "checked=yes", "within": f"{TIMEOUT_S}s"},
+        ],
+        "watch": {
+            "checked": {"containers": ["db"], "command": ["python", "-c", "open('/checked'); print('yes')"]}
+        },
+        "judge": [{"printed": "found ''", "at_most": 0}],
+    }
+    result = play(parse(json.dumps(scenario)), NAME)
+    if disk == "ext4":
+        assert result.passed, result.verdict
+    else:
+        assert "just after sync 2 of /data" in str(result.verdict)
+        assert "needs the strict disk model: add `disk: ext4`" in str(result.verdict)

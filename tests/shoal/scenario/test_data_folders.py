@@ -103,3 +103,13 @@ timeline: [{at: 1s, do: disk, node: node-1, full: true, for: 90s}, {at: 2s, do: 
     assert result.lasted_s < 10
     assert "touched nothing" in result.undecided[0]
     assert "healed early, at 2.0 s" in result.faults[0].notes
+
+
+@pytest.mark.parametrize(
+    "keys", [{"point": {}}, {"power": True}, {"container": "", "node": "node-1", "disk": "ext4"}]
+)
+def test_the_simulator_refuses_crash_points_and_ext4_by_name(keys: dict) -> None:
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.run("db")
+        with pytest.raises((Unsupported, ValueError), match="`kill` with `point`"):
+            swarm.do("kill", **{"container": "db", "for": "1s", **keys})

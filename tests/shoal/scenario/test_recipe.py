@@ -144,3 +144,14 @@ def test_a_wait_takes_only_a_new_write_of_a_printed_history():
 def test_what_cannot_act_is_refused(line, reason):
     with pytest.raises(ScenarioError, match=reason):
         parse(f"title: t\n{app()}{line}")
+
+
+def test_it_cuts_the_power_only_on_ext4_and_leaves_crash_points_to_the_run():
+    steps = [kill for variant in variants() for kill in kills(variant)]
+    assert {(kill.power, kill.disk) for kill in steps} == {(False, "strict"), (True, "ext4")}
+    assert {(kill.power, kill.point.call, kill.point.file) for kill in steps if kill.point} == {
+        (False, None, ""),
+        (True, None, ""),
+    }
+    for variant in variants(f"{MEMBERS}, without: [power-failure]", count=30):
+        assert not any(kill.power for kill in kills(variant))

@@ -100,7 +100,7 @@ BUGS = {
         (STAYS_DOWN, r"exiting abnormally\n.*EOFException.*\n(.*\n){1,4}.*FileTxnIterator\.inStreamCreated"),
     ),
     "zookeeper-snapshot": Bug(
-        "https://github.com/dsrhaslab/lazyfs",
+        "https://github.com/dsrhaslab/lazyfs/tree/e6cb2270e4c1/reproduced-bugs/zookeeper/zookeeper-7",
         "zookeeper/search.yaml",
         ZOOKEEPER,
         None,

@@ -13,6 +13,7 @@ traffic:
     client: [python3, -S, /app/client.py]
     add: {command: "add {value}", ok: ^OK$}
     read: read
+    clients: 1
     every: 200ms
     settle: 5s
     recovery: 15s

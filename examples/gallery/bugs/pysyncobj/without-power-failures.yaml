@@ -13,6 +13,7 @@ traffic:
     client: [python3, -S, /app/client.py]
     add: {command: "add {value}", ok: ^OK$}
     read: read
+    clients: 1
     every: 300ms
     settle: 8s
     recovery: 15s
