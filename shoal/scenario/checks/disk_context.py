@@ -10,6 +10,8 @@ from shoal.scenario.faults.record import Fault
 from shoal.scenario.schema.crash_point import point_of
 from shoal.scenario.schema.descriptions import describe
 
+_POINT, _POWER_FAILURE = "The last crash point before it:", "The power failure at"
+
 
 def with_disk_context(finding: Finding, faults: Iterable[Fault]) -> Finding:
     """Return the finding with a sentence on each of the two, if it applies."""
@@ -18,13 +20,18 @@ def with_disk_context(finding: Finding, faults: Iterable[Fault]) -> Finding:
     sentences = []
     crashes = [fault for fault in earlier if point_of(fault.step)]
     if crashes and (what := describe(crashes[-1].step)) not in finding.sentence:
-        sentences.append(f'The last crash point before it: "{what}" at {crashes[-1].began:.1f} s')
+        sentences.append(f'{_POINT} "{what}" at {crashes[-1].began:.1f} s')
     strict = [fault for fault in earlier if any(loss.needs_strict_model() for loss in fault.losses or ())]
     if strict:
         sentences.append(
-            f"The power failure at {strict[-1].began:.1f} s left a state that needs the strict disk model: "
+            f"{_POWER_FAILURE} {strict[-1].began:.1f} s left a state that needs the strict disk model: "
             "add `disk: ext4` to its step to see whether ext4 is affected"
         )
     if not sentences:
         return finding
     return replace(finding, sentence=". ".join([finding.sentence.removesuffix("."), *sentences]))
+
+
+def without_disk_context(sentence: str) -> str:
+    """Return the text of a finding as it was before. Equal failures can follow different crash points."""
+    return sentence.partition(f". {_POINT}")[0].partition(f". {_POWER_FAILURE}")[0]
