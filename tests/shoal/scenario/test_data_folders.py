@@ -111,5 +111,5 @@ timeline: [{at: 1s, do: disk, node: node-1, full: true, for: 90s}, {at: 2s, do: 
 def test_the_simulator_refuses_crash_points_and_ext4_by_name(keys: dict) -> None:
     with shoal.simulated(nodes=1) as swarm:
         swarm.run("db")
-        with pytest.raises((Unsupported, ValueError), match="`kill` with `point`"):
+        with pytest.raises(shoal.Refused, match="`kill` with `point`"):
             swarm.do("kill", **{"container": "db", "for": "1s", **keys})
