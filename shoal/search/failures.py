@@ -6,6 +6,7 @@ import re
 from typing import NamedTuple
 
 from shoal.judge.verdict import Finding
+from shoal.scenario.checks.disk_context import without_disk_context
 
 TOLD_BY_TEXT = ("step", "traffic", "invariant", "crash")
 """These kinds have many causes. The sentences of the others differ only in values, clients and plurals."""
@@ -30,5 +31,7 @@ def signature(finding: Finding) -> Signature:
     if finding.kind == "broken rule":  # a teacher's message can list any number of values
         return Signature(finding.kind, finding.subject, re.sub(r"\s*\S*\d\S*", "", finding.sentence))
     if finding.kind in TOLD_BY_TEXT and not finding.judged_as:
-        return Signature(finding.kind, finding.subject, _FIGURE.sub("", finding.sentence))
+        return Signature(
+            finding.kind, finding.subject, _FIGURE.sub("", without_disk_context(finding.sentence))
+        )
     return Signature(finding.kind, finding.subject, finding.judged_as)
