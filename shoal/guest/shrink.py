@@ -14,12 +14,23 @@ from shoal.guest.snapshots import root_of
 from shoal.scenario.faults.fewer import ended_at
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.offspring import PARENTS, TENTHS, Offspring, parent_of
 from shoal.scenario.schema.planned import length_of
 from shoal.search.smaller_scenarios import ScenarioShrinker
 
 SEEDS = 6
 SECONDS_MAX = 600.0
 SHORTEST_S = 1.0
+
+
+def seeds_like(seed: int) -> list[int]:
+    """Return the seed, and others that stall threads alike and have its root: the failure may need both."""
+    step = len(STALLS_US)
+    near = [*range(seed, seed + SEEDS * step)]
+    if parent_of(seed) < PARENTS:  # the root may have too few seeds left. Without chaos, these are ordinary.
+        near += [Offspring(parent_of(seed), TENTHS - 1, number).seed for number in range(SEEDS * step)]
+    alike = [other for other in near if other % step == seed % step and root_of(other) == root_of(seed)]
+    return alike[:SEEDS]
 
 
 class GuestShrinker(ScenarioShrinker):
@@ -36,14 +47,7 @@ class GuestShrinker(ScenarioShrinker):
         return self._fewer_faults, self._sooner
 
     def _attempts(self, scenario: Scenario) -> Generator[Result, None, None]:
-        step = len(STALLS_US)  # these seeds stall threads alike
-        near = [seed for seed in range(self.seed - SEEDS * step, self.seed + SEEDS * step, step) if seed > 0]
-        root = root_of(self.seed)  # its snapshot is there, and the failure may need its start
-        ranked = sorted(
-            {self.seed, *near}, key=lambda seed: (root_of(seed) != root, abs(seed - self.seed), seed)
-        )
-        seeds = ranked[:SEEDS]
-        return self._experiment.explore(scenario, seeds)
+        return self._experiment.explore(scenario, seeds_like(self.seed))
 
     def _sooner(self, scenario: Scenario) -> Scenario:
         """End the run after its failure, or else after half of its time."""

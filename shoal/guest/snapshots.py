@@ -20,12 +20,9 @@ from pathlib import Path
 
 from shoal.guest.machine import Boot, Machine
 from shoal.guest.messages import Deploy
-from shoal.process_pool import processors_for
 from shoal.scenario.schema.offspring import parent_of
 
 FIRST_ROOT_SEEDS = 4
-SPARE = 2
-"""How many snapshots are kept beyond one for each processor."""
 WORKING_BYTES = 1 << 30
 """What a guest is expected to use beyond its archives."""
 IDLE_S = 120.0
@@ -58,7 +55,11 @@ class _Idle:
 
 
 class Snapshots:
-    """A cache of guests, which drops the least recently used one first. It is thread-safe."""
+    """A thread-safe cache of guests.
+
+    A new guest replaces the one that has been idle longest, and so gets its processor (launcher.py). Hence
+    there are never more guests than have played at once. Seeds come in the order of their roots.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -100,7 +101,7 @@ class Snapshots:
             for idle in self._idle:
                 if idle.root == root:
                     return self._remove(idle)
-            if self._lent + len(self._idle) > self._capacity:
+            if self._idle:
                 self._remove(self._idle[0]).close()
             return Machine(root.boot, takes_snapshot=True)
 
@@ -131,7 +132,7 @@ def capacity_for(boot: Boot) -> int:
     """Return how many guests with a snapshot fit into the available memory. A snapshot doubles a guest."""
     available = re.search(r"^MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
     available_bytes = int(available[1]) << 10 if available else 0
-    return min(len(processors_for()) + SPARE, available_bytes // (2 * (boot.archive_bytes + WORKING_BYTES)))
+    return available_bytes // (2 * (boot.archive_bytes + WORKING_BYTES))
 
 
 SNAPSHOTS = Snapshots()

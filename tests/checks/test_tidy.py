@@ -36,6 +36,7 @@ ALLOWED: dict[str, str] = {
     "shoal/cluster/testbed/play.py: play has parameters": "five of them are optional callbacks",
     "shoal/cluster/testbed/testbed.py: LiveTestbed has methods": "those of the interface Testbed",
     "shoal/cluster/testbed/testbed.py: LiveTestbed has lines": "likewise",
+    "shoal/guest/inside/testbed.py: GuestTestbed has methods": "those of the interface Testbed",
     "shoal/scenario/docker/client.py: DockerClient has methods": "one for each docker command of a step",
     "shoal/scenario/worlds/testbed.py: Testbed has methods": "all that a scenario asks of a world",
     "shoal/scripting/swarm.py: Swarm has methods": "the public interface of scripts",

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import time
 from contextlib import suppress
+from pathlib import Path
 from urllib.parse import quote
 
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -24,6 +26,36 @@ ACTIONS = ("create", "start", "die", "stop", "pause", "unpause", "rename", "dest
 _FILTERS = quote(json.dumps({"type": ["container"], "event": ACTIONS}))
 
 
+class _Events:
+    """Follows the events of one node, until `task` is cancelled."""
+
+    def __init__(self, socket_path: Path) -> None:
+        self._socket_path = socket_path
+        self.changed_at = math.inf
+        """The monotonic time of the last change; infinity while no events can arrive."""
+        self.task = asyncio.create_task(self._follow())
+
+    def note_change(self) -> None:
+        self.changed_at = max(self.changed_at, time.monotonic())
+
+    async def _follow(self) -> None:
+        while True:
+            with suppress(OSError):  # the node is down, and is polled until it is back
+                await self._read()
+            await asyncio.sleep(RETRY_S)
+
+    async def _read(self) -> None:
+        reader, writer = await asyncio.open_unix_connection(self._socket_path)
+        try:
+            request = f"GET /events?filters={_FILTERS} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
+            writer.write(request.encode())
+            while await reader.read(1 << 16):
+                self.changed_at = time.monotonic()
+        finally:
+            self.changed_at = math.inf
+            writer.close()
+
+
 class GuestTestbed(LiveTestbed):
     """The Testbed inside a guest. Nothing else uses its cluster, and its machine is never busy."""
 
@@ -32,54 +64,31 @@ class GuestTestbed(LiveTestbed):
 
     def __init__(self, name: str, *, observes: bool, times_output: bool) -> None:
         super().__init__(name, observes=observes, is_new=True, times_output=times_output)
-        self._changed_at: dict[str, float] = {}
-        """The monotonic time of the last change, for each node whose events are arriving."""
-        self._following = {node: asyncio.create_task(self._follow(node)) for node in self.configs}
+        self._events = {node: _Events(config.socket_path) for node, config in self.configs.items()}
 
     def is_unchanged(self, node: str, for_s: float) -> bool:
-        if for_s >= QUIET_S_MAX or node not in self._changed_at or node not in dict(self.reachable()):
+        if for_s >= QUIET_S_MAX or node not in dict(self.reachable()):
             return False
-        return time.monotonic() - for_s > self._changed_at[node] + AFTERMATH_S
+        return time.monotonic() - for_s > self._events[node].changed_at + AFTERMATH_S
 
     async def start(self, node: str) -> None:
-        self._following[node].cancel()  # an open stream would delay the node's shutdown
+        self._events[node].task.cancel()  # an open stream would delay the node's shutdown
         try:
             await super().start(node)
         finally:
-            self._following[node] = asyncio.create_task(self._follow(node))
+            self._events[node] = _Events(self.configs[node].socket_path)
 
     async def resume(self, node: str) -> None:
         await super().resume(node)
-        self._note_change(node)
+        self._events[node].note_change()
 
     async def inject(self, node: str, injection: Injection) -> str:
         warning = await super().inject(node, injection)
-        self._note_change(node)
-        asyncio.get_running_loop().call_later(injection.duration_s, self._note_change, node)
+        self._events[node].note_change()
+        asyncio.get_running_loop().call_later(injection.duration_s, self._events[node].note_change)
         return warning
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         await super().heal(ids)
-        for node in self.configs:
-            self._note_change(node)
-
-    def _note_change(self, node: str) -> None:
-        if node in self._changed_at:
-            self._changed_at[node] = time.monotonic()
-
-    async def _follow(self, node: str) -> None:
-        while True:
-            with suppress(OSError):  # the node is down, and is polled until it is back
-                await self._read_events(node)
-            await asyncio.sleep(RETRY_S)
-
-    async def _read_events(self, node: str) -> None:
-        reader, writer = await asyncio.open_unix_connection(self.configs[node].socket_path)
-        try:
-            request = f"GET /events?filters={_FILTERS} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
-            writer.write(request.encode())
-            while await reader.read(1 << 16):
-                self._changed_at[node] = time.monotonic()
-        finally:
-            self._changed_at.pop(node, None)
-            writer.close()
+        for events in self._events.values():
+            events.note_change()

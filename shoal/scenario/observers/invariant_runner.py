@@ -72,7 +72,9 @@ class InvariantRunner:
     async def run_regularly(self, testbed: Testbed, is_sparse: Callable[[], bool] = lambda: False) -> None:
         """Take and check a snapshot at every interval, until cancelled."""
         while True:
-            every_s = SPARSE_INTERVAL_S if is_sparse() else self.every_s
+            # Rare snapshots could take several short problems for one that outlasts its grace period.
+            has_problem = any(invariant.has_problems for invariant in self.invariants)
+            every_s = SPARSE_INTERVAL_S if is_sparse() and not has_problem else self.every_s
             self._interval_s = every_s * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
             await testbed.sleep_until(testbed.now() + self._interval_s)
             self.snapshot(await testbed.snapshot())

@@ -65,6 +65,19 @@ def test_seeds_and_other_timelines_share_a_snapshot_until_a_branch_reaches_a_lim
     assert not kernels(os.getpid())
 
 
+def test_the_changes_of_a_service_are_seen_soon_without_polling(sh):
+    service = "{image: alpine, command: [sleep, '99'], healthcheck: {test: 'test ! -e /ill', %s}}"
+    (sh.folder / "compose.yaml").write_text(f"services: {{web: {service % 'interval: 100ms, retries: 1'}}}")
+    steps = "{at: 300ms, do: exec, container: web, command: [sh, -c, 'touch /ill; sleep 1; rm /ill']}"
+    (sh.folder / "it.yaml").write_text(
+        f"{{title: t, nodes: 1, compose: compose.yaml, timeline: [{steps}], lasts: 3s}}"
+    )
+    (web,) = (found for found in sh.sim("it.yaml")["services"] if found["name"] == "web")
+    (outage,) = web["outages"]
+    assert outage["why"] == "unhealthy"
+    assert (outage["began"], outage["ended"]) == pytest.approx((0.55, 1.55), abs=0.3)  # virtual seconds
+
+
 @pytest.mark.parametrize(
     ("number", "program"),
     [

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from shoal.guest import snapshots
+from shoal.guest.shrink import seeds_like
 from shoal.guest.snapshots import Root, Snapshots, capacity_for, root_of
 from tests.shoal.guest.processes import until
 
@@ -39,11 +40,17 @@ def used(cache, boot):
         return machine
 
 
-def test_the_least_recently_used_snapshot_makes_room(cache):
-    first, second = used(cache, 1), used(cache, 2)
+def test_a_snapshot_serves_its_root_until_another_root_replaces_it(cache):
+    first = used(cache, 1)
     assert used(cache, 1) is first
-    third = used(cache, 3)
-    assert [machine.is_running for machine in (first, second, third)] == [True, False, True]
+    second = used(cache, 2)
+    assert (first.is_running, second.is_running) == (False, True)
+
+
+@pytest.mark.parametrize("seed", [0, 3, 15, 40, 10**9, 700001200350019])
+def test_the_seeds_of_a_shrink_candidate_share_the_snapshot_of_the_failure(seed):
+    seeds = seeds_like(seed)
+    assert (seeds[0], len({*seeds}), {*map(root_of, seeds)}) == (seed, 6, {root_of(seed)})
 
 
 def test_a_run_for_which_there_is_no_room_boots(cache):
