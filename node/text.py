@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import re
 
+_TERMINAL_CODE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 _BOMS = (  # the BOM of UTF-32-LE begins with that of UTF-16-LE
     (codecs.BOM_UTF32_LE, "UTF-32-LE"),
     (codecs.BOM_UTF32_BE, "UTF-32-BE"),
@@ -45,6 +46,11 @@ def decode_text(content: bytes, *, strict: bool = True) -> str:
     text = text.lstrip("\ufeff").replace("\r\r\n", "\n").replace("\r\n", "\n")
     # Among lines that end with LF, a CR is data, as in a script's `tr -d`.
     return text.replace("\r", "\n") if text.count("\r") >= text.count("\n") else text
+
+
+def without_terminal_codes(text: str) -> str:
+    """Remove the control sequences that set colours or move the cursor (ECMA-48)."""
+    return _TERMINAL_CODE.sub("", text)
 
 
 def check_source(content: bytes) -> None:

@@ -384,3 +384,7 @@ def test_a_script_can_look_at_lost_writes_after_its_block():
 def test_the_last_error_is_the_telling_line(output, place):
     lines = output.split("|")
     assert exit_message([(0, "OSError: long ago"), *((60, line) for line in lines)]) == lines[place]
+
+
+def test_a_coloured_error_is_found():
+    assert exit_message([(0, "\x1b[1;31mFATAL\x1b[0m no disk"), (0, "bye")]) == "FATAL no disk"

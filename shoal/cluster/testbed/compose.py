@@ -22,7 +22,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
-from shoal.node.text import decode_text
+from shoal.node.text import decode_text, without_terminal_codes
 from shoal.scenario.compose.host_services import replica_for_host
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import overlap, subnets_of
@@ -39,7 +39,6 @@ STEADY_S = 2.0
 """How long a container must run after a restart, to count as running."""
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
-ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
 """Compose writes the first form into a pipe, and the others on a terminal and for warnings of the engine."""
 HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
@@ -82,7 +81,7 @@ class ComposeOutput:
 
 def warnings_in(output: str) -> list[str]:
     """Return the warnings in the output of Compose."""
-    matches = (WARNING.search(line) for line in ESCAPE.sub("", output).splitlines())
+    matches = (WARNING.search(line) for line in without_terminal_codes(output).splitlines())
     return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
 
 
@@ -177,7 +176,7 @@ def build_images(project: Project, socket: Path, log: Log) -> None:
         log(f"Building {name}")
         done = run(*_command(), "build", name, input=file, env=_environment(socket))
         if done.returncode:
-            _log_end(output := ESCAPE.sub("", done.stdout + done.stderr), log)
+            _log_end(output := without_terminal_codes(done.stdout + done.stderr), log)
             raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
 
 
@@ -321,7 +320,7 @@ class RunningProject:
             if process.returncode is None:
                 process.terminate()
                 await process.wait()
-        text = ESCAPE.sub("", output.decode(errors="replace"))
+        text = without_terminal_codes(output.decode(errors="replace"))
         for warning in warnings_in(text):
             self._warn(warning)
         if process.returncode:

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Line
+from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.output_excerpt import line_pattern
 from shoal.scenario.worlds.last_error import last_error
 
@@ -23,7 +24,7 @@ def new_lines(lines: Iterable[Line], usual: set[str], since: float) -> tuple[Lin
     counts: Counter[str] = Counter()
     for line in lines:
         if line.at >= since and (form := line_pattern(line.what)).strip() and form not in usual:
-            first.setdefault(form, line)
+            first.setdefault(form, Line(at=line.at, who=line.who, what=without_terminal_codes(line.what)))
             counts[form] += 1
     errors = {form: line for form, line in first.items() if _is_error(line.what)}
     chosen: list[Line] = []

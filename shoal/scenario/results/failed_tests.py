@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 
+from shoal.node.text import without_terminal_codes
+
 NAMES_MAX = 20
 LINE_MAX = 300
-_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 _DURATION = r"(?: \([\d.]+ ?m?s\))?$"
 _FORMS = tuple(
     re.compile(form)
@@ -29,7 +30,7 @@ def failed_tests(output: str) -> dict[str, str]:
     """Return the names of the first failed tests, each with the line that names it."""
     found: dict[str, str] = {}
     for printed in output.splitlines():
-        line = _COLOUR.sub("", printed[:LINE_MAX]).strip()
+        line = without_terminal_codes(printed[:LINE_MAX]).strip()
         for form in _FORMS:
             if match := form.match(line):
                 found.setdefault(match[1], line)

@@ -9,6 +9,7 @@ from dataclasses import replace
 import msgspec
 
 from shoal.judge.verdict import Finding
+from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Line
 
@@ -51,7 +52,8 @@ def new_output(
     for line in [line for line in lines if since <= line.at <= until][:COMPARED_MAX]:
         if line.what.strip() and (key := (line.who, line_pattern(line.what))) not in seen:
             seen.add(key)
-            new.setdefault(line.who, []).append(msgspec.structs.replace(line, what=line.what[:LENGTH_MAX]))
+            text = without_terminal_codes(line.what)[:LENGTH_MAX]
+            new.setdefault(line.who, []).append(msgspec.structs.replace(line, what=text))
     for own in new.values():
         del own[NEW_AT_EACH_END:-NEW_AT_EACH_END]
     return tuple(sorted((line for own in new.values() for line in own), key=lambda line: line.at))
@@ -59,4 +61,4 @@ def new_output(
 
 def line_pattern(text: str) -> str:
     """Return a log line without its times, ids and other numbers."""
-    return _VARYING.sub(lambda found: found[1] or "#", text[:LENGTH_MAX])
+    return _VARYING.sub(lambda found: found[1] or "#", without_terminal_codes(text)[:LENGTH_MAX])

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from shoal.node.text import without_terminal_codes
+
 LINES_MAX = 400
 """How many of a program's last lines are searched. Go and Java print long stack traces after the error."""
 LENGTH_MAX = 200
@@ -23,7 +25,7 @@ _ERRORS = (
 
 def last_error(lines: Sequence[str]) -> str:
     """Return the last of the most telling error lines; "" if no line looks like an error."""
-    beginnings = (line[: 2 * LENGTH_MAX] for line in reversed(lines[-LINES_MAX:]))
+    beginnings = (without_terminal_codes(line[: 2 * LENGTH_MAX]) for line in reversed(lines[-LINES_MAX:]))
     messages = [line for line in beginnings if not _STACK_FRAME.match(line)]
     for pattern in _ERRORS:
         for line in messages:
@@ -37,4 +39,5 @@ def exit_message(lines: Sequence[tuple[float, str]]) -> str:
     if not lines:
         return ""
     last_at, last_line = lines[-1]
-    return last_error([line for at, line in lines if at >= last_at - BURST_S]) or last_line[:LENGTH_MAX]
+    error = last_error([line for at, line in lines if at >= last_at - BURST_S])
+    return error or without_terminal_codes(last_line)[:LENGTH_MAX]

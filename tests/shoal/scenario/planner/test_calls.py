@@ -122,7 +122,7 @@ def test_only_new_errors_of_this_fault_are_shown():
         "error of an earlier row",
         "error 7 as always",
         "  in call_with_retry",
-        "job 1 failed",
+        "job 1 \x1b[31mfailed\x1b[0m",
         "job 2 failed",
     ]
     lines = [Line(at=at, who="web", what=text) for at, text in enumerate(texts)]
