@@ -78,7 +78,9 @@ class Workload:
         if twins := sum(one.spec.name == self.spec.name for one in others):
             self._recording.name = f"{self.spec.name} ({twins + 1})"
 
-    async def run(self, all_clients: Callable[[], int], confirmed: Callable[[float], None]) -> None:
+    async def run(
+        self, all_clients: Callable[[], int], confirmed: Callable[[float], None] = lambda _: None
+    ) -> None:
         """Run the clients until ``finish``. ``all_clients`` counts them in all workloads of the run.
 
         ``confirmed`` gets the time at which a write began, as soon as it has succeeded.
