@@ -386,5 +386,23 @@ def test_the_last_error_is_the_telling_line(output, place):
     assert exit_message([(0, "OSError: long ago"), *((60, line) for line in lines)]) == lines[place]
 
 
+@pytest.mark.parametrize(
+    "error", ["Error: connect ECONNREFUSED", "error: terminating connection", "TypeError [ERR_ARG]: no path"]
+)
+def test_the_error_of_nodejs_is_found_above_its_properties(error):
+    printed = f"""      throw er; // Unhandled 'error' event
+{error}
+    at Socket.emit (node:events:524:28)
+Emitted 'error' event on Pool instance at:
+    at Client.emit (node:events:524:28) {{
+  severity: 'FATAL',
+  client: Client {{
+    _events: {{ error: [Function (anonymous)] }},
+      error: [Function: reportStreamError]
+}}
+Node.js v20.20.2"""
+    assert exit_message([(0, line) for line in printed.splitlines()]) == error
+
+
 def test_a_coloured_error_is_found():
     assert exit_message([(0, "\x1b[1;31mFATAL\x1b[0m no disk"), (0, "bye")]) == "FATAL no disk"

@@ -14,7 +14,10 @@ BURST_S = 2.0
 """A program explains its exit within this time before its last line."""
 _STACK_FRAME = re.compile(r'\s+(at |File "|raise |\.\.\. \d+ more)|\t|[\w./*()]+\(.*\)$')
 _ERRORS = (
-    re.compile(r"\w(Error|Exception): |^panic: |^fatal error: |panicked at|Assertion .* failed"),
+    re.compile(
+        r"\w(Error|Exception): |^\w*[Ee]rror( \[\w+\])?: "
+        r"|^panic: |^fatal error: |panicked at|Assertion .* failed"
+    ),
     re.compile(r"\b(fatal|panic|emerg|crit(ical)?)\b", re.IGNORECASE),
     re.compile(
         r"\b(error|failed|cannot|can't|unable|refused|corrupt\w*)\b|\w(Error|Exception)\b", re.IGNORECASE
