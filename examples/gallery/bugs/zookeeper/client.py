@@ -31,7 +31,9 @@ def ask(operation: int, path: str, rest: bytes) -> bytes:
     return response[16:]
 
 
+connection.settimeout(1)  # a server that is still starting never answers
 exchange(pack("!iqiq", 0, 0, 60_000, 0) + sized(bytes(16)) + b"\0")  # a new session, with its timeout in ms
+connection.settimeout(None)
 for request in sys.argv[1:] or sys.stdin:
     match request.split():
         case ["add", value]:
