@@ -18,15 +18,15 @@ from typing import Literal, NamedTuple, TypeAlias
 Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove"]
 When: TypeAlias = Literal["before", "after"]
 
-RANKS_MIN = 12
-"""How many sites the first draw assumes, if the program has not used more."""
+DEFAULT_RANKS = 8
+"""How many sites the first draw assumes if none is known, as after a power failure."""
 SITES_MAX = 1000
 """How many sites are counted. Further ones are not drawn."""
 _VARYING = re.compile(
     r"(?<=tmp)\w{6,}"  # mkstemp
     r"|(?<![^\W_])(?=[a-zA-Z]*\d+[a-zA-Z])[^\W_]{6,}"  # a random id
     r"|(?<![^\W_])[\da-fA-F]*\d[\da-fA-F]*(?![^\W_])"  # a hexadecimal number
-    r"|\d+"
+    r"|(?<=\.)[a-f]$|\d+"
 )
 
 
@@ -65,7 +65,7 @@ class Chooser:
         self._wanted, self._rng = wanted, rng
         moments: tuple[When, ...] = "before", "after"
         self._when = wanted.when or rng.choice(moments)
-        self._rank = rng.randint(1, max(RANKS_MIN, known_sites))
+        self._rank = rng.randint(1, known_sites + 1 if known_sites else DEFAULT_RANKS)
         self._matches = 0
         self._counts = Counter[Site]()
         self._second_draw: tuple[Site, int] | None = None

@@ -43,6 +43,7 @@ def test_each_call_of_a_recovery_is_reached() -> None:
     [
         ("wal/000000000000000a-00000000000003e8.wal", "wal/#-#.wal"),
         ("version-2/log.1a", "version-#/log.#"),
+        ("log.e", "log.#"),
         ("snap/db.tmp.3021", "snap/db.tmp.#"),
         ("tmpxq_wzabk", "tmp#"),
         ("ib_logfile0", "ib_logfile#"),
