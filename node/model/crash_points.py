@@ -20,6 +20,8 @@ When: TypeAlias = Literal["before", "after"]
 
 DEFAULT_RANKS = 8
 """How many sites the first draw assumes if none is known, as after a power failure."""
+MORE_SITES_RATE = 0.2
+"""How often it assumes more sites, so that none is out of reach."""
 SITES_MAX = 1000
 """How many sites are counted. Further ones are not drawn."""
 _VARYING = re.compile(
@@ -65,7 +67,10 @@ class Chooser:
         self._wanted, self._rng = wanted, rng
         moments: tuple[When, ...] = "before", "after"
         self._when = wanted.when or rng.choice(moments)
-        self._rank = rng.randint(1, known_sites + 1 if known_sites else DEFAULT_RANKS)
+        ranks = known_sites + 1 if known_sites else DEFAULT_RANKS
+        self._rank = rng.randint(1, ranks)
+        while rng.random() < MORE_SITES_RATE:
+            self._rank += ranks
         self._matches = 0
         self._counts = Counter[Site]()
         self._second_draw: tuple[Site, int] | None = None

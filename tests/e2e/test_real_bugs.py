@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from shoal.scenario.files.load import load, parse
+from tests.support.session import need_command
 from tests.tools.real_bugs.measure import Run, search
 from tests.tools.real_bugs.old_recipe import with_old_recipe
 from tests.tools.real_bugs.table import BUGS, SCENARIOS
@@ -21,9 +22,10 @@ RENAME_LOST = f"{LOST}\nfault 1.0 db loses its power, and lost changes of dump.r
 @pytest.mark.exhaustive
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("needs_root", "docker_cli", "crun")
-def test_the_common_recipe_finds_that_etcd_loses_a_write(tmp_path: Path) -> None:
+def test_the_common_recipe_finds_that_redis_loses_a_saved_write(tmp_path: Path) -> None:
+    need_command("micromamba", "micromamba")
     options = "--builds", "buggy", "--budget", "10m", "--keep", tmp_path, "--json"
-    command = sys.executable, "-m", "tests.tools.real_bugs", "etcd-14370", *options
+    command = sys.executable, "-m", "tests.tools.real_bugs", "redis-10737", *options
     done = subprocess.run(command, cwd=SCENARIOS.parents[2], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert json.loads(done.stdout)["replays"]

@@ -70,7 +70,7 @@ class Subject:
             try:
                 for line in player.stdout:
                     run = Run(*json.loads(line), round(cpu.tree_s(os.getpid()) - before_s, 1))
-                    (kept / f"{run.seed}.txt").write_text(run.evidence + "\n")
+                    (kept / f"{run.seed}.txt").write_text(f"{self.command(run)}\n{run.evidence}\n")
                     print(f"  seed {run.seed}: {run.verdict}, after {run.cpu_s:.0f} CPU s", file=sys.stderr)
                     yield run
             except GeneratorExit:
