@@ -101,7 +101,7 @@ BUGS = {
     ),
     "zookeeper-snapshot": Bug(
         "https://github.com/dsrhaslab/lazyfs/tree/e6cb2270e4c1/reproduced-bugs/zookeeper/zookeeper-7",
-        "zookeeper/search.yaml",
+        "zookeeper-cluster/search.yaml",
         ZOOKEEPER,
         None,
         (STAYS_DOWN, r"^fault .*lost changes of .*snapshot\.0", "No snapshot found, but there are log"),

@@ -9,7 +9,7 @@ while (connection := socket.socket()).connect_ex(("127.0.0.1", 2181)):
     time.sleep(0.1)
 server = connection.makefile("rwb")
 
-CREATE, GET_CHILDREN, ALL_PERMISSIONS = 1, 8, 31
+CREATE, SET_DATA, GET_CHILDREN, ALL_PERMISSIONS = 1, 5, 8, 31
 
 
 def sized(data: bytes) -> bytes:
@@ -41,6 +41,7 @@ for request in sys.argv[1:] or sys.stdin:
             ask(CREATE, f"/{value}", sized(b"") + acl + pack("!i", 0))
             print("OK", flush=True)
         case ["read"]:
+            ask(SET_DATA, "/", sized(b"") + pack("!i", -1))  # only a read after a write is linearizable
             children, names, at = ask(GET_CHILDREN, "/", b"\0"), [], 4
             while at < len(children):
                 (length,) = unpack_from("!i", children, at)
