@@ -59,7 +59,8 @@ def play(
     scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
 
     def timeline(whole: Scenario, testbed: LiveTestbed) -> Timeline:
-        made = Timeline(whole, testbed, seed, emit=emit, allow_local=allow_local)
+        made = Timeline(whole, testbed, seed, emit=emit)
+        made.executor.allows_local = allow_local
         made.on_interrupt = on_interrupt
         return made
 

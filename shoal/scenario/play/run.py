@@ -118,16 +118,12 @@ class Run:
             if not is_guest:
                 self._lease_s = first.lease_s
                 testbed.watch(self.invariants, closely=True)
-            self.tasks.start(self.invariants.run_regularly(testbed, self._needs_few_snapshots), "invariants")
+            is_sparse = partial(_is_sparse, self, self._services)
+            self.tasks.start(self.invariants.run_regularly(testbed, is_sparse), "invariants")
         if testbed.can_stall and not is_guest:  # others may pause the hosts of a guest
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.include(scenario)
-
-    def _needs_few_snapshots(self) -> bool:
-        """Return whether snapshots are dear, and tell nothing about what the scenario tests."""
-        tests_swarm = self.scenario.invariants or self._services.answers
-        return self.testbed.avoids_polling and not tests_swarm
 
     async def include(self, part: model.Scenario, *, is_scripted: bool = False) -> None:
         """Start the traffic and the watches of a scenario, take its rules, and follow its Compose project."""
@@ -319,6 +315,11 @@ async def at_one_instant(run: Run, steps: Mapping[int, model.AnyStep]) -> list[S
         return [await run.do(number, step) for number, step in steps.items()]
     async with run.lifecycle.halted([node for one in steps.values() if (node := getattr(one, "node", ""))]):
         return await asyncio.gather(*(run.do(number, step) for number, step in steps.items()))
+
+
+def _is_sparse(run: Run, services: ServiceHistory) -> bool:
+    """Return whether snapshots are dear, and tell nothing about what the scenario tests."""
+    return run.testbed.avoids_polling and not (run.scenario.invariants or services.answers)
 
 
 def _invariant_runner(

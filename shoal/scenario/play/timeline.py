@@ -55,15 +55,13 @@ class Timeline:
         *,
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
-        allow_local: bool = False,
         deployment: Deployment | None = None,
     ) -> None:
         """With ``deployment``, the scenario's system is running already."""
         self._deployment = deployment
         self._scenario, self._testbed, self._late = scenario, testbed, late
         self._run = run = Run(scenario, testbed, seed, emit, deployment.docker if deployment else None)
-        run.executor.allows_local = allow_local
-        self.parties = run.parties
+        self.parties, self.executor = run.parties, run.executor
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""
         self.before_step: Callable[[int], None] = lambda _number: None
