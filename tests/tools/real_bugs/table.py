@@ -21,13 +21,9 @@ class Bug:
     fixed: Build | None
     cause: tuple[str, ...]
     """Regular expressions that must all match the evidence of a run (player.py)."""
-    unless: str = ""
-    """One that must not match, because it shows another cause."""
 
     def explains(self, evidence: str) -> bool:
         """Return whether a failed run shows this bug."""
-        if self.unless and re.search(self.unless, evidence, re.MULTILINE):
-            return False
         return all(re.search(sign, evidence, re.MULTILINE) for sign in self.cause)
 
 
@@ -118,7 +114,7 @@ BUGS = {
         "pysyncobj/search.yaml",
         replace(PYSYNCOBJ, version="0.3.17"),
         None,
-        (LOST, r"^fault .*lost changes of journal(?!\.)"),
+        (f"{LOST}|^finding replicas differ", r"^fault .*lost changes of journal(?!\.)"),
     ),
     "postgres-g2": Bug(
         "https://postgrespro.com/list/id/db7b729d-0226-d162-a126-8a8ab2dc4443@jepsen.io",
