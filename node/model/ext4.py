@@ -1,7 +1,7 @@
 """Decides what a power failure leaves on ext4 with its defaults. torn_files.py has the strict model.
 
-It draws only states that ext4 can leave, but not all of them. The journal can commit at any moment, so the
-model assumes a commit wherever it does not know the order of two changes.
+It draws only states that ext4's documentation allows, but not all of them. The journal can commit at any
+moment, so the model assumes a commit wherever it does not know the order of two changes.
 
     journal     keeps names, owners and truncates in order. It commits at each sync, and after 5 s
     content     is written back after 30 s, or at once if the file replaces another one (auto_da_alloc)

@@ -37,7 +37,7 @@ class EngineOptions:
     trace: Path | None = None
     keep: Path | None = None
     is_guided: bool = False
-    """Whether a search may choose its seeds: the user has given a count or a budget, and no list."""
+    """Whether a search may choose its seeds: the user has given only a budget."""
     progress: Progress = field(default_factory=Progress)
 
 

@@ -25,7 +25,7 @@ def with_disk_context(finding: Finding, faults: Iterable[Fault]) -> Finding:
     if strict:
         sentences.append(
             f"{_POWER_FAILURE} {strict[-1].began:.1f} s left a state that needs the strict disk model: "
-            "add `disk: ext4` to its step to see whether ext4 is affected"
+            "to see whether ext4 is affected, add `disk: ext4` to its step, or use the common recipe"
         )
     if not sentences:
         return finding

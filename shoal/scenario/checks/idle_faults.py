@@ -12,6 +12,7 @@ from typing import Protocol
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import Evidence
 from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.schema.model import WRITE, WaitStep
 from shoal.scenario.schema.variant import Variant
 
 REASONS_MAX = 10
@@ -47,7 +48,16 @@ def idle_faults(run: Evidence) -> Verdict:
         drawn = [one for one in run.faults if one.is_drawn]
         if drawn or not variant.drawn:
             reasons += idle_random_faults(drawn, "chaos", "make `every` shorter, or `until` later").undecided
+    if not run.is_cut and _has_waited_in_vain(run):
+        reasons.append("no request has ever succeeded, so no fault met a working system: check `traffic`")
     return _undecided(reasons)
+
+
+def _has_waited_in_vain(run: Evidence) -> bool:
+    """Return whether faults waited for a successful request in vain. Histories have their own rule."""
+    has_wait = any(isinstance(step, WaitStep) and step.until == WRITE for step in run.scenario.timeline)
+    has_history = run.traffic.workloads or any(rule.model for rule in run.scenario.judge)
+    return has_wait and not has_history and not any(sample.ok for sample in run.traffic.samples)
 
 
 def idle_random_faults(drawn: Sequence[Effect], source: str, remedy: str) -> Verdict:

@@ -22,6 +22,7 @@ from shoal.scenario.schema.targets import has_several, with_single_targets
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variables_for
 from shoal.scenario.schema.variant import Variant
+from shoal.scenario.validation.recipe_kinds import disk_notes
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
@@ -49,6 +50,7 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
             until[identity] = math.inf if chaos.is_recipe else chaos.until_s(scenario.lasts)
         if isinstance(drawing, Recipe):
             choices.append(f"this seed has turned on: {', '.join(drawing.kinds)}")
+            choices += disk_notes(chaos, scenario)
             lasts = Seconds(max(lasts, drawing.end_s))
     timeline = tuple(sorted([*scenario.timeline, *waits, *steps], key=lambda step: step.at))
     variant = replace(Variant.of(scenario), chaos=(), timeline=timeline, drawn=frozenset(until), until=until)

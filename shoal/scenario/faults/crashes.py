@@ -15,6 +15,7 @@ from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultRecord
+from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import KillStep
 from shoal.scenario.worlds.testbed import ArmedPoint, DataFolders, Testbed
 
@@ -95,5 +96,7 @@ async def _reached_step(fault: Fault, step: KillStep, armed: ArmedPoint, testbed
         )
         return None
     keys = f"when: {point.when}, call: {point.call}, file: {json.dumps(point.file)}, nth: {point.nth}"
+    if step.point.within > CrashPoint().within:
+        keys += f", within: {span(step.point.within)}"
     fault.notes.append(f"to repeat it, give a kill at {fault.began:.1f} s `point: {{{keys}}}`")
     return replace(step, point=replace(step.point, **asdict(point)))

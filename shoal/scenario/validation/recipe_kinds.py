@@ -34,6 +34,20 @@ def recipe_kinds(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, t
     return {kind: names for kind, names in kinds.items() if names and kind not in chaos.without}
 
 
+def disk_notes(chaos: ScenarioChaos, scenario: Scenario) -> list[str]:
+    """Return a sentence if an entry tests the disks less, or more strictly, than its user may expect."""
+    if "power-failure" in chaos.without:
+        return []
+    if chaos.nodes and not unmet(scenario, "simulator"):
+        return ["power failures follow the strict disk model here, which can lose more than ext4"]
+    if has_data(scenario) and "power-failure" not in recipe_kinds(chaos, scenario):
+        return [
+            f"the recipe draws no power failure or crash point for {', '.join(chaos.containers)}: "
+            "name real containers that have `data`, or their hosts in `nodes`"
+        ]
+    return []
+
+
 def has_real_disks(scenario: Scenario) -> bool:
     """Return whether a scenario has data folders, and is none for the simulator, which has its own disks."""
     return has_data(scenario) and bool(unmet(scenario, "simulator"))

@@ -155,3 +155,22 @@ def test_it_cuts_the_power_only_on_ext4_and_leaves_crash_points_to_the_run():
     }
     for variant in variants(f"{MEMBERS}, without: [power-failure]", count=30):
         assert not any(kill.power for kill in kills(variant))
+
+
+@pytest.mark.slow
+def test_requests_that_never_succeed_leave_it_undecided():
+    text = """
+title: Nothing listens
+nodes: 1
+settle: 6s
+containers: {db: {on: node-1, command: [sleep, "999"]}}
+traffic: [{from: db, to: localhost, kind: fetch, every: 1s}]
+"""
+    verdict = play(parse(text + KILLS), 1).result.verdict
+    assert (verdict.word, "no request has ever succeeded" in str(verdict.undecided)) == ("undecided", True)
+
+
+def test_the_summary_says_when_data_folders_get_no_power_failure():
+    text = "title: t\ncontainers: {db: {on: node-1, image: python, command: [python], data: /data}}\n"
+    assert "draws no power failure" in str(drawn(parse(text + KILLS), 0).choices)
+    assert "draws no power failure" not in str(variants(count=1)[0].choices)

@@ -1,4 +1,4 @@
-"""Plays the seeds of a scenario as `shoal sim --seeds` does, and prints a line of JSON for each.
+"""Plays the seeds of a scenario as `shoal sim --budget` does, and prints a line of JSON for each.
 
 The Python of the measured version runs this file, so it uses only what all of them have. The command itself
 would not do: it gives the logs of only one failure, and one bug can hide another.
