@@ -18,7 +18,7 @@ S = "shoal.scenario."
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [*range(1, 31), 635, 7885])
+@pytest.mark.parametrize("seed", [*range(1, 31), 635, 4950, 7885])
 def test_a_generated_run_has_a_true_verdict(seed):
     assert (one := checked(drawn(seed))).wrong == "", one
 

@@ -58,6 +58,14 @@ class Simulation:
             if world.hosts[node].run is not None and not world.is_frozen(node):
                 world.freeze(node)
                 self.stalled = (now := asyncio.get_running_loop().time(), now + seconds)
+                thaw = world.thaw
+
+                def note_thaw(name):  # the end of a `pause` of the same host ends the stall early
+                    if name == node:
+                        self.stalled = now, min(self.stalled[1], asyncio.get_running_loop().time())
+                    thaw(name)
+
+                world.thaw = note_thaw
                 await asyncio.sleep(seconds)
                 world.thaw(node)
 
