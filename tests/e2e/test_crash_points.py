@@ -154,4 +154,6 @@ def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster
         assert result.passed, result.verdict
     else:
         assert "just after sync 2 of /data" in str(result.verdict)
-        assert "needs the strict disk model: add `disk: ext4`" in str(result.verdict)
+        assert "needs the strict disk model: to see whether ext4 is affected, add `disk: ext4`" in str(
+            result.verdict
+        )
