@@ -49,7 +49,7 @@ def rules(run: Evidence) -> Checked:
         judged, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
         if history:
             model = MODELS[rule.model]
-            ends = [one.end for one in history if one.outcome is Outcome.OK and not is_read(model, one)]
+            ends = [call.end for call in history if call.outcome is Outcome.OK and not is_read(model, call)]
             shown = _shown(describe_rule(rule), model, history, judged)
             histories.append(shown := run.parties.of_workload(with_risks(shown, run.faults, ends)))
         whole += shown.verdict if history else run.parties.attributed(judged.verdict)
@@ -167,7 +167,7 @@ def _shown(name: str, model: type[WorkloadModel], history: History, judged: Judg
         verdict=verdict,
         began=operations[0].began,
         ended=max(one.ended for one in operations),
-        confirmed=sum(not is_read(model, one) for one in answered),
+        confirmed=sum(not is_read(model, call) for call in answered),
         lost=None,
         doubled=judged.doubled,
         operations=operations,

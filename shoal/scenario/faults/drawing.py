@@ -121,7 +121,8 @@ class Drawing:
     def _command_for(self, name: str, at: Seconds, lasts: Seconds) -> model.CommandStep:
         chaos = self._chaos
         command, undo = (
-            tuple(word.replace("{target}", name) for word in one) for one in (chaos.command, chaos.undo)
+            tuple(word.replace("{target}", name) for word in template)
+            for template in (chaos.command, chaos.undo)
         )
         lasts = lasts if undo else Seconds()
         return model.CommandStep(

@@ -161,7 +161,7 @@ class Operations:
     ) -> list[_Answer]:
         """Return the answers up to the first error, and roll back. If all were sent at once, return all."""
         words = [self._words(client, call) for call in calls]
-        ahead = [one[0] for one in words[1:]] if self._sends_ahead(program) else ()
+        ahead = [statement[0] for statement in words[1:]] if self._sends_ahead(program) else ()
         answers: list[_Answer] = []
         for call, statement in zip(calls, words, strict=True):
             if answers and self._pause is not None:
