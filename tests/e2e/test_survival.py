@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -19,6 +20,7 @@ from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import marked_processes
 from shoal.cluster.record import ClusterError
 from tests.e2e.broken import Broken
+from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -26,6 +28,15 @@ pytestmark = pytest.mark.long
 ALL = ["node-1", "node-2", "node-3"]
 PORT = 8080
 LEASE_S = 3.0
+REAL_SLEEP = """
+#include <errno.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int clock_nanosleep(int clock, int flags, const void *until, void *left) {
+    return syscall(SYS_clock_nanosleep, clock, flags, until, left) ? errno : 0;
+}
+"""
+"""libfaketime 0.9.10 makes each time.sleep() fail with EINVAL: github.com/wolfcw/libfaketime/issues/426."""
 
 
 @pytest.fixture
@@ -121,8 +132,11 @@ def test_the_clock_of_the_machine_jumps_by_an_hour_and_back(
 ) -> None:
     offset = tmp_path / "offset"
     offset.write_text("+0")
+    real_sleep = tmp_path / "real-sleep.so"
+    compiler = need_command("gcc", "gcc"), "-shared", "-fPIC", "-o", real_sleep, "-x", "c", "-"
+    subprocess.run(compiler, input=REAL_SLEEP, text=True, check=True)
     settings = {
-        "LD_PRELOAD": str(faketime),
+        "LD_PRELOAD": f"{real_sleep} {faketime}",
         "FAKETIME_TIMESTAMP_FILE": str(offset),
         "FAKETIME_NO_CACHE": "1",
         "FAKETIME_DONT_FAKE_MONOTONIC": "1",  # which no clock of a machine jumps in
@@ -148,5 +162,6 @@ def test_the_clock_of_the_machine_jumps_by_an_hour_and_back(
         logs = "".join(entry.config.log_path.read_text() for entry in swarm.cluster.nodes)
         assert "member.gone" not in logs
         assert "store.away" not in logs
+        assert "Traceback" not in (swarm.cluster.directory / "supervisor.log").read_text()
     finally:
         stop("jumping")
