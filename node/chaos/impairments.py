@@ -10,6 +10,7 @@ from typing import NamedTuple, assert_never, get_args
 import msgspec
 from msgspec.structs import replace
 
+from ..wire import ethernet, vlan
 from . import kinds
 from .faults import Direction, Fault, Traffic
 from .kinds import OWN_PLANES, Flows, Mode
@@ -20,6 +21,8 @@ LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
 BURST_S = 0.001
 """Under a bandwidth limit, segments stay together only if they take at most this long."""
+_ARP_FORMAT_BYTES = 6
+"""The types and lengths of the addresses. A receiver drops an ARP packet in which they are wrong."""
 
 LinkKey = tuple[str, str, tuple[str, ...]]
 """Plane, direction, and peer or containers: they identify one direction of one link."""
@@ -33,7 +36,7 @@ class Treatment(msgspec.Struct, frozen=True, gc=False):
     delay_s: float = 0.0
     copies: int = 1
     flipped_bit: int | None = None
-    """The number of the bit to flip in the carried frame, modulo the frame's length in bits."""
+    """The number of the bit to flip in the carried frame, modulo the number of bits that may be flipped."""
     due: float = 0.0
     """When the delay ends. Packets are ordered by this, because now + delay_s has rounding errors."""
     resets_receiver: bool = False
@@ -44,13 +47,30 @@ class Treatment(msgspec.Struct, frozen=True, gc=False):
         return Treatment(self.mode, due - now, self.copies, self.flipped_bit, due)
 
     def corrupt(self, data: bytes, header_bytes: int = 0) -> bytes:
-        """Return the data with ``flipped_bit``, if set, flipped in the part after ``header_bytes``."""
+        """Return the data with ``flipped_bit``, if set, flipped in the frame after ``header_bytes``."""
         if self.flipped_bit is None or len(data) <= header_bytes:
             return data
-        bit = self.flipped_bit % (8 * (len(data) - header_bytes))
+        places = _corruptible(data[header_bytes:])
+        bit = self.flipped_bit % (8 * len(places))
         corrupted = bytearray(data)
-        corrupted[header_bytes + bit // 8] ^= 1 << bit % 8
+        corrupted[header_bytes + places[bit // 8]] ^= 1 << bit % 8
         return bytes(corrupted)
+
+
+def _corruptible(frame: bytes) -> range:
+    """Return the offsets in a frame at which a flipped bit teaches nobody a wrong address.
+
+    A network card drops a damaged frame by its check sequence, which our frames lack. Without it, a bridge
+    would learn a damaged source address, and cut off the container that has it. ARP has no checksum at all.
+    """
+    payload_at = ethernet.HEADER_BYTES
+    if frame[payload_at - 2 : payload_at] == vlan.TYPE:
+        payload_at += vlan.TAG_BYTES
+    if len(frame) <= payload_at:
+        return range(len(frame))
+    if frame[payload_at - 2 : payload_at] == ethernet.ARP:
+        return range(payload_at, len(frame))[:_ARP_FORMAT_BYTES]
+    return range(payload_at, len(frame))
 
 
 DELIVER = Treatment()

@@ -121,7 +121,7 @@ def corrupt(bench: Bench, way: str) -> None:
     arrivals, hits = bench.stream(way, lambda hits: COUNT - hits)
     assert is_at_rate(hits)
     assert all(one.is_intact for one in arrivals)
-    assert len(arrivals) <= COUNT - hits // 2, "no checksum covers the Ethernet header, a tenth of a frame"
+    assert len(arrivals) <= COUNT - hits // 2, "a checksum covers nearly all bits that can be flipped"
 
 
 @contract("bandwidth", of_packets=True)

@@ -241,3 +241,27 @@ def test_a_fault_between_containers_that_share_a_namespace_says_that_it_cannot_a
         assert warning("side", "db") == warning("agent", "web") == warning("web", "web") == ""
 
     play(scenario, nodes=1)
+
+
+def test_corruption_teaches_no_bridge_the_address_of_a_remote_container() -> None:
+    """In an overlay, MAC addresses follow from IP addresses, so two of them can differ in a single bit."""
+
+    async def scenario(world: World) -> None:
+        await world.agent("node-1").controller.create(
+            NetworkSpec(name="app", driver="overlay", attachable=True)
+        )
+        await settle(world, 1.0)
+        await start(world, "node-1", "web", "app")
+        remote = [await start(world, "node-2", f"db-{number}", "app") for number in range(8)]
+        await settle(world, 1.0)
+        assert await reaches(world, "node-1", "web", remote[0])
+        fault(world, "node-1", Corrupt(1.0), HERE, containers=("web",), direction=Direction.OUTGOING)
+        socket = sandbox(world, "node-1", "web").echo_socket()
+        for number in range(2000):
+            socket.send(remote[0], number, b"")
+            await world.clock.sleep(0.001)
+        socket.close()
+        heal(world, "node-1")
+        assert [address for address in remote if not await reaches(world, "node-1", "web", address)] == []
+
+    play(scenario, nodes=2)

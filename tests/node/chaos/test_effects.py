@@ -31,6 +31,8 @@ from shoal.node.chaos.kinds import (
 )
 from shoal.node.chaos.table import FaultTable
 from shoal.node.errors import InvalidParameter
+from shoal.node.wire import arp, ethernet, vlan
+from shoal.node.wire.malformed import Malformed
 
 MANY = 20_000
 
@@ -184,3 +186,14 @@ def test_impossible_faults_are_refused_with_a_message(make) -> None:  # type: ig
 def test_the_highest_rate_of_a_burst_is_reached(rate: float, burst: float) -> None:
     lost = [v.mode is Mode.DROP for v in treatments(table(Loss(rate, burst)))]
     assert sum(lost) / len(lost) == pytest.approx(rate, abs=0.02)
+
+
+@pytest.mark.parametrize("tag", [b"", vlan.tag(7)])
+def test_a_corrupted_arp_packet_is_refused_whichever_bit_is_hit(tag: bytes) -> None:
+    header = bytes(12) + tag + ethernet.ARP
+    frame = header + arp.request(bytes(6), bytes(4), bytes(4)).emit()
+    for bit in range(8 * len(frame)):
+        corrupted = Treatment(flipped_bit=bit).corrupt(frame)
+        assert corrupted.startswith(header)
+        with pytest.raises(Malformed):
+            arp.parse(corrupted[len(header) :])
