@@ -106,5 +106,7 @@ def _sentence(name: str, history: Operations, judged: Judged) -> str:
         return judged.headlines[0].sentence
     if judged.verdict.undecided:
         return f"not decided: {judged.verdict.undecided[0]}"
-    confirmed = counted(sum(operation.outcome is Outcome.OK for operation in history), "confirmed operation")
-    return judged.sentence or f"all {confirmed} are linearizable as a {name}"
+    confirmed = sum(operation.outcome is Outcome.OK for operation in history)
+    if confirmed == 1:
+        return judged.sentence or f"the only confirmed operation is linearizable as a {name}"
+    return judged.sentence or f"all {counted(confirmed, 'confirmed operation')} are linearizable as a {name}"
