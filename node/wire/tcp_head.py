@@ -20,6 +20,8 @@ class TcpHead(NamedTuple):
     acknowledgment: int
     flags: int
     data: bytes
+    size: int
+    """The length of the whole payload in bytes."""
 
 
 def peek_tcp(frame: bytes) -> TcpHead | None:
@@ -32,4 +34,6 @@ def peek_tcp(frame: bytes) -> TcpHead | None:
         return None
     sequence, acknowledgment, offset, flags = struct.unpack_from("!IIBB", segment, 4)
     source, destination = (head.source, head.ports[0]), (head.destination, head.ports[1])
-    return TcpHead(source, destination, sequence, acknowledgment, flags, segment[4 * (offset >> 4) :])
+    data_at = 4 * (offset >> 4)
+    size = head.total_bytes - head.payload_at - data_at
+    return TcpHead(source, destination, sequence, acknowledgment, flags, segment[data_at:], size)

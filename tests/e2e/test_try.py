@@ -1,4 +1,4 @@
-"""`shoal try` with real programs: a proxy that resolves its backend once."""
+"""`shoal try` with real programs: a proxy that resolves its backend once, and a worker that loses a job."""
 
 import json
 import os
@@ -25,6 +25,22 @@ services:
     restart: always
     depends_on: [web]
     volumes: ["./conf:/etc/nginx/conf.d:ro"]
+"""
+QUEUE = """
+services:
+  queue: {image: "redis:built-in", restart: always, ports: ["PORT:6379"]}
+  worker:
+    image: redis:built-in
+    restart: always
+    command:
+      - sh
+      - -c
+      - while sleep 0.1; do [ "$$(redis-cli -h queue TAKE)" ] && sleep 1 && redis-cli -h queue FINISH; done
+"""
+ALL_JOBS_GET_DONE = """
+ask() { redis-cli -p PORT "$@"; }
+wanted=$(ask incr wanted) && ask rpush jobs some-job || exit
+for _ in $(seq 50); do [ "$(ask llen done)" -ge "$wanted" ] && exit; sleep 0.1; done; exit 1
 """
 
 
@@ -59,7 +75,7 @@ class User:
             process.send_signal(signal.SIGTERM)
             result = json.loads(process.communicate(timeout=TIMEOUT_S)[0])
         assert (process.returncode, result["stopped"]) == (130, "it was interrupted")
-        assert "proxy -> web: lose replies" in result["left_out"]
+        assert any(name.endswith(": lose host") for name in result["left_out"])
         assert list((self.folder / "home").glob("*play*/")) == []
         return {row["fault"]: row for row in result["rows"]}
 
@@ -88,6 +104,25 @@ def test_a_bad_row_is_found_and_played_again(user):
         if "less load" not in output:
             break
     assert (code, "returned error: 502" in output) == (1, True), output
+
+
+@pytest.mark.parametrize(
+    ("take", "finish", "effect"),
+    [
+        ("lpop jobs", "rpush done job", "stays broken"),
+        pytest.param("lindex jobs 0", "lmove jobs done left right", "unaffected", marks=pytest.mark.further),
+    ],
+)
+def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
+    (user.folder / "compose.override.yaml").unlink()
+    project = QUEUE.replace("PORT", str(user.port)).replace("TAKE", take).replace("FINISH", finish)
+    (user.folder / "compose.yaml").write_text(project)
+    tests = "sh", "-c", ALL_JOBS_GET_DONE.replace("PORT", str(user.port))
+    for _ in range(ATTEMPTS):
+        rows = user.rows_until("worker: kill during a job", "--service", "worker", "--", *tests)
+        if "less load" not in str(rows):
+            break
+    assert (rows["kill"]["effect"], rows["kill during a job"]["effect"]) == ("fails meanwhile", effect)
 
 
 @pytest.mark.further

@@ -57,6 +57,8 @@ class Calls:
         self._callers: dict[Hashable, str] = {}
         self._connections: dict[tuple[str, int, End, End], _Connection] = {}
         """By the callee, the protocol, the caller's end and the callee's end."""
+        self._sizes: dict[str, dict[int, float]] = {}
+        """When each service last received TCP data of each size. An IP packet has at most 65,535 bytes."""
 
     def add(self, at: float, service: str, frame: bytes, *, is_outgoing: bool) -> None:
         """Take a frame that a container of a service has sent or received."""
@@ -76,6 +78,7 @@ class Calls:
 
     def restart_clock(self, now: float) -> None:
         """Count times from this moment on."""
+        self._sizes.clear()
         for connection in self._connections.values():
             connection.opened -= now
             connection.asked, connection.writes = None, {}
@@ -96,6 +99,8 @@ class Calls:
 
     def _received(self, at: float, service: str, segment: TcpHead) -> None:
         key = service, ipv4.PROTOCOL_TCP, segment.source, segment.destination
+        if segment.data:
+            self._sizes.setdefault(service, {})[segment.size] = at
         if _opens(segment):
             self._keep(
                 self._connections, key, _Connection(service, segment.destination[1], segment.sequence, at)
@@ -128,6 +133,10 @@ class Calls:
             if connection.used is not None:
                 by_pair.setdefault((self._caller_of(connection), connection.callee), []).append(connection)
         return tuple(_link(*pair, by_pair[pair], since, last_run) for pair in sorted(by_pair))
+
+    def received_sizes(self, service: str, since: float) -> frozenset[int]:
+        """Return the sizes in bytes of the TCP data that a service has received since a time."""
+        return frozenset(size for size, at in self._sizes.get(service, {}).items() if at >= since)
 
     def unanswered(
         self, callers: Collection[str], since: float, until: float

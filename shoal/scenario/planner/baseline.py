@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 from shoal import timeouts
 from shoal.scenario.planner.stage import Attempt, Stage, Stopped, Tests
@@ -34,6 +35,8 @@ class Baseline:
     """The containers that have ended."""
     waiting_callers: tuple[str, ...]
     """The callers whose unanswered requests show a hang; none if the tests always leave some."""
+    workers: dict[str, frozenset[int]] = field(default_factory=dict)
+    """The services that take jobs, each with the sizes of the messages that it receives without a job."""
 
 
 async def first_pass(stage: Stage, tests: Tests, within_s: float) -> Attempt:
@@ -70,7 +73,8 @@ async def measure(stage: Stage, tests: Tests, within_s: float, tester: str) -> B
     links, printed = stage.calls.links(first.ended, attempts[-1].began), await stage.run.testbed.output()
     # The timeouts of a service that also serves others are the application's, and no hangs.
     callers = (TESTS,) if any(link.callee == tester for link in links) else (TESTS, tester)
-    unanswered = stage.calls.unanswered(callers, first.began, stage.now())
+    unanswered = list(stage.calls.unanswered(callers, first.began, stage.now()))
+    workers = await _find_workers(stage, links, tester, first.ended)
     return Baseline(
         tests=tests,
         took_s=max(attempt.ended - attempt.began for attempt in attempts),
@@ -83,4 +87,27 @@ async def measure(stage: Stage, tests: Tests, within_s: float, tester: str) -> B
         log_forms={line_pattern(line.what) for line in printed.lines},
         jobs=set(await stage.exited()),
         waiting_callers=() if any(waited_s >= GAVE_UP_S for _, waited_s, _ in unanswered) else callers,
+        workers=workers,
     )
+
+
+async def _find_workers(
+    stage: Stage, links: Sequence[Link], tester: str, since: float
+) -> dict[str, frozenset[int]]:
+    """Return the services that take jobs, each with the sizes of the messages that it receives when idle.
+
+    Nobody calls a worker: it polls a queue, or waits on a connection to it. The reply with a job has another
+    size than the reply without one, in any protocol and also in TLS. The tests have run from ``since`` on.
+    """
+    used = [link for link in links if link.is_used]
+    uncalled = {link.caller for link in used} - {link.callee for link in used} - {TESTS, tester}
+    if not uncalled:
+        return {}
+    idle_since = stage.now()
+    await stage.sleep(WATCHED_S)
+    workers = {}
+    for service in sorted(uncalled):
+        idle_sizes = stage.calls.received_sizes(service, idle_since)
+        if stage.calls.received_sizes(service, since) - idle_sizes:
+            workers[service] = idle_sizes
+    return workers

@@ -31,6 +31,8 @@ class Experiment:
     caller: str = ""
     away: tuple[str, ...] = ()
     """The containers that do not run during the fault."""
+    waits_for_job: bool = False
+    """Whether the fault begins while the tests run, as soon as the service takes a job."""
 
     @property
     def row(self) -> Row:
@@ -39,11 +41,18 @@ class Experiment:
 
 
 def plan(
-    project: Project, graph: CallGraph, *, jobs: Collection[str], chosen: Collection[str], tester: str
+    project: Project,
+    graph: CallGraph,
+    *,
+    jobs: Collection[str],
+    chosen: Collection[str],
+    tester: str,
+    workers: Collection[str] = (),
 ) -> tuple[list[Experiment], list[str]]:
     """Return the experiments, and a note on all that has none. The most called services come first.
 
-    ``jobs`` have ended, ``chosen`` is the user's choice of services, and the tests run in ``tester``.
+    ``jobs`` have ended, ``chosen`` is the user's choice of services, the tests run in ``tester``, and
+    ``workers`` take jobs from a queue.
     """
     callees = [link.callee for link in graph.links if link.caller != TESTS]
     services = sorted(graph.services, key=lambda name: -callees.count(name))
@@ -56,7 +65,7 @@ def plan(
         if service == tester:
             notes.append(f"{service} runs the tests, so it is never frozen or killed")
         elif not chosen or service in chosen:
-            experiments += _of_service(project, service)
+            experiments += _of_service(project, service, is_worker=service in workers)
             if not _has_dynamic_address(project.services[service]):
                 notes.append(f"{service} gets no new address: it has a fixed one, or none of its own")
             lost_host = _lost_host(project, service, jobs)
@@ -75,10 +84,13 @@ def plan(
     return experiments, notes
 
 
-def _of_service(project: Project, service: str) -> Iterator[Experiment]:
+def _of_service(project: Project, service: str, *, is_worker: bool) -> Iterator[Experiment]:
     names = tuple(project.containers_of(service))
     yield Experiment(service, "freeze", model.PauseStep(containers=names, **_UNTIMED), away=names)
     yield Experiment(service, "kill", model.KillStep(containers=names, **_UNTIMED), away=names)
+    if is_worker:
+        step = model.KillStep(containers=names, **_UNTIMED)
+        yield Experiment(service, "kill during a job", step, away=names, waits_for_job=True)
     if names[1:]:
         yield Experiment(
             service, "kill one replica", model.KillStep(container=names[0], **_UNTIMED), away=names[:1]

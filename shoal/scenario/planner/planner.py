@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from shoal.node.chaos.durations import span
 from shoal.scenario.compose.project import Project
 from shoal.scenario.planner.baseline import Baseline, first_pass, measure, pass_again
+from shoal.scenario.planner.job_trial import JobTrial
 from shoal.scenario.planner.plan import Experiment, plan
 from shoal.scenario.planner.probes import find_probes
 from shoal.scenario.planner.stage import Stage, Stopped, Tests
@@ -126,7 +127,14 @@ class Planner:
                 "point them at localhost:PORT, switch off their cache, or run them in a service with --in"
             )
         jobs = [name for name in hosts if baseline.jobs.issuperset(project.containers_of(name))]
-        experiments, notes = plan(project, graph, jobs=jobs, chosen=options.services, tester=options.tester)
+        experiments, notes = plan(
+            project,
+            graph,
+            jobs=jobs,
+            chosen=options.services,
+            tester=options.tester,
+            workers=baseline.workers,
+        )
         self.note(*notes)
         if not experiments:
             raise Stopped("no service is left that could get a fault")
@@ -178,6 +186,11 @@ class Planner:
             if row.is_bad:
                 await self._rule_out_tests(1 + sum(made.runs for made, _ in rounds))
                 self.scenarios[row.name] = _scenario_of(self.scenario, self._baseline, rounds)
+                if experiment.waits_for_job:
+                    self.note(
+                        f'the scenario of "{row.name}" kills by the clock, and can miss a short job: '
+                        f"check your repair with --service {experiment.service}"
+                    )
                 repeated = (f"it took this fault {len(rounds)} times",) if rounds[1:] else ()
                 return replace(row, reasons=(*row.reasons, *repeated))
             is_only_slow = was_brief and row.recovered_s
@@ -212,7 +225,8 @@ class Planner:
     async def _trial(self, experiment: Experiment, *, is_brief: bool = False) -> tuple[Trial, Row]:
         settle_s = self._options.settle_s
         stage = self._stage or await self._fresh_stage()
-        trial = Trial(
+        kind = JobTrial if experiment.waits_for_job else Trial
+        trial = kind(
             stage, self._baseline, experiment, min(BRIEF_S, settle_s) if is_brief else settle_s, is_brief
         )
         row = await trial.play()

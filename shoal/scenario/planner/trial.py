@@ -8,7 +8,8 @@ from __future__ import annotations
 import asyncio
 import itertools
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Iterable, Iterator, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -41,6 +42,22 @@ UNTOUCHED = "the fault touched nothing: add a test that uses this link in each r
 QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
 _FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
 """Matches the end of a finding: a row names its fault itself, and has no keys to set."""
+
+
+class NoFault(Exception):
+    """The fault of an experiment was not made, so its row is undecided."""
+
+
+@asynccontextmanager
+async def in_background(tests: Awaitable[None]) -> AsyncIterator[asyncio.Future[None]]:
+    """Run the tests beside a block, and wait for their end: killed tests could not remove their data."""
+    testing = asyncio.ensure_future(tests)
+    try:
+        yield testing
+        await testing
+    finally:
+        testing.cancel()
+        await asyncio.wait([testing])
 
 
 def has_relapsed(attempts: Sequence[Attempt]) -> bool:
@@ -84,6 +101,7 @@ class Trial:
     _after: list[Attempt] = field(default_factory=list)
     _hang: str = ""
     _began: float = 0.0
+    _fault_at: float = 0.0
     _heal_at: float = 0.0
     _healed: float = 0.0
     _own_s: float = 0.0
@@ -117,23 +135,10 @@ class Trial:
         """Make the experiment, and return its row."""
         stage, run = self.stage, self.stage.run
         self._began = stage.now()
-        results = await stage.do(self._fault)
-        self._own_s = stage.now() - self._began
-        for done in results:
-            if done.problem:
-                return replace(self.experiment.row, reasons=(f"the fault could not be made: {done.problem}",))
-        testing = asyncio.ensure_future(self._test_during())
         try:
-            await self._hold(testing)
-            self._heal_at = stage.now()
-            await stage.do(model.HealStep(at=Seconds()))
-            await run.recover()
-            self._healed = stage.now()
-            self._own_s += self._healed - self._heal_at
-            await testing  # tests that are killed could not remove their data
-        finally:
-            testing.cancel()
-            await asyncio.wait([testing])
+            await self._test_with_fault()
+        except NoFault as error:
+            return replace(self.experiment.row, reasons=(str(error),))
         await self._test_after()
         judged_at = stage.now()
         result = await run.result()
@@ -144,13 +149,35 @@ class Trial:
         row = replace(row, exits=exits_since(printed.programs, self._began))
         if row.effect != "unaffected":
             lines = printed.lines
-            row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._began))
+            row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._fault_at))
             last = self._after[-1]
             is_quiet = not new_lines(lines, self.baseline.log_forms, last.began)
             if row.effect == "stays broken" and last.problem and is_quiet and len(row.reasons) == 1:
                 row = replace(row, reasons=(*row.reasons, QUIET))
         own_s = self._own_s + stage.now() - judged_at
         return replace(row, took_s=round(stage.now() - self._began, 3), own_s=round(own_s, 3))
+
+    async def _test_with_fault(self) -> None:
+        """Make the fault, run the tests, and end the fault. Raises NoFault."""
+        await self._make_fault()
+        async with in_background(self._test_during()) as testing:
+            await self._hold(testing)
+            await self._heal()
+
+    async def _make_fault(self) -> None:
+        self._fault_at = self.stage.now()
+        results = await self.stage.do(self._fault)
+        self._own_s += self.stage.now() - self._fault_at
+        for done in results:
+            if done.problem:
+                raise NoFault(f"the fault could not be made: {done.problem}")
+
+    async def _heal(self) -> None:
+        self._heal_at = self.stage.now()
+        await self.stage.do(model.HealStep(at=Seconds()))
+        await self.stage.run.recover()
+        self._healed = self.stage.now()
+        self._own_s += self._healed - self._heal_at
 
     async def _test_during(self) -> None:
         stage, until = self.stage, self.stage.now() + FAULT_S_MIN
@@ -275,15 +302,17 @@ class Trial:
         def due(moment: float) -> Seconds:
             return Seconds(round(at + moment - self._began, 1))
 
-        yield replace(self._fault, at=due(self._began))
+        steps = [replace(self._fault, at=due(self._fault_at))]
         for attempt in self._during:
-            has_hung = attempt.ended > self._heal_at
+            outlasts_fault = attempt.ended > self._heal_at
+            is_beside = outlasts_fault or attempt.began < self._fault_at < attempt.ended
             for step in attempt.steps:
-                timed = replace(step, at=due(attempt.began), may_fail=not is_strict, background=has_hung)
-                if has_hung and is_strict:
+                timed = replace(step, at=due(attempt.began), may_fail=not is_strict, background=is_beside)
+                if self._hang and outlasts_fault and is_strict:
                     timed = replace(timed, timeout=Seconds(int(self._heal_at - attempt.began)))
-                yield timed
-        yield model.HealStep(at=due(self._heal_at))
+                steps.append(timed)
+        steps.append(model.HealStep(at=due(self._heal_at)))
+        yield from sorted(steps, key=lambda step: step.at)
         within = Seconds(0 if is_strict else round(self._recovery_limit_s))
         if has_relapsed(self._after) and self._after[-1].problem:  # `within` would end at the first pass
             for step in self._after[0].steps * SERIES_MAX:

@@ -10,7 +10,7 @@ from shoal.judge.verdict import Line
 from shoal.node.wire import ethernet, ipv4, tcp
 from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import parse, written
-from shoal.scenario.observers.calls import Calls
+from shoal.scenario.observers.calls import FRAME_BYTES, Calls
 from shoal.scenario.planner.layout import base_scenario
 from shoal.scenario.planner.new_lines import new_lines
 from shoal.scenario.planner.plan import plan
@@ -59,6 +59,13 @@ def test_links_and_requests_without_a_reply(seed):
         (link.caller, link.callee, link.ports, link.is_used, link.is_kept_open, link.writes) for link in found
     } == links
     assert list(calls.unanswered([TESTS], 5, 9)) == hung
+
+
+def test_the_size_of_a_reply_is_known_from_a_cut_frame():
+    calls = Calls()
+    for at, size in enumerate((5, 5, 900, 0, 7)):
+        calls.add(at, "worker", frame(80, 40_000, tcp.ACK, bytes(size))[:FRAME_BYTES], is_outgoing=False)
+    assert (calls.received_sizes("worker", 2), calls.received_sizes("db", 0)) == ({900, 7}, set())
 
 
 def planned(chosen=(), tester=""):
