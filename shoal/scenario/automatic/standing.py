@@ -48,7 +48,9 @@ def standing_of(facts: Facts, program: Program, status: str, now: float, overdue
     failures = [*itertools.takewhile(lambda end: not end.is_stopped, reversed(program.exits))][::-1]
     if _is_job(facts, program) or (failures and facts.expects(program, last)):
         return Standing("excused")
-    if program.running_since is not None and now - program.running_since >= _steady_s(program, failures):
+    if program.running_since is not None and now - program.running_since >= _steady_s(
+        facts, program, failures
+    ):
         return Standing("up")
     is_final = status in ("exited", "dead")
     if not failures:
@@ -69,10 +71,22 @@ def standing_of(facts: Facts, program: Program, status: str, now: float, overdue
     return Standing("pending", text, failures[0].at)
 
 
-def _steady_s(program: Program, failures: list[Exit]) -> float:
-    """Return how long a program must run to have outlived its failed restarts clearly."""
-    restarts = [end.ran_s for end in failures[-3:] if end is not program.exits[0]]
-    return min(STEADY_S_MAX, max(STEADY_S, 2 * max(restarts, default=0.0)))
+def _steady_s(facts: Facts, program: Program, failures: list[Exit]) -> float:
+    """Return how long a program must run to have outlived its failed runs clearly."""
+    runs = [end.ran_s for end in failures[-3:] if end is not program.exits[0]]
+    errors = [end for end in program.exits[-3:] if end.is_error]
+    if facts.allows(facts.scenario.may_crash, program):
+        errors = []
+    # The first run, and a run before a kill, can belong to a crash loop, too.
+    for end in errors:
+        is_by_design = facts.disturbances and blames_dependency(facts, program, end)
+        if end.ran_s < STEADY_S_MAX and not is_by_design:
+            runs.append(end.ran_s)
+    steady_s = min(STEADY_S_MAX, max(STEADY_S, 2 * max(runs, default=0.0)))
+    # Two failed runs that no fault has met show a loop, however slow it is.
+    since = facts.calm_since - AT_ONCE_S  # a kill ends only after the program has started again
+    calm_runs = [end.ran_s for end in errors if facts.passing and end.started >= since]
+    return max(steady_s, max(calm_runs) + STEADY_S) if calm_runs[1:] else steady_s
 
 
 def _is_job(facts: Facts, program: Program) -> bool:
