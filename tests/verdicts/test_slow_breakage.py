@@ -2,13 +2,27 @@
 
 import pytest
 
+import shoal
 from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
-from tests.verdicts.test_automatic_checks import CORRUPT, KILL, KILL_DB, SERVE, restarts_as, system
+from tests.verdicts.test_automatic_checks import (
+    CORRUPT,
+    FETCH,
+    KILL,
+    KILL_DB,
+    SERVE,
+    SET,
+    restarts_as,
+    system,
+)
 
 REFUSED = "echo connection refused; exit 1"
 COUNT_STARTS = "test -f /tmp/2 && touch /tmp/3; test -f /tmp/1 && touch /tmp/2; touch /tmp/1"
+BREAKS = f"timeout 4 {SERVE}; echo ERROR no pool; sleep 999"
+STICKS = "sleep 4; touch /tmp/stuck; sleep 999"
+CLOSES = f"while ! test -f /tmp/closed; do timeout 2 {SERVE}; done; sleep 999"
+CLOSE = {"at": "3s", "do": "exec", "container": "web", "command": ["touch", "/tmp/closed"]}
 CASES = {
     "a crash loop that begins near a fault": (
         system("sleep 8; echo panic: boom; exit 2", KILL_DB, lasts="9s"),
@@ -50,6 +64,29 @@ CASES = {
         "passed",
         "has ended after",
     ),
+    "requests break without a fault": (
+        system(BREAKS, traffic=[FETCH], lasts="8s"),
+        "failed",
+        '"ERROR no pool". No fault came before it. `may_stay_broken: true`',
+    ),
+    "writes break without a fault": (
+        system(STICKS, traffic=[SET], lasts="8s"),
+        "failed",
+        "writes still fail",
+    ),
+    "they may break": (system(BREAKS, traffic=[FETCH | {"may_stay_broken": True}], lasts="8s"), "passed", ""),
+    "they may be lost": (system(BREAKS, traffic=[FETCH | {"may_lose": 9}], lasts="8s"), "passed", ""),
+    "the run ends in a short outage": (
+        system(BREAKS.replace("sleep 999", f"sleep 5; {SERVE}"), traffic=[FETCH], lasts="8s"),
+        "passed",
+        "",
+    ),
+    "a command closes the server": (system(CLOSES, CLOSE, traffic=[FETCH], lasts="8s"), "passed", ""),
+    "the server is a job": (
+        system(f"timeout 4 {SERVE}; true", restart="no", traffic=[FETCH], lasts="8s"),
+        "passed",
+        "",
+    ),
 }
 
 
@@ -59,3 +96,20 @@ def test_a_scenario(name):
     result = play(parse(text)).result
     printed = "\n".join(summary(parse(text), result))
     assert (result.verdict.word, said in printed) == (word, True), printed
+
+
+@pytest.mark.parametrize(("closes", "word"), [(True, "passed"), (False, "failed")])
+def test_a_script_may_break_its_traffic_with_a_command(closes, word):
+    found = "passed"
+    try:
+        with shoal.simulated(nodes=1) as swarm:
+            db = swarm.run("db", "sh", "-c", "sleep 999" if closes else STICKS)
+            load = swarm.workload("set", ["db"], add=SET["add"], read=SET["read"], settle=1)
+            swarm.sleep(3)
+            if closes:
+                db.execute("touch", "/tmp/stuck")
+            swarm.sleep(3)
+            load.finish()
+    except AssertionError:
+        found = "failed"
+    assert found == word

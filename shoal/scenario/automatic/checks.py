@@ -48,6 +48,7 @@ class AutomaticChecks:
     steps: Callable[[], list[tuple[model.AnyStep, StepResult]]]
     seen_exits: set[str] = field(default_factory=set)
     """The containers whose exit a script has seen, and judges itself."""
+    has_script_executed: bool = False
     _by_script: deque[disturbances.Disturbance] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
     _of_traffic: Verdict = field(default_factory=Verdict)
     _of_end: Verdict = field(default_factory=Verdict)
@@ -145,6 +146,7 @@ class AutomaticChecks:
             troubles=self.parties.troubles,
             first_served=self._first_served(),
             seen_exits=self.seen_exits,
+            has_script_executed=self.has_script_executed,
         )
 
     def _first_served(self) -> dict[str, float]:

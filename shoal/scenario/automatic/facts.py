@@ -33,6 +33,8 @@ class Facts:
     """When a request to each name, or an operation in each container, has first succeeded."""
     seen_exits: Collection[str]
     """The containers whose exit a script has seen, and judges itself."""
+    has_script_executed: bool
+    """A script has run a command in a container, which is no step of the timeline."""
 
     @cached_property
     def lasting(self) -> list[Disturbance]:
@@ -86,6 +88,16 @@ class Facts:
         names.update(name for setup in scenario.setup for name in setup.containers)
         names.update(step.container for step in scenario.timeline if isinstance(step, model.ExecStep))
         return names
+
+    def is_left_alone(self, since: float) -> bool:
+        """Return whether the run has no fault and no command, and has changed nothing after a time."""
+        for step in self.scenario.timeline:
+            only_looks = isinstance(step, model.WaitStep | model.HealStep) or (
+                isinstance(step, model.ExpectStep) and step.method is None and step.body is None
+            )
+            if isinstance(step, model.ExecStep) or (step.at > since and not only_looks):
+                return False
+        return not (self.disturbances or self.has_script_executed)
 
     def is_server(self, program: Program) -> bool:
         """Return whether anything shows that a program is meant to keep running."""

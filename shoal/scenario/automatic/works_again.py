@@ -1,4 +1,4 @@
-"""Checks that what worked before the faults works again after them.
+"""Checks that what worked before the faults works again after them. Without faults, it must go on working.
 
 If the traffic of the run has not shown that, the check sends requests of its own for `settle`. They are not
 recorded, and its writes follow the final reads, so they change no count and overwrite no evidence.
@@ -71,11 +71,10 @@ class WorksAgain:
             if not verdict.undecided:
                 self._note_excuse(spec.name, attempts, attempts[-1:])
             return verdict
-        before = [
-            attempt.ok for attempt in attempts if attempt.began < facts.passing[0].began - spec.timeout_s
-        ]
+        first_fault = facts.passing[0].began if facts.passing else math.inf
+        before = [attempt.ok for attempt in attempts if attempt.began < first_fault - spec.timeout_s]
         was_reliable = before == sorted(before)  # it has not failed since its first success
-        needed = IN_A_ROW if was_reliable else 1
+        needed = IN_A_ROW if was_reliable and facts.passing else 1
 
         async def ask() -> Attempt:
             sample = await traffic.send(number, spec)
@@ -159,9 +158,15 @@ class WorksAgain:
         return []
 
     def _has_worked(self, attempts: Sequence[Attempt]) -> bool:
-        """Return whether an attempt has succeeded before a fault, and after all changes that stay."""
+        """Return whether an attempt has succeeded before a fault, and after all changes that stay.
+
+        In a run that leaves the system alone, any success counts, unless a program has ended after it.
+        """
         if not self.facts.passing:
-            return False
+            worked_at = min((attempt.began for attempt in attempts if attempt.ok), default=math.inf)
+            ended = [program for program in self.facts.programs if program.exits and not program.is_running]
+            has_ended = any(program.exits[-1].at >= worked_at for program in ended)
+            return worked_at < math.inf and self.facts.is_left_alone(worked_at) and not has_ended
         changed_at = max((change.began for change in self.facts.lasting), default=-math.inf)
         return any(
             attempt.ok and changed_at < attempt.began < self.facts.passing[-1].began for attempt in attempts
@@ -193,6 +198,8 @@ class WorksAgain:
             if http_status(latest.said) == HTTPStatus.TOO_MANY_REQUESTS:
                 needed = 1  # a rate limit lets no series through
             if is_last and not latest.ok:
+                if not self.facts.passing:
+                    return f'still fail {settle_s:g} s after the timeline: "{latest.said}"'
                 successes = sum(tried.ok for tried in after)
                 return (
                     f"still fail {latest.began - self.facts.calm_since:.0f} s after the last fault "
@@ -229,10 +236,11 @@ class WorksAgain:
         broke_at = min(
             (attempt.began for attempt in attempts if attempt.began > worked_at), default=worked_at
         )
+        faults = self.facts.passing
         sentences = [
-            f"{name} worked before the faults, but {text}",
+            f"{name} worked {'before the faults' if faults else f'until {worked_at:.1f} s'}, but {text}",
             *logged_errors(self.facts, suspects),
-            fault_before(self.facts.disturbances, max(broke_at, self.facts.passing[0].began)),
+            fault_before(self.facts.disturbances, max(broke_at, faults[0].began if faults else 0.0)),
             "`may_stay_broken: true` in this traffic allows this",
         ]
         finding = Finding("recovery", ". ".join(sentences), self.testbed.now(), subject=name)

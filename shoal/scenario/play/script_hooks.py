@@ -73,6 +73,7 @@ class ScriptHooks:
 
     def has_executed(self, container: str, command: tuple[str, ...], began: float) -> None:
         """Note a command that has just ended, which may have stopped a program on purpose."""
+        self._automatic.has_script_executed = True
         step = ExecStep(at=Seconds(began), container=container, command=command)
         if disturbance := of_command(step, began, self._automatic.testbed.now()):
             self._automatic.add(disturbance)
