@@ -17,7 +17,14 @@ from shoal.node.programs.applets import PROGRAMS
 from shoal.scenario.models.table import MODELS
 from tests.support.choice import sampled
 from tests.verdicts.as_script import perform
-from tests.verdicts.replicated_store import OF_ALL, OF_ONE_REPLICA, REGISTERS, ReplicatedStore, can_behave
+from tests.verdicts.replicated_store import (
+    OF_ALL,
+    OF_ONE_REPLICA,
+    REGISTERS,
+    SETTLE_S,
+    ReplicatedStore,
+    can_behave,
+)
 from tests.verdicts.ways import typed
 
 pytestmark = pytest.mark.slow
@@ -168,6 +175,23 @@ def test_every_front_end_has_the_true_verdict(case, seed, tmp_path):
 def test_replicas_may_differ_but_not_lose_writes(given, tmp_path):
     words, *_ = with_final_reads(given, tmp_path, may_differ=True)
     assert words == {name: {"failed" if "forgets" in given else "passed"} for name in words}
+
+
+@pytest.mark.parametrize("behaviour", ["lags", "has a hole"])
+def test_late_additions_to_a_counter_are_not_taken_for_markers(behaviour, tmp_path):
+    def view(store, replica, key, since_stop_s):
+        """Lack as many additions as the other two replicas write in one round of markers."""
+        writes, store.read_only = store.writes[key], None
+        if replica != store.odd_replica or since_stop_s < 0:
+            return writes
+        if behaviour == "has a hole":
+            return writes[6:]
+        shown = [write for write in writes if not write[2] or write[1] == replica]
+        return shown[6:] if since_stop_s < 1.8 * SETTLE_S else shown
+
+    with patch.object(ReplicatedStore, "_view", view):
+        words, *_ = with_final_reads(("counter", behaviour, 0), tmp_path)
+    assert words == {name: {"undecided" if behaviour == "lags" else "failed"} for name in words}
 
 
 @pytest.mark.parametrize("model", REGISTERS)

@@ -7,6 +7,7 @@ A replica that lacks writes may only be slow. So a workload then writes markers,
 from __future__ import annotations
 
 import itertools
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeAlias
@@ -16,6 +17,7 @@ from shoal.judge.by_model.terms import Judge, Missing, Operations
 from shoal.judge.history import Operation, Outcome, Phase
 from shoal.judge.isolation.anomalies import steps_of
 from shoal.judge.jepsen import TRANSACTION
+from shoal.judge.subset_sums import SubsetSums
 from shoal.judge.values import counted
 from shoal.judge.verdict import Finding
 
@@ -122,8 +124,9 @@ def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> I
         hole = _beyond(later.missing[name], later.missing[witness])
         if not hole.number or not final.missing[name].number:
             continue
-        if not hole.writes and len(markers) <= hole.number:
-            continue  # the late additions alone can have raised a counter by so much
+        written_by = Counter(marker.client for marker in markers)
+        if not hole.writes and may_pass_for_markers(hole.number, name, written_by):
+            continue
         reads = later.answers[name].values()
         read = next(
             read for read in reads if not hole.writes or hole.writes[0] in later.missing_in(read).writes
@@ -134,6 +137,15 @@ def holes(model: Judge, history: Operations, final: Round, settle_s: float) -> I
             f"{witness} has{which_writes(hole)}; if it only catches up later, make `settle` longer; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read))
+
+
+def may_pass_for_markers(late: int, name: str, written_by: Mapping[str, int]) -> bool:
+    """Return whether ``late`` additions can raise the counter of a replica as if it had got all markers.
+
+    They can replace all markers, or those of some other containers. ``written_by`` counts the markers.
+    """
+    others = [count for client, count in written_by.items() if client != name]
+    return late >= sum(written_by.values()) or (late > 0 and SubsetSums(others).has(late))
 
 
 def _beyond(own: Missing, other: Missing) -> Missing:

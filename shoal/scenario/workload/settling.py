@@ -10,10 +10,11 @@ from __future__ import annotations
 import asyncio
 import json
 import math
+from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from typing import TypeAlias
 
-from shoal.judge.by_model.replicas import Round
+from shoal.judge.by_model.replicas import Round, may_pass_for_markers
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import Ending
 from shoal.judge.history import Phase
@@ -102,17 +103,24 @@ class Settling:
         writers = [client for client in self._clients if client.name in final.answers]
         # A register keeps only the last marker, which must come from the replica that is furthest ahead.
         writers.sort(key=lambda client: (-final.missing[client.name].number, client.name))
-        # Additions to a counter are all alike. It has surely got a marker if it rises by more than it lacked.
-        left = 1 if self._model.has_own_values else final.missing[writers[0].name].number + 1
+        written_by = Counter[str]()
         key, deadline = self._marker_key(final), self._testbed.now() + self._settle_s
         while True:
             confirming = []
             for client in writers:
                 if confirmed := await self._write_some(client, key):
                     confirming.append(client)
-                    left -= confirmed
-            if left <= 0 or self._testbed.now() >= deadline:
-                return left <= 0
+                    written_by[client.name] += confirmed
+            # Additions to a counter are all alike, so only their number tells markers from late additions.
+            is_enough = bool(written_by) and (
+                self._model.has_own_values
+                or not any(
+                    may_pass_for_markers(missing.number, name, written_by)
+                    for name, missing in final.missing.items()
+                )
+            )
+            if is_enough or self._testbed.now() >= deadline:
+                return is_enough
             if confirming:
                 writers = confirming
             else:
