@@ -17,7 +17,7 @@ def text(result: TryResult) -> Iterator[str]:
     """Yield the lines for the terminal."""
     shown: set[tuple[str, ...]] = set()
     for row in result.rows:
-        if row.is_bad or row.effect == "undecided":
+        if row.is_bad or row.effect == "undecided" or row.silent_callers:
             yield f"{row.name}: {row.effect}"
             is_repeated = bool(row.failed_tests) and row.failed_tests in shown
             yield from _indented(list(details(row, output_lines=0 if is_repeated else OUTPUT_LINES)))
@@ -41,6 +41,8 @@ def details(row: Row, output_lines: int) -> Iterator[str]:
     yield from row.reasons
     for container, error in row.exits.items():
         yield f"{container} exited: {error}"
+    for caller in row.silent_callers:
+        yield f"the tests pass, but {caller} has not called {row.service} again since the fault"
     if row.failed_tests:
         yield f"Failed: {', '.join(row.failed_tests)}"
     if row.output.strip() and output_lines:
@@ -73,6 +75,8 @@ def verdict_line(result: TryResult) -> str:
         return f"UNDECIDED: {result.stopped or f'{len(verdict.undecided)} of {made} could not be judged'}"
     hangs = sum(row.effect == "hangs meanwhile" for row in result.rows)
     hint = f"; requests hung during {hangs}" if hangs else ""
+    if silent := sum(bool(row.silent_callers) for row in result.rows):
+        hint += f"; a service was not called again after {silent}"
     return f"PASSED: nothing stayed broken in {made}, in {duration(result.lasted_s)}{hint}"
 
 
@@ -92,6 +96,8 @@ def _cells(row: Row) -> tuple[str, ...]:
     effect = row.effect.upper() if row.is_bad else row.effect
     if row.exits:
         effect += f"; {', '.join(row.exits)} exited"
+    if row.silent_callers:
+        effect += f"; not called again by {', '.join(row.silent_callers)}"
     return row.target, row.fault, effect, recovery, failed
 
 

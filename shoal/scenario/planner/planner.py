@@ -29,8 +29,6 @@ from shoal.scenario.schema.background import SETTLE_S
 from shoal.scenario.schema.values import Seconds
 
 FailOn: TypeAlias = Literal["broken", "hangs", "fails"]
-BRIEF_S = 3.0
-"""Once the run has failed, a first trial waits only so long. The second one has the whole time."""
 ROUNDS_MIN, ROUNDS_MAX = 3, 12
 """How often a fault is repeated to confirm it: a leak may need as many faults as it had at first."""
 OWN_S = 3.0
@@ -223,12 +221,9 @@ class Planner:
         return self._stage
 
     async def _trial(self, experiment: Experiment, *, is_brief: bool = False) -> tuple[Trial, Row]:
-        settle_s = self._options.settle_s
         stage = self._stage or await self._fresh_stage()
         kind = JobTrial if experiment.waits_for_job else Trial
-        trial = kind(
-            stage, self._baseline, experiment, min(BRIEF_S, settle_s) if is_brief else settle_s, is_brief
-        )
+        trial = kind(stage, self._baseline, experiment, self._options.settle_s, is_brief)
         row = await trial.play()
         self._trials += 1
         row = replace(row, is_bad=is_bad(row, self._options, self.result.graph))
@@ -236,13 +231,8 @@ class Planner:
             self.note(BUSY)
             if row.is_bad:
                 row = replace(row, effect="undecided", is_bad=False, reasons=excuses)
-        if row.is_bad or row.effect == "undecided":
+        if row.is_bad or row.effect == "undecided" or row.silent_callers:
             self._stage = None
-        elif callers := trial.silent_callers():
-            self._stage = None
-            self.note(
-                f'after "{row.name}" the tests passed, but {", ".join(callers)} was not yet seen to call it'
-            )
         return trial, row
 
 

@@ -36,6 +36,8 @@ IDLE_S_MAX = 20.0
 """How long a fault of a link waits for its first packet."""
 SERIES_S, SERIES_MAX = 2.0, 8
 """After a fault, quick tests must keep passing for this time, or so often."""
+BRIEF_S = 3.0
+"""Once the run has failed, a first trial waits only so long for the tests. The second has the whole time."""
 LAST_RUNS_MAX = 4
 """How often the deciding run of the tests is made, if the machine is busy during it."""
 UNTOUCHED = "the fault touched nothing: add a test that uses this link in each run"
@@ -125,7 +127,9 @@ class Trial:
     @property
     def _recovery_limit_s(self) -> float:
         """The time to recover. A container that needed longer than ``settle_s`` to start gets more."""
-        if self.is_brief or not isinstance(self.experiment.step, model.KillStep):
+        if self.is_brief:
+            return min(BRIEF_S, self.settle_s)
+        if not isinstance(self.experiment.step, model.KillStep):
             return self.settle_s
         return max(
             self.settle_s, *(2 * self.baseline.start_s.get(name, 0.0) for name in self.experiment.away)
@@ -147,12 +151,13 @@ class Trial:
             row = replace(row, effect="undecided", reasons=(UNTOUCHED,), recovered_s=None)
         printed = await run.testbed.output(with_lines=row.effect != "unaffected")
         row = replace(row, exits=exits_since(printed.programs, self._began))
+        if not self._after[-1].problem:
+            row = replace(row, silent_callers=tuple(self._silent_callers()))
         if row.effect != "unaffected":
             lines = printed.lines
             row = replace(row, new_lines=new_lines(lines, self.baseline.log_forms, self._fault_at))
-            last = self._after[-1]
-            is_quiet = not new_lines(lines, self.baseline.log_forms, last.began)
-            if row.effect == "stays broken" and last.problem and is_quiet and len(row.reasons) == 1:
+            is_quiet = not new_lines(lines, self.baseline.log_forms, self._healed)
+            if row.effect == "stays broken" and is_quiet and not result.verdict.findings:
                 row = replace(row, reasons=(*row.reasons, QUIET))
         own_s = self._own_s + stage.now() - judged_at
         return replace(row, took_s=round(stage.now() - self._began, 3), own_s=round(own_s, 3))
@@ -217,11 +222,17 @@ class Trial:
         stage, run = self.stage, self.stage.run
         began = timeouts.now() - (stage.now() - self._healed)  # this clock is slower on a busy machine
         is_down = False
-        while not (has_passed := await self._passes()):
-            exits = await stage.exited()
-            is_down = any(code for name, code in exits.items() if name not in self.baseline.jobs)
-            is_over = len(self._after) > 1 and timeouts.now() - began >= self._recovery_limit_s
-            if is_down or is_over:
+        while True:
+            has_passed = await self._passes()
+            waited_s = timeouts.now() - began
+            if has_passed:
+                # A balancer may shun a replica for some seconds, and only more requests show for how long.
+                is_over = not self._silent_callers() or waited_s >= self.settle_s
+            else:
+                exits = await stage.exited()
+                is_down = any(code for name, code in exits.items() if name not in self.baseline.jobs)
+                is_over = is_down or (len(self._after) > 1 and waited_s >= self._recovery_limit_s)
+            if is_over:
                 break
             await stage.sleep(PAUSE_S)
         if self.is_brief and not (has_passed or is_down):
@@ -256,9 +267,9 @@ class Trial:
         row = replace(self.experiment.row, failed_tests=shown.failed_tests, output=shown.output)
         if of_tests.findings:
             how = "fail at times" if has_relapsed(self._after[-2 * SERIES_MAX :]) else "fail"
-            reasons.append(
-                f"the tests still {how} {last.began - self._healed:.0f} s after the end of the fault"
-            )
+            waited_s = last.began - self._healed
+            when = f"{waited_s:.0f} s after" if waited_s >= 1 else "after"
+            reasons.append(f"the tests still {how} {when} the end of the fault")
         if of_tests.findings or any(finding.kind != "exit" for finding in verdict.findings):
             return replace(row, effect="stays broken", reasons=tuple(reasons))
         if not reasons and (undecided := (verdict + of_tests).undecided):
@@ -281,7 +292,7 @@ class Trial:
         recovered_s = None if last.problem else round(failed_until - self._healed, 1)
         return replace(row, effect=effect, reasons=tuple(reasons), recovered_s=recovered_s)
 
-    def silent_callers(self) -> list[str]:
+    def _silent_callers(self) -> list[str]:
         """Return the callers of the service that were not seen to use it again. A failover can hide that."""
         since = self.stage.calls.links(self._healed, self._healed)
         usual, seen = (

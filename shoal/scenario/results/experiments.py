@@ -66,6 +66,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     """Log lines of a form that the runs without faults did not have. Times count from the fault's start."""
     exits: dict[str, str] = {}
     """The containers that have exited with an error by themselves, each with its first such error."""
+    silent_callers: tuple[str, ...] = ()
+    """The callers that have not used the service again in the time to recover, although the tests pass."""
     scenario: str = ""
     """The scenario file of a bad row."""
     again: str = ""

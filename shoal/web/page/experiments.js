@@ -8,9 +8,22 @@ const NOTICE_MS = 3000;
 
 const targetOf = (row) => (row.caller ? `${row.caller} → ${row.service}` : row.service);
 const nameOf = (row) => `${targetOf(row)} (${row.fault})`;
-const lookOf = (row) => (row.is_bad ? "bad" : { unaffected: "good", "fails meanwhile": "" }[row.effect] ?? "warning");
 const exitsOf = (row) => (Object.keys(row.exits).length ? `; ${Object.keys(row.exits).join(", ")} exited` : "");
-const hasEvidence = (row) => row.is_bad || exitsOf(row) || row.reasons.length || row.failed_tests.length || row.new_lines.length || row.output;
+const silenceOf = (row) => (row.silent_callers.length ? `; not called again by ${row.silent_callers.join(", ")}` : "");
+const remarksOf = (row) => exitsOf(row) + silenceOf(row);
+const hasEvidence = (row) => row.is_bad || remarksOf(row) || row.reasons.length || row.failed_tests.length || row.new_lines.length || row.output;
+
+function lookOf(row) {
+  if (row.is_bad) return "bad";
+  if (remarksOf(row)) return "warning";
+  return { unaffected: "good", "fails meanwhile": "" }[row.effect] ?? "warning";
+}
+
+/** Returns the few words that mark a service or a link in the graph. */
+function markOf(row) {
+  if (row.is_bad || !remarksOf(row)) return row.effect.replace(" meanwhile", "");
+  return silenceOf(row) ? "not called again" : "exits";
+}
 
 function sentenceOf({ rows, undecided }) {
   const bad = rows.filter((row) => row.is_bad), hanging = rows.filter((row) => row.effect === "hangs meanwhile");
@@ -23,7 +36,7 @@ function graphOf({ graph, rows }) {
   const marked = (caller, service, note) => {
     const own = rows.filter((row) => row.caller === caller && row.service === service);
     const worst = own.find((row) => row.is_bad) ?? own.find((row) => lookOf(row) === "warning");
-    return worst ? { look: lookOf(worst), note: `${SIGNS[lookOf(worst)]} ${worst.effect.replace(" meanwhile", "")}` } : { look: own.length ? "" : "untried", note };
+    return worst ? { look: lookOf(worst), note: `${SIGNS[lookOf(worst)]} ${markOf(worst)}` } : { look: own.length ? "" : "untried", note };
   };
   const names = new Set([...graph.links.flatMap((link) => [link.caller, link.callee]), ...Object.keys(graph.services)]), hosts = new Map(Object.entries(graph.services));
   const node = (name) => ({ name, ...marked("", name, hosts.get(name)?.length > 1 ? counted(hosts.get(name).length, "replica") : "") });
@@ -36,8 +49,8 @@ function graphOf({ graph, rows }) {
 function tableOf(rows) {
   const cells = (row, number) => {
     const open = () => (document.getElementById(`row-${number}`).open = true);
-    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect}${exitsOf(row)}</span>`,
-      row.recovered_s === null ? "–" : `${row.recovered_s.toFixed(1)} s`,
+    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect}${remarksOf(row)}</span>`,
+      { null: "–", 0: "at once" }[row.recovered_s] ?? `${row.recovered_s.toFixed(1)} s`,
       hasEvidence(row) ? html`<a href="#row-${number}" @click=${open}>${row.failed_tests[0] ?? "details"}</a>${row.failed_tests.length > 1 ? ` and ${row.failed_tests.length - 1} more` : ""}` : ""];
   };
   return html`<section class="box experiments" aria-label="Experiments" tabindex="0"><h2>Experiments <span class="soft">the worst first</span></h2>
@@ -49,6 +62,7 @@ function evidenceOf(page, row, number) {
   return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect}</summary>
     ${row.reasons.map((reason) => html`<p>${prose(reason)}</p>`)}
     ${Object.entries(row.exits).map(([container, error]) => html`<p>${container} exited: ${error}</p>`)}
+    ${row.silent_callers.map((caller) => html`<p>The tests pass, but ${caller} has not called ${row.service} again since the fault.</p>`)}
     ${row.failed_tests.length ? html`<p>Failed tests: <code>${row.failed_tests.join(", ")}</code></p>` : nothing}
     ${row.new_lines.length ? html`<p>New in the logs, with the time since the fault began:</p><pre tabindex="0">${row.new_lines.map(logLine).join("\n")}</pre>` : nothing}
     ${row.output ? folded("The end of the tests' output", () => html`<pre tabindex="0">${row.output}</pre>`) : nothing}

@@ -48,7 +48,7 @@ TRIED = TryResult(
     rows=(
         Row(service="proxy", fault="kill", effect="fails meanwhile", recovered_s=0.4),
         Row(service="web", fault="freeze", effect="hangs meanwhile", output=f"</script>{EVIL}"),
-        Row(service="redis", caller="web", fault="slow", effect="unaffected"),
+        Row(service="redis", caller="web", fault="slow", effect="unaffected", silent_callers=("web",)),
         Row(service="redis", caller="worker", fault="reset", effect="stays broken", is_bad=True),
         Row(
             service="redis",
@@ -86,6 +86,7 @@ def test_the_report_of_try_opens_with_the_marked_graph_and_the_table(tmp_path):
         marked = [part.get_attribute("aria-label") for part in graph.get_by_role("img", name="✕").all()]
         assert marked == ["worker calls redis: ✕ stays broken", "redis: ✕ stays broken"]
         expect(page.get_by_role("row").nth(1)).to_contain_text("worker → redis")
+        expect(page.get_by_role("row", name="slow")).to_contain_text("⚠ unaffected; not called again by web")
         for text in ("broken pipe", "shoal play redis-kill.yaml", "budget is spent", "worker: kill"):
             expect(page.get_by_text(text)).to_be_visible()
         page.get_by_role("row", name="freeze").get_by_role("link").click()

@@ -38,12 +38,12 @@ def tried(monkeypatch):
         def trial(stage, _baseline, experiment, settle_s, _is_brief):
             stage.history.append(experiment.row.name)
             row = replace(experiment.row, effect=effect(stage.history) or "unaffected", reasons=("seen",))
+            row = replace(row, silent_callers=("web",) if row.name == silent else ())
             play, steps = AsyncMock(return_value=row), Mock(return_value=[experiment.step])
             return Mock(
                 play=play,
                 steps=steps,
                 excuses=tuple,
-                silent_callers=lambda: ["web"] if row.name == silent else [],
                 runs=2,
                 settle_s=settle_s,
             )
@@ -75,7 +75,9 @@ async def test_damage_does_not_reach_the_next_row(tried):
 async def test_neither_does_damage_that_a_failover_hides(tried):
     result, _ = await tried(lambda faults: "db: kill" in faults[:-1] and "fails meanwhile", silent="db: kill")
     assert {row.effect for row in result.rows} == {"unaffected"}
-    assert "web was not yet seen to call it" in result.notes[-1]
+    printed = list(text(result))
+    assert "  the tests pass, but web has not called db again since the fault" in printed
+    assert printed[-1].endswith("; a service was not called again after 1")
 
 
 async def test_a_row_that_a_fresh_start_does_not_confirm_is_undecided(tried):
