@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import pytest
@@ -69,9 +70,13 @@ class User:
         return process.returncode, output
 
     def rows_until(self, last, *words):
-        """Interrupt `shoal try` after an experiment, and return its rows by fault."""
+        """Interrupt `shoal try` after an experiment, and return its rows by fault.
+
+        After a bad row, the signal comes while the project is removed for a fresh start.
+        """
         with self.start("try", "--json", "--settle", "3s", *words) as process:
             next(line for line in process.stderr if f"] {last}: " in line)
+            time.sleep(0.2)
             process.send_signal(signal.SIGTERM)
             result = json.loads(process.communicate(timeout=TIMEOUT_S)[0])
         assert (process.returncode, result["stopped"]) == (130, "it was interrupted")
@@ -123,6 +128,19 @@ def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
         if "less load" not in str(rows):
             break
     assert (rows["kill"]["effect"], rows["kill during a job"]["effect"]) == ("fails meanwhile", effect)
+
+
+def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
+    (user.folder / "conf/default.conf").write_text(
+        "upstream both { server web max_fails=0; server spare backup; }"
+        "server { listen 80; location / { proxy_pass http://both; proxy_connect_timeout 300ms; } }"
+    )
+    spare = 'services:\n  spare: {image: "nginx:built-in", restart: always}'
+    (user.folder / "compose.yaml").write_text(
+        PROJECT.replace("services:", spare).replace("[web]", "[web, spare]")
+    )
+    rows = user.rows_until("web: new address", "--service", "web", "--", *user.tests)
+    assert (rows["kill"]["silent_callers"], rows["new address"]["silent_callers"]) == ([], ["proxy"])
 
 
 @pytest.mark.further

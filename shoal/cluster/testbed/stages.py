@@ -70,6 +70,7 @@ async def _stage(cluster: str, planner: Planner, output: ComposeOutput) -> Async
     async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:
         running = RunningProject(project, testbed, output.log if is_first else lambda _: None, output.warn)
         testbed.undo_first.append(running.down)
+        testbed.is_disposable = True
         run, observers = Run(scenario, testbed), PacketObservers(testbed)
         run.executor.allows_local = True  # her own command line has the command
         try:

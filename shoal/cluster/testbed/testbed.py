@@ -10,7 +10,6 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import TypeVar
@@ -20,7 +19,6 @@ from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, Engine, EngineError
 from shoal.cluster.live import node_processes
-from shoal.cluster.processes import ignore_interrupts
 from shoal.cluster.record import ClusterError, ClusterTimedOut, NodeEntry, existing, live
 from shoal.cluster.testbed import attached
 from shoal.cluster.testbed.crash_logs import CrashLogs
@@ -30,6 +28,7 @@ from shoal.cluster.testbed.node_clients import answering, connect, is_up
 from shoal.cluster.testbed.output_follower import OutputFollower
 from shoal.cluster.testbed.packet_observers import PacketObservers
 from shoal.cluster.testbed.snapshots import ClusterStateReader
+from shoal.cluster.testbed.uninterrupted import uninterrupted
 from shoal.cluster.testbed.user_changes import UserChanges, spread
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
@@ -110,6 +109,8 @@ class LiveTestbed:
         """The Compose project whose new containers belong to this run."""
         self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
         """Extra cleanup callbacks, run once all nodes are up again. Each returns its error messages."""
+        self.is_disposable = False
+        """Whether Ctrl-C may end the cleanup, because it also removes the whole cluster."""
 
     async def __aenter__(self) -> LiveTestbed:
         if self._follows:
@@ -119,12 +120,10 @@ class LiveTestbed:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        with ignore_interrupts():
-            tidying = asyncio.create_task(self._tidy_up())
-            while not tidying.done():
-                with suppress(asyncio.CancelledError):  # from a signal that was already pending
-                    await asyncio.shield(tidying)
-            problems = tidying.result()
+        if self.is_disposable and error is None:
+            problems = await self._tidy_up()
+        else:
+            problems = await uninterrupted(self._tidy_up())
         if problems:
             changed = f"the cluster is not as it was before: {problems[0]}"
             raise ClusterError(self.crash_logs.full_disk or changed)
