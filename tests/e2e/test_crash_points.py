@@ -125,6 +125,7 @@ while True:
 
 
 @pytest.mark.parametrize("disk", ["strict", "ext4"])
+@pytest.mark.alone
 def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
     point = {"when": "after", "call": "sync", "nth": 2, "within": f"{TIMEOUT_S}s"}
     program = ["python", "-c", REPLACES_WITHOUT_SYNC]

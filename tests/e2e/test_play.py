@@ -77,6 +77,7 @@ def test_a_scenario_passes_in_both_worlds_and_leaves_the_cluster_as_it_was(
     assert left(cluster) == before
 
 
+@pytest.mark.alone
 def test_what_fails_is_told_with_its_packets_and_the_cluster_is_as_it_was(cluster: Cluster) -> None:
     scenario = parse(
         """

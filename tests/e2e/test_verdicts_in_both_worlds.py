@@ -8,7 +8,6 @@ import pytest
 import shoal
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
-from tests.support.choice import sampled
 from tests.verdicts.ways import WAYS, check, of_json, of_junit, of_page, typed
 
 pytestmark = pytest.mark.usefixtures("real")
@@ -69,7 +68,17 @@ PROGRAMS = {
 }
 
 
-@pytest.mark.parametrize("name", sampled(LIVE, "rule on a dead host"))
+def case(name, word, *, is_exhaustive=True):
+    """A case that must fail runs alone: beside other tests, the busy machine would excuse its finding."""
+    marks = [pytest.mark.alone] if word == "failed" else []
+    if is_exhaustive:
+        marks.append(pytest.mark.exhaustive)
+    return pytest.param(name, marks=marks)
+
+
+@pytest.mark.parametrize(
+    "name", [case(name, WAYS[name].word, is_exhaustive=name != "rule on a dead host") for name in LIVE]
+)
 def test_each_way(name, own, tmp_path):
     way, xml, page = WAYS[name], tmp_path / "run.xml", tmp_path / "run.html"
     words = ["play", way.file(tmp_path), "--name", own, "--json", "--junit", xml, "--report", page]
@@ -85,8 +94,7 @@ def members(folder, timeout, faults):
     return file
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("name", PROGRAMS)
+@pytest.mark.parametrize("name", [case(name, word) for name, (word, _, _) in PROGRAMS.items()])
 def test_a_python_program(name, tmp_path, jails):
     word, timeout, faults = PROGRAMS[name]
     file = members(tmp_path, timeout, faults)
