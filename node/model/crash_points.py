@@ -3,7 +3,8 @@
 A site is a pair of a call and a file pattern. A draw is even over the sites, however often each is used. The
 sites are not known in advance, so the draw is a rank: "the third site that the program uses from now on".
 That also reaches a site that is used only once, as in a recovery. If the program has used fewer sites after
-half of the time, a second draw chooses among those.
+half of the time, a second draw chooses among those. That time counts from the program's first call, because a
+recovery can begin late.
 """
 
 from __future__ import annotations
@@ -72,25 +73,28 @@ class Chooser:
         while rng.random() < MORE_SITES_RATE:
             self._rank += ranks
         self._matches = 0
+        self._half_time_s = 0.0
         self._counts = Counter[Site]()
         self._second_draw: tuple[Site, int] | None = None
 
-    def meets(self, site: Site, paths: list[str], *, is_late: bool) -> Point | None:
+    def meets(self, site: Site, paths: list[str], left_s: float) -> Point | None:
         """Count a call. If the program must crash at it, return the point that repeats this.
 
-        ``paths`` has its file, or both names of a rename. ``is_late``: half of the time is over.
+        ``paths`` has its file, or both names of a rename. ``left_s`` is how long the point stays armed.
         """
         wanted = self._wanted
         if wanted.call not in (None, site.call):
             return None
         if wanted.file not in ("", site.file) and not any(fnmatchcase(path, wanted.file) for path in paths):
             return None
+        if not self._matches:
+            self._half_time_s = left_s / 2
         self._matches += 1
         count_site(self._counts, site)
         if wanted.nth or (wanted.call and wanted.file):
             is_hit = self._matches == (wanted.nth or 1)
         else:
-            is_hit = self._is_drawn(site, is_late=is_late)
+            is_hit = self._is_drawn(site, is_late=left_s < self._half_time_s)
         return Point(self._when, site.call, site.file, self._counts[site] or 1) if is_hit else None
 
     def _is_drawn(self, site: Site, *, is_late: bool) -> bool:

@@ -43,8 +43,7 @@ class CrashFile:
     ) -> None:
         hidden = directory / FAULTS / f"{os.getpid()}-{time.time_ns()}.new"
         self._armed, self._hit = hidden.with_suffix(_ARMED), hidden.with_suffix(_HIT)
-        now = time.monotonic()
-        hidden.write_text(json.dumps([folders, asdict(wanted), seed, now + within_s / 2, now + within_s]))
+        hidden.write_text(json.dumps([folders, asdict(wanted), seed, time.monotonic() + within_s]))
         hidden.rename(self._armed)
 
     def reached(self) -> Point | None:
@@ -66,11 +65,10 @@ class CrashFile:
 
 @dataclass(frozen=True, slots=True)
 class _Armed:
-    """A crash point of this volume. Times are those of time.monotonic()."""
+    """A crash point of this volume. ``until`` is a time of time.monotonic()."""
 
     folder: str
     chooser: Chooser
-    half_time: float
     until: float
 
 
@@ -107,7 +105,7 @@ class CrashPoints:
             if armed is None or (now := time.monotonic()) > armed.until or not _is_in_container(thread):
                 continue
             *absolute, file = (posixpath.normpath(f"{armed.folder}/{path}") for path in (*paths, pattern))
-            point = armed.chooser.meets(Site(call, file), absolute, is_late=now > armed.half_time)
+            point = armed.chooser.meets(Site(call, file), absolute, armed.until - now)
             if point is not None:
                 time.sleep(CALL_S)
                 self._hit(stem, point, thread)
@@ -141,11 +139,11 @@ class CrashPoints:
 
     def _load(self, name: str) -> _Armed | None:
         with open(self._faults.open(name, os.O_RDONLY)) as file:
-            folders, wanted, seed, half_time, until = json.loads(file.readline())
+            folders, wanted, seed, until = json.loads(file.readline())
         if (folder := folders.get(self._faults.volume)) is None:
             return None
         chooser = Chooser(Point(**wanted), random.Random(f"{seed}/{folder}"), len(self._sites))
-        return _Armed(folder, chooser, half_time, until)
+        return _Armed(folder, chooser, until)
 
 
 def _is_in_container(thread: int) -> bool:

@@ -13,7 +13,7 @@ from shoal.node.model.crash_points import Call, Chooser, Point, Site, pattern_of
 def crash(calls: list[tuple[Call, str]], wanted: Point, seed: int) -> tuple[int, Point] | None:
     chooser = Chooser(wanted, random.Random(seed), 0)
     for index, (call, path) in enumerate(calls):
-        if point := chooser.meets(Site(call, pattern_of(path)), [path], is_late=index > len(calls) / 2):
+        if point := chooser.meets(Site(call, pattern_of(path)), [path], len(calls) - index):
             return index, point
     return None
 
@@ -36,6 +36,15 @@ def test_each_call_of_a_recovery_is_reached() -> None:
     calls += [("sync", "/data/log")] * 30
     assert {crash(calls, Point(), seed)[1].file for seed in range(100)} == {path for _, path in calls}
     assert crash(calls, Point(call="rename"), 0) is None
+
+
+def test_a_recovery_that_begins_late_is_not_always_hit_at_its_first_call() -> None:
+    calls: list[tuple[Call, str]] = [("sync", "/data/log")] * 100
+    calls += [("create", f"/data/{letter}") for letter in "wxyz"] + [("sync", "/data/log")] * 30
+    crashes = (crash(calls, Point(call="create"), seed) for seed in range(400))
+    hits = Counter(found[1].file for found in crashes if found)
+    assert len(hits) == 4
+    assert max(hits.values()) < 2 * min(hits.values()), hits
 
 
 @pytest.mark.parametrize(
