@@ -32,7 +32,8 @@ FIXED_ETCD = Build("3.5.16", "trixie", ("etcd-server",), ("usr/bin/etcd",))
 REDIS = Build(
     "7.0.0", "conda-forge", ("redis-server",), ("bin/redis-server", "lib/libssl.so.*", "lib/libcrypto.so.*")
 )
-NATS = Build("2.9.10", "bookworm", ("nats-server",), ("usr/*bin/nats-server",))
+NATS = Build("2.10.27", "trixie", ("nats-server",), ("usr/*bin/nats-server",))
+FIXED_NATS = replace(NATS, version="2.15.1", source="sid")
 PYSYNCOBJ = Build("0.3.15", "PyPI", ("pysyncobj",))
 POSTGRES = Build("12.3", "conda-forge", ("postgresql",))
 _JAVA_LIBRARIES = "zookeeper", "slf4j", "dropwizard-metrics", "snappy", "commons-io", "netty"
@@ -81,12 +82,19 @@ BUGS = {
         FIXED_ETCD,
         ("^finding replicas differ", "^fault .*(docker kill|loses its power).*: touched 1"),
     ),
-    "nats-4195": Bug(
-        "https://github.com/nats-io/nats-server/issues/4195",
+    "nats-7388": Bug(
+        "https://github.com/nats-io/nats-server/pull/7388",
         "nats/search.yaml",
         NATS,
-        replace(NATS, version="2.10.27", source="trixie"),
-        ("^log .*Stream metafile.*checksums do not match",),
+        FIXED_NATS,
+        (r"^fault .*just after trunc\w+ \d+ of \S+/meta\.(inf|sum):", "^log .*checksums do not match"),
+    ),
+    "nats-7678": Bug(
+        "https://github.com/nats-io/nats-server/pull/7678",
+        "nats/search.yaml",
+        NATS,
+        FIXED_NATS,
+        ("^fault .*docker kill(?s:.*)^log .*Initiating Shutdown(?s:.*)Error decrypting our stream metafile",),
     ),
     "zookeeper-2332": Bug(
         "https://issues.apache.org/jira/browse/ZOOKEEPER-2332",

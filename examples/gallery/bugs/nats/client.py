@@ -31,6 +31,8 @@ for request in sys.argv[1:] or sys.stdin:
     match request.split():
         case ["create"]:
             ask("$JS.API.STREAM.CREATE.s", {"name": "s", "subjects": ["v.*"]})
+        case ["configure"]:
+            ask("$JS.API.STREAM.UPDATE.s", {"name": "s", "subjects": ["v.*"], "description": time.ctime()})
         case ["add", value]:
             ask(f"v.{value}", "x")
             print("OK", flush=True)

@@ -1,8 +1,8 @@
 # JetStream syncs only every two minutes, so the recipe leaves out power failures.
-# NATS 2.9.10 can lose a whole stream all the same.
+# NATS 2.10.27 can lose a whole stream all the same.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=nats-4195
-title: One server of JetStream
+#     make explore BUGS=nats-7388,nats-7678
+title: One server of JetStream, with encryption at rest
 compose: ./compose.yaml
 nodes: 1
 data: {db: /data}
@@ -17,4 +17,7 @@ traffic:
     every: 200ms
     settle: 5s
     recovery: 15s
-chaos: [{containers: [db], without: [power-failure]}]
+chaos:
+  - containers: [db]
+    without: [power-failure]
+    command: [python3, -S, /app/client.py, configure]    # as an administrator does now and then

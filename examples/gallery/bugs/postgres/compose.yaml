@@ -9,6 +9,6 @@ services:
       - -ec
       - |
         as_nobody="setpriv --reuid 65534 --regid 65534 --clear-groups"
-        test -d /data/db || { chown 65534 /data; $$as_nobody initdb --no-sync -U postgres; sync; }
+        test -d /data/db || { install -d -o 65534 /data; $$as_nobody initdb --no-sync -U postgres; }
         exec $$as_nobody postgres -k /tmp
     stop_signal: SIGINT

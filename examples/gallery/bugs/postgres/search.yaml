@@ -5,7 +5,6 @@
 title: PostgreSQL at SERIALIZABLE
 compose: ./compose.yaml
 nodes: 1
-data: {db: /data}
 setup: [{containers: [db], command: [psql, -c, "create table lists (k int primary key, v int[])"]}]
 traffic:
   - from: db
@@ -15,5 +14,5 @@ traffic:
     append: "insert into lists values ({key}, array[{value}]) on conflict (k) do update set v = lists.v || {value}"
     read: "select v from lists where k = {key}"
     commit: {command: commit, failed: could not serialize}
-    every: 100ms
+    every: 30ms
 chaos: [{containers: [db]}]
