@@ -11,7 +11,6 @@ from collections.abc import Callable, Generator, Sequence
 from shoal.guest.experiment import Experiment
 from shoal.guest.machine import STALLS_US
 from shoal.guest.snapshots import root_of
-from shoal.scenario.faults.fewer import ended_at
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.offspring import PARENTS, TENTHS, Offspring, parent_of
@@ -51,12 +50,14 @@ class GuestShrinker(ScenarioShrinker):
 
     def _sooner(self, scenario: Scenario) -> Scenario:
         """End the run after its failure, or else after half of its time."""
+        if any(traffic.latency or isinstance(traffic.may_lose, str) for traffic in scenario.traffic):
+            return scenario  # a fault takes a larger share of a shorter run, also with a right program
         length = length_of(scenario)
         ends = {math.ceil(self._failure.at)}
         if not self._misses_something(scenario):  # a right program needs its time for that
             ends.add(math.ceil(length / 2))
         for end in sorted(ends):
-            shorter = ended_at(scenario, end)
+            shorter = self._ended_at(scenario, end)
             if SHORTEST_S <= length_of(shorter) < length and self._still_fails(shorter):
                 return shorter
         return scenario

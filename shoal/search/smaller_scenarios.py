@@ -12,6 +12,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import closing
 from functools import partial
 from typing import Any, TypeVar
 
@@ -58,9 +59,9 @@ class ScenarioShrinker(Shrinking[Scenario, Result]):
 
     def shrink(self, scenario: Scenario) -> Scenario:
         """Shrink until no candidate still fails, or the budget of runs or time is spent."""
-        scenario = self._without_rest(drawn(scenario, self.seed))
+        scenario = drawn(scenario, self.seed)
         self._pin_written_faults(scenario)
-        return self.smallest(scenario)
+        return self.smallest(self._without_rest(scenario))
 
     def _budget_s(self) -> float:
         return SECONDS_MAX
@@ -80,8 +81,12 @@ class ScenarioShrinker(Shrinking[Scenario, Result]):
             return scenario
         rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
         end = round(min(self._failure.at, length_of(scenario)) + ROUNDING_S, 3)
-        shorter = replace(ended_at(scenario, end), judge=rules)
+        shorter = replace(self._ended_at(scenario, end), judge=rules)
         return shorter if self._still_fails(shorter) else scenario
+
+    def _ended_at(self, scenario: Scenario, end: float) -> Scenario:
+        """Return the scenario up to a time. With pinned faults it stays whole, since that would cut them."""
+        return scenario if self._pinned else ended_at(scenario, end)
 
     def _misses_something(self, scenario: Scenario) -> bool:
         """Return whether the failure is that something expected has not happened."""
@@ -89,18 +94,22 @@ class ScenarioShrinker(Shrinking[Scenario, Result]):
         return self._failure.kind == "step" or self._failure.name in rules
 
     def _pin_written_faults(self, scenario: Scenario) -> None:
-        """Keep the faults of the file if an expectation fails without them, too.
+        """Keep the faults of the file if the run fails in any way without faults.
 
-        It may expect their effect, such as a refused write or a new leader.
+        An expectation may expect their effect, such as a refused write or a new leader.
         """
         random = scenario.until if isinstance(scenario, Variant) else {}
         faults = self._faults(scenario)
         of_file = {scenario.timeline[number].id for number in faults} - random.keys()
         if of_file and self._misses_something(scenario):
-            known = self._failure, self.seed
-            if self._still_fails(_without(scenario, faults)):
-                self._pinned = of_file
-            self._failure, self.seed = known
+            self._pinned = set() if self._has_no_finding(_without(scenario, faults)) else of_file
+
+    def _has_no_finding(self, candidate: Scenario) -> bool:
+        if next(problems(candidate), None) is not None:
+            return False
+        self.runs += 1
+        with closing(self._attempts(candidate)) as outcomes:
+            return not next(outcomes).verdict.findings
 
     def _still_fails(self, candidate: Scenario) -> bool:
         if self._is_over or next(problems(candidate), None) is not None:

@@ -31,3 +31,12 @@ NEEDS_THE_RETURN = f"""{HEAD}\
     command: [sh, -c, "while ! ping -c1 -W1 web; do test -e /value && exit 1; sleep 1; done; true"]
   - {{at: 20s, do: start, container: web}}
 """
+EXPECTS_ANOTHER_ANSWER = f"""{HEAD}\
+  - {{at: 1s, do: partition, containers: [db], for: 9s}}
+  - {{at: 2s, do: exec, container: db, command: [sh, -c, "ping -c1 -W1 web >/x || cat /value >/seen; true"]}}
+  - at: 8s
+    do: exec
+    container: db
+    command: [sh, -c, "grep nothing /seen 2>/x && exit 0; ping -c1 -W1 web >/x && echo joined || echo alone"]
+    prints: alone
+"""
