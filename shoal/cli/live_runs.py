@@ -15,6 +15,7 @@ from shoal.cli.scenario_results import Reports, printed_result
 from shoal.cli.seeds import SearchRequest
 from shoal.cli.start_progress import StartProgress
 from shoal.cli.terminal import log_line
+from shoal.cluster.processes import ignored_interrupts
 from shoal.cluster.testbed.compose import variables_of
 from shoal.cluster.testbed.play import play
 from shoal.report.seeds import Seeds
@@ -50,7 +51,10 @@ class LiveRuns:
     def _runs(self, seeds: Sequence[int]) -> Generator[Result, None, None]:
         """Record each run, because none repeats, and keep the recording of the worst."""
         runs = Seeds[Result]()
+        ignored_interrupts.clear()
         for seed in seeds:
+            if ignored_interrupts:
+                raise KeyboardInterrupt
             reports = replace(self.reports)
             runs.add(result := self._play(seed, reports, shows_events=False))
             if runs.worst is result:

@@ -195,14 +195,22 @@ def port_owner(address: str, port: int, kind: str) -> str:
     return ""
 
 
+ignored_interrupts: set[int] = set()
+"""The signals that have come during a cleanup. A caller that would go on after the cleanup looks here."""
+
+
 @contextmanager
 def ignore_interrupts() -> Iterator[None]:
-    """Ignore SIGINT, SIGTERM and SIGHUP, so that a second Ctrl-C does not interrupt the cleanup."""
+    """Only note SIGINT, SIGTERM and SIGHUP, so that a second Ctrl-C does not interrupt the cleanup."""
     if threading.current_thread() is not threading.main_thread():
         yield  # only the main thread handles signals
         return
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
+    before = {
+        number: signal.signal(number, lambda received, _: ignored_interrupts.add(received))
+        for number in numbers
+        if signal.getsignal(number) is not signal.SIG_IGN  # as SIGHUP under nohup
+    }
     try:
         yield
     finally:

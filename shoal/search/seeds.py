@@ -65,6 +65,7 @@ class Search(Generic[Run]):
         self.assertions = AssertionTally()
         self.took_s = 0.0
         self._clock = clock
+        self._undecided_seeds: list[int] = []
         self._faults = self._faults_on_working = 0
 
     def play(self, runs: Generator[Run, None, None]) -> Generator[Run, None, None]:
@@ -89,6 +90,8 @@ class Search(Generic[Run]):
             group.count += 1
             if len(group.seeds) < SEEDS_KEPT:
                 group.seeds.append(run.seed)
+        elif run.verdict.undecided and len(self._undecided_seeds) < SEEDS_KEPT:
+            self._undecided_seeds.append(run.seed)
         if isinstance(run, Result):
             self.assertions.add(run.assertions)
             on_working, faults = working_counts(run.faults)
@@ -118,11 +121,15 @@ class Search(Generic[Run]):
         if self._faults:
             yield f"Over all seeds, {working_line(self._faults_on_working, self._faults)}."
         yield from self.assertions.lines("no seed has reached")
+        if self._undecided_seeds:
+            yield f"Undecided seeds: {_listed(self._undecided_seeds, self.runs.counts['undecided'])}."
         if self.options.keeps_going:
             for number, group in enumerate(self.groups.values(), start=1):
-                seeds = ", ".join(map(str, group.seeds)) + (" ..." if group.count > SEEDS_KEPT else "")
+                seeds = _listed(group.seeds, group.count)
                 yield f"Failure {number}, with {counted(group.count, 'seed')} ({seeds}): {group.sentence}"
                 yield f"  {again(group.first)}"
+        elif self.groups:  # its report comes only after a replay, which the user may interrupt
+            yield f"Seed {self.runs.worst.seed} has failed."
 
     def as_json(self, again: Callable[[Run], str]) -> dict[str, Any]:
         """Return the field `search` of `--json`."""
@@ -146,6 +153,11 @@ class Search(Generic[Run]):
                 for key, group in self.groups.items()
             ],
         }
+
+
+def _listed(first_seeds: list[int], count: int) -> str:
+    text = ", ".join(map(str, first_seeds))
+    return text if count == len(first_seeds) else f"{text} and {count - len(first_seeds)} more"
 
 
 def hourly(runs: int, seconds: float) -> str:

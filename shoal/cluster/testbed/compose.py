@@ -386,7 +386,11 @@ class RunningProject:
         for node in self._used:
             command = (*_command(), "down", "--volumes", "--timeout", "0")
             done = await asyncio.to_thread(
-                run, *command, input=self._file_for(node), env=self._environment(node)
+                run,
+                *command,
+                input=self._file_for(node),
+                env=self._environment(node),
+                start_new_session=True,  # the terminal's Ctrl-C must not end the cleanup
             )
             if done.returncode:
                 problems.append(f"the project stays on {node}: {last_line(done.stderr)}")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import signal
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from typing import Any
@@ -14,6 +12,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import temporary_name
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
+from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import impossible, local_commands, refusal
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.networks import host_settings
@@ -73,10 +72,7 @@ def play(
         return play_on(testbed, scenario, lambda whole: timeline(whole, testbed), log, model)
 
     with nullcontext(name) if name else own_cluster(scenario, progress, model) as cluster:
-        try:
-            return asyncio.run(_play(scenario, cluster, beside, play_there, is_new=not name))
-        except asyncio.CancelledError:  # by SIGTERM or SIGHUP
-            raise KeyboardInterrupt from None
+        return run_until_interrupt(_play(scenario, cluster, beside, play_there, is_new=not name))
 
 
 @contextmanager
@@ -108,15 +104,6 @@ def etcd_members_for(scenario: Scenario) -> int:
     return 3 if any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline) else 1
 
 
-def cancel_on_signals() -> None:
-    """Let SIGTERM and SIGHUP cancel the current task, as asyncio does for Ctrl-C."""
-    playing = asyncio.current_task()
-    assert playing is not None
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if callable(signal.getsignal(number)):  # an exception from that handler could hit another task
-            asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
-
-
 async def _play(
     scenario: Scenario,
     name: str,
@@ -125,7 +112,6 @@ async def _play(
     *,
     is_new: bool,
 ) -> Result:
-    cancel_on_signals()
     async with (
         LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
         beside(name, testbed),

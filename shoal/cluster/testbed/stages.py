@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import errno
 import socket
 from collections.abc import AsyncIterator, Callable
@@ -11,8 +10,9 @@ from functools import partial
 
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject
+from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.packet_observers import PacketObservers
-from shoal.cluster.testbed.play import cancel_on_signals, own_cluster
+from shoal.cluster.testbed.play import own_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.scenario.compose.names import CLIENT, NAME
@@ -33,16 +33,8 @@ LINES_MAX = 30
 
 def try_live(planner: Planner, output: ComposeOutput, progress: lifecycle.Progress) -> None:
     """Run a planner on a cluster of its own. Raises Unsupported, ClusterError and KeyboardInterrupt."""
-
-    async def run(cluster: str) -> None:
-        cancel_on_signals()
-        await planner.run(partial(_stage, cluster, planner, output))
-
     with own_cluster(planner.scenario, progress, planner.project.model) as cluster:
-        try:
-            asyncio.run(run(cluster))
-        except asyncio.CancelledError:  # by SIGTERM or SIGHUP
-            raise KeyboardInterrupt from None
+        run_until_interrupt(planner.run(partial(_stage, cluster, planner, output)))
 
 
 def check_ports(project: Project, warn: Callable[[str], None]) -> None:

@@ -24,11 +24,11 @@ from shoal.cluster.testbed import attached
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.injected_faults import InjectedFaults
+from shoal.cluster.testbed.interrupts import uninterrupted
 from shoal.cluster.testbed.node_clients import answering, connect, is_up
 from shoal.cluster.testbed.output_follower import OutputFollower
 from shoal.cluster.testbed.packet_observers import PacketObservers
 from shoal.cluster.testbed.snapshots import ClusterStateReader
-from shoal.cluster.testbed.uninterrupted import uninterrupted
 from shoal.cluster.testbed.user_changes import UserChanges, spread
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection

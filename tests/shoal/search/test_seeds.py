@@ -3,6 +3,7 @@
 import itertools
 import json
 import shlex
+import signal
 
 import pytest
 from click.testing import CliRunner
@@ -10,6 +11,7 @@ from click.testing import CliRunner
 from shoal.cli import terminal
 from shoal.cli.main import shoal
 from shoal.cli.seeds import SearchRequest
+from shoal.cluster import lifecycle
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.results.result import Result
 from shoal.search.seeds import GROUPS_MAX, Search, SearchOptions
@@ -67,6 +69,35 @@ def test_a_search_says_which_limit_has_ended_it():
     search = searched([crash("n1", "x" * length) for length in range(100)], keeps_going=True)
     assert search.played == GROUPS_MAX
     assert "different failures" in next(search.lines(str))
+
+
+def test_the_summary_names_the_failed_and_the_undecided_seeds():
+    undecided = Result(title="t", world="simulated", seed=7, verdict=Verdict(undecided=("no fault",)))
+    search = Search(2, SearchOptions())
+    list(search.play(run for run in (undecided, *runs([crash("n1", "")]))))
+    assert list(search.lines(str))[1:] == ["Undecided seeds: 7.", "Seed 0 has failed."]
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_between_two_live_seeds_ends_the_search(ending, tmp_path, monkeypatch):
+    delete = lifecycle.delete
+
+    def delete_and_interrupt(directory):
+        if (directory / "cluster.json").exists():
+            signal.raise_signal(ending)
+        delete(directory)
+
+    monkeypatch.setattr(lifecycle, "delete", delete_and_interrupt)
+    (file := tmp_path / "it.yaml").write_text("title: t\nnodes: 1\nlasts: 100ms")
+    before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        result = CliRunner().invoke(shoal, ["play", str(file), "--seeds", "3"])
+        assert signal.getsignal(signal.SIGTERM) is signal.default_int_handler, "the next seed needs it"
+    finally:
+        signal.signal(signal.SIGTERM, before)
+    assert ("2 were not played" in result.output, result.exit_code != 0) == (True, True), result.output
 
 
 def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, capsys):

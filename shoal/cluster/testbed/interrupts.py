@@ -1,0 +1,44 @@
+"""Lets a signal end a live run, but not its cleanup."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import Coroutine
+from contextlib import suppress
+from typing import TypeVar
+
+from shoal.cluster.processes import ignore_interrupts
+
+Outcome = TypeVar("Outcome")
+
+
+def run_until_interrupt(work: Coroutine[None, None, Outcome]) -> Outcome:
+    """Like asyncio.run, but SIGTERM and SIGHUP act as Ctrl-C if they have handlers."""
+    numbers = (signal.SIGTERM, signal.SIGHUP)
+    handlers = {number: handler for number in numbers if callable(handler := signal.getsignal(number))}
+
+    async def cancellable() -> Outcome:
+        task = asyncio.current_task()
+        assert task is not None
+        for number in handlers:  # an exception from its own handler could hit another task
+            asyncio.get_running_loop().add_signal_handler(number, task.cancel)
+        return await work
+
+    try:
+        return asyncio.run(cancellable())
+    except asyncio.CancelledError:
+        raise KeyboardInterrupt from None
+    finally:
+        for number, handler in handlers.items():  # closing the loop has reset it
+            signal.signal(number, handler)
+
+
+async def uninterrupted(cleanup: Coroutine[None, None, Outcome]) -> Outcome:
+    """Await a cleanup, and discard each Ctrl-C and cancellation that comes meanwhile."""
+    with ignore_interrupts():
+        task = asyncio.create_task(cleanup)
+        while not task.done():
+            with suppress(asyncio.CancelledError):  # from a signal that was already pending
+                await asyncio.shield(task)
+        return task.result()
