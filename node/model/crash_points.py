@@ -27,6 +27,7 @@ SITES_MAX = 1000
 """How many sites are counted. Further ones are not drawn."""
 _VARYING = re.compile(
     r"(?<=tmp)\w{6,}"  # mkstemp
+    r"|(?<=[.-])(?=[A-Z]*[a-z]+[A-Z]|[A-Z]{2,}[a-z])(?:[a-zA-Z]{6}|[a-zA-Z]{10})$"  # its mixed-case suffix
     r"|(?<![^\W_])(?=[a-zA-Z]*\d+[a-zA-Z])[^\W_]{6,}"  # a random id
     r"|(?<![^\W_])[\da-fA-F]*\d[\da-fA-F]*(?![^\W_])"  # a hexadecimal number
     r"|(?<=\.)[a-f]$|\d+"

@@ -36,7 +36,9 @@ def test_a_scenario_has_only_the_common_recipe(name: str) -> None:
     file = SCENARIOS / BUGS[name].scenario
     scenario = load(file)
     (recipe,) = scenario.chaos
-    assert recipe == type(recipe)(containers=recipe.containers, without=recipe.without, command=recipe.command)
+    assert recipe == type(recipe)(
+        containers=recipe.containers, without=recipe.without, command=recipe.command
+    )
     assert not scenario.timeline
     assert not any(chaos.is_recipe for chaos in parse(with_old_recipe(file)).chaos)
 

@@ -20,6 +20,8 @@ from shoal.scenario.worlds.transcript import Printed
 
 FINDINGS_MAX = 100
 TEXT_MAX = 300
+OUTPUT_VARIABLE = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+_LOG_STREAM = re.compile(r"/dev/std(out|err)|/(dev|proc/\w+)/fd/[12]")
 _RECORD = re.compile(r'\{\s*"antithesis_assert"\s*:\s*')
 _NO_OUTPUT = re.compile(r"antithesis-sdk-go\W+Failed to (?:truncate|open)")
 
@@ -82,6 +84,13 @@ def assertions(run: Evidence) -> Verdict:
     if users := {line.who for line in lines if '"antithesis_' in line.what}:
         for gap in run.output.gaps_of(users):
             doubts.setdefault(gap.container, f"assertions may be missing, because {gap}")
+    for name, placed in run.docker.containers.items():
+        file = placed.spec.environment.get(OUTPUT_VARIABLE)
+        if file and not _LOG_STREAM.fullmatch(file) and name not in users:
+            doubts[name] = (
+                f"{name} writes its assertions to {file}, and its log shows none: "
+                "print that file with `tail -F` (docs/search.md)"
+            )
     return Verdict(tuple(findings.values()), tuple(doubts.values()))
 
 

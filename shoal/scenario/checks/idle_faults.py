@@ -48,16 +48,18 @@ def idle_faults(run: Evidence) -> Verdict:
         drawn = [one for one in run.faults if one.is_drawn]
         if drawn or not variant.drawn:
             reasons += idle_random_faults(drawn, "chaos", "make `every` shorter, or `until` later").undecided
-    if not run.is_cut and _has_waited_in_vain(run):
+    if not run.is_cut and _has_never_worked(run, variant):
         reasons.append("no request has ever succeeded, so no fault met a working system: check `traffic`")
     return _undecided(reasons)
 
 
-def _has_waited_in_vain(run: Evidence) -> bool:
-    """Return whether faults waited for a successful request in vain. Histories have their own rule."""
-    has_wait = any(isinstance(step, WaitStep) and step.until == WRITE for step in run.scenario.timeline)
-    has_history = run.traffic.workloads or any(rule.model for rule in run.scenario.judge)
-    return has_wait and not has_history and not any(sample.ok for sample in run.traffic.samples)
+def _has_never_worked(run: Evidence, variant: Variant) -> bool:
+    """Return whether faults were meant for a working system, but no request succeeded."""
+    if run.traffic.workloads or any(rule.model for rule in variant.judge):
+        return False  # histories have their own rule
+    has_wait = any(isinstance(step, WaitStep) and step.until == WRITE for step in variant.timeline)
+    needs_success = has_wait or (variant.has_recipe and bool(variant.traffic))
+    return needs_success and not any(sample.ok for sample in run.traffic.samples)
 
 
 def idle_random_faults(drawn: Sequence[Effect], source: str, remedy: str) -> Verdict:

@@ -80,7 +80,9 @@ class PlacedProject:
         """Return the record of a started container. Unless its restart policy keeps it up, it may exit."""
         networks = [run_name(key) for key in self.services[service].get("networks", ())]
         stays = container.restart in ("always", "unless-stopped")
-        return PlacedContainer(container.on, container, networks, expected=stays, service=service)
+        variables = self.services[service].get("environment") or {}
+        spec = replace(container, environment={name: value or "" for name, value in variables.items()})
+        return PlacedContainer(container.on, spec, networks, expected=stays, service=service)
 
     def completed(self, scenario: Scenario) -> Scenario:
         """Return the scenario with the project's networks and the `client` container added."""

@@ -110,8 +110,9 @@ def with_progress(result: Result) -> tuple[FaultEffect, ...]:
     met: dict[str, bool] = {}  # the targets of one step share its id
     for fault in result.faults:
         if fault.id not in met:
-            between = successes[bisect.bisect(successes, (since,)) : bisect.bisect(successes, (fault.at,))]
-            met[fault.id] = any(ended <= fault.at + ROUNDING_S for _, ended in between)
+            # On virtual time, the write that a fault has waited for can begin and end at its very instant.
+            first, last = (bisect.bisect(successes, (at, at + ROUNDING_S)) for at in (since, fault.at))
+            met[fault.id] = any(ended <= fault.at + ROUNDING_S for _, ended in successes[first:last])
             since = fault.at
         is_known = fault.is_drawn and fault.ended_by != "refusal" and fault.at <= known_until
         faults.append(replace(fault, met_working_system=met[fault.id] if is_known else None))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from msgspec import field
 from msgspec.structs import asdict
 
@@ -20,6 +22,11 @@ class Variant(Scenario, frozen=True, kw_only=True):
     is_fork: bool = False
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""
+
+    @property
+    def has_recipe(self) -> bool:
+        """Whether the common recipe has drawn some of its faults."""
+        return math.inf in self.until.values()
 
     @classmethod
     def of(cls, scenario: Scenario) -> Variant:

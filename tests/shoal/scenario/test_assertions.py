@@ -40,6 +40,17 @@ def test_a_broken_assertion_is_reported_once_with_its_place():
     assert finding.sentence == 'app has broken the assertion Always "a" at raft.go:7: {"term": 3}'
 
 
+@pytest.mark.parametrize(
+    ("file", "line", "word"),
+    [("/sdk.json", "ready", "undecided"), ("/sdk.json", HELD, "passed"), ("/dev/stdout", "ready", "passed")],
+    ids=["unread file", "printed file", "no assertion"],
+)
+def test_a_file_that_nothing_prints_is_no_pass(file, line, word):
+    keys = f"on: node-2, environment: {{ANTITHESIS_SDK_LOCAL_OUTPUT: {file}}}"
+    scenario = parse(f"title: t\nnodes: 2\nlasts: 1s\n{app(line).replace('on: node-2', keys)}")
+    assert play(scenario).result.verdict.word == word
+
+
 def test_a_cut_log_is_no_pass(monkeypatch):
     monkeypatch.setattr(transcript, "CONTAINER_LINES_MAX", 1)
     assert "assertions may be missing" in played(HELD, BROKEN).undecided[0]

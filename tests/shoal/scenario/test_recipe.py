@@ -158,7 +158,8 @@ def test_it_cuts_the_power_only_on_ext4_and_leaves_crash_points_to_the_run():
 
 
 @pytest.mark.slow
-def test_requests_that_never_succeed_leave_it_undecided():
+@pytest.mark.parametrize("timeline", ["[]", "[{at: 0s, do: store-slow, delay: 5ms, for: 9s}]"])
+def test_requests_that_never_succeed_leave_it_undecided(timeline):
     text = """
 title: Nothing listens
 nodes: 1
@@ -166,7 +167,7 @@ settle: 6s
 containers: {db: {on: node-1, command: [sleep, "999"]}}
 traffic: [{from: db, to: localhost, kind: fetch, every: 1s}]
 """
-    verdict = play(parse(text + KILLS), 1).result.verdict
+    verdict = play(parse(f"{text}timeline: {timeline}\n{KILLS}"), 1).result.verdict
     assert (verdict.word, "no request has ever succeeded" in str(verdict.undecided)) == ("undecided", True)
 
 

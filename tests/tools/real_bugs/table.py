@@ -87,7 +87,10 @@ BUGS = {
         "nats/search.yaml",
         NATS,
         FIXED_NATS,
-        (r"^fault .*just after trunc\w+ \d+ of \S+/meta\.(inf|sum):", "^log .*checksums do not match"),
+        (
+            r"^fault .*just after truncate \d+ of \S+/meta\.(inf|sum|key):",
+            "^log .*(checksums do not match|encryption key length of 0)",
+        ),
     ),
     "nats-7678": Bug(
         "https://github.com/nats-io/nats-server/pull/7678",
