@@ -20,7 +20,7 @@ from shoal.scenario.models.base import Request
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.operations import NEW_KEY, Client, Operations
-from shoal.scenario.workload.programs import Commands, Session
+from shoal.scenario.workload.programs import Commands, Session, StartQueue
 from shoal.scenario.workload.recording import Recording
 from shoal.scenario.workload.settling import ROUND_S, Settling, Unsettled
 from shoal.scenario.workload.verdict import judge_workload
@@ -57,6 +57,7 @@ class Workload:
         self._recording = Recording(spec, model, spec.name, testbed.now(), testbed.now())
         self._operations = Operations(self._recording, testbed.now, self._pause if spec.pause else None)
         self._clients: dict[str, Client] = {}
+        self._starts = {container: StartQueue(testbed) for container in spec.sources}
         self._is_stopping, self._has_stopped, self._is_over = (
             asyncio.Event(),
             asyncio.Event(),
@@ -143,7 +144,7 @@ class Workload:
     def _program(self, container: str) -> Commands | Session:
         if self.spec.client_spec is None:
             return Commands(container, self._docker, self._tasks)
-        return Session(container, self.spec.client_spec, self._docker, self._testbed)
+        return Session(container, self.spec.client_spec, self._docker, self._testbed, self._starts[container])
 
     async def _pause(self) -> None:
         if not self._is_stopping.is_set():

@@ -62,14 +62,38 @@ class Commands:
     close = replace
 
 
+class StartQueue:
+    """Lets the clients of a container take turns while their starts fail.
+
+    Otherwise each would try ten times a second, and together they would starve a server that recovers.
+    """
+
+    def __init__(self, testbed: Testbed) -> None:
+        self._testbed = testbed
+        self._turn = asyncio.Lock()
+        self._started_at = -math.inf
+        self.has_failed = False
+        """Whether the last start has failed."""
+
+    async def wait(self) -> None:
+        """Wait until the caller may start its program."""
+        async with self._turn:
+            if self.has_failed:
+                await self._testbed.sleep_until(self._started_at + RESTART_S)
+            self._started_at = self._testbed.now()
+
+
 class Session:
     """Writes each call to the stdin of one program. Its reply ends with a mark or, without `echo`, a newline.
 
     A program that has not answered in time is replaced, so its late reply answers no other call.
     """
 
-    def __init__(self, container: str, spec: ScenarioClient, docker: DockerClient, testbed: Testbed) -> None:
+    def __init__(
+        self, container: str, spec: ScenarioClient, docker: DockerClient, testbed: Testbed, starts: StartQueue
+    ) -> None:
         self._container, self._docker, self._testbed = container, docker, testbed
+        self._starts = starts
         self._echo, self._is_sql = spec.echo or spec.known.echo, spec.known.is_sql
         self._command = (*(JOINED if self._echo else ()), *spec.command, *spec.known.flags)
         self._marks = (f"shoal-reply-{number}-ends" for number in itertools.count(1))
@@ -100,7 +124,9 @@ class Session:
         ``ahead`` are the other statements of a transaction. They are sent now, and their calls only wait.
         """
         if self._channel is None or (self._channel.has_ended and not self.is_continued):
-            if refusal := await self._start():
+            refusal = await self._start()
+            self._starts.has_failed = bool(refusal)
+            if refusal:
                 return Outcome(-1, refusal, is_unsent=True)
             timeout_s += 0 if self._echo else STARTING_S
         channel = self._channel
@@ -143,6 +169,7 @@ class Session:
         """Start a program, and drop what it prints before it takes statements. Return an error, or ""."""
         self.replace()
         await self._testbed.sleep_until(self._started_at + RESTART_S)
+        await self._starts.wait()
         self._started_at = self._testbed.now()
         if (placed := self._docker.containers.get(self._container)) is None:
             return f"container {self._container} does not run"

@@ -242,3 +242,12 @@ def test_each_key_is_a_register_of_its_own(quirk, word):
         quirk, 'model: register, keys: 3, write: "append {key} {value}", read: "last {key}"'
     )
     assert (result.verdict.word, {one.key for one in result.workloads[0].operations}) == (word, {1, 2, 3})
+
+
+def test_the_clients_of_a_dead_container_take_turns_and_all_come_back():
+    timeline = "lasts: 4s\ntimeline: [{at: 0.2s, do: kill, container: app, for: 3s}]"
+    result = Database().played("serial", f"{SET}, clients: 10, every: 50ms", timeline)
+    operations = [operation for operation in result.workloads[0].operations if operation.phase == "run"]
+    assert 15 <= sum(1 < operation.ended < 3 for operation in operations) <= 21
+    soon_after = [operation for operation in operations if 3.2 < operation.ended < 3.5]
+    assert len({operation.client for operation in soon_after if operation.outcome == "ok"}) == 10

@@ -14,5 +14,5 @@ traffic:
     append: "insert into lists values ({key}, array[{value}]) on conflict (k) do update set v = lists.v || {value}"
     read: "select v from lists where k = {key}"
     commit: {command: commit, failed: could not serialize}
-    every: 30ms
+    every: 50ms
 chaos: [{containers: [db]}]
