@@ -60,8 +60,8 @@ def arm(swarm: shoal.Swarm, name: str, point: dict, **keys: object) -> None:
     swarm.do("kill", container=name, point={"within": f"{TIMEOUT_S}s", **point}, **{"for": "10ms"}, **keys)
 
 
-def found_after(swarm: shoal.Swarm, name: str, point: dict, **keys: object) -> str:
-    swarm.run(name, "python", "-c", SAVES_ONCE, image="python", data="/data")
+def found_after(swarm: shoal.Swarm, name: str, point: dict, program: str = SAVES_ONCE, **keys: object) -> str:
+    swarm.run(name, "python", "-c", program, image="python", data="/data")
     arm(swarm, name, point, **keys)
     swarm.do("exec", container=name, command=["python", "-c", "open('/go', 'w')"], may_fail=True)
     _, found = lines(swarm, name, 2)
@@ -82,6 +82,26 @@ def test_a_program_is_killed_exactly_at_its_call(
     swarm: shoal.Swarm, when: str, call: str, found: str
 ) -> None:
     assert found_after(swarm, "db", {"when": when, "call": call, "file": "/data/*"}) == found
+
+
+WRITES_TO_A_MAPPING = """
+import mmap, os, time
+file = os.open("/data/log", os.O_RDWR | os.O_CREAT)
+print("found", os.read(file, 3).decode(), flush=True)
+os.pwrite(file, b"old", 0)
+mapping = mmap.mmap(file, 3)
+while not os.path.exists("/go"): time.sleep(0.01)
+os.remove("/go")
+mapping[:] = b"new"
+os.mkdir("/data/other"); os.ftruncate(file, 8192); time.sleep(1000)
+"""
+
+
+@pytest.mark.parametrize(("call", "file"), [("create", "/data/other"), ("truncate", "/data/log")])
+def test_a_kill_at_a_point_loses_no_mapped_page(swarm: shoal.Swarm, call: str, file: str) -> None:
+    assert (
+        found_after(swarm, "db", {"when": "after", "call": call, "file": file}, WRITES_TO_A_MAPPING) == "new"
+    )
 
 
 def test_a_power_failure_keeps_a_file_only_after_its_sync(swarm: shoal.Swarm) -> None:

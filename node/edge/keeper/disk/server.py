@@ -82,8 +82,7 @@ class Server:
             opcode, unique, identity, _, _, thread = _IN.unpack_from(view)
             try:
                 if opcode == _WRITE:
-                    self._crashes.check(thread)
-                    self._answer(unique, self._write(self._known.of(identity), view))
+                    self._answer(unique, self._write(self._known.of(identity), view, thread))
                 elif opcode in (_FSYNC, _FSYNCDIR):
                     self._sync(unique, self._known.of(identity), thread)
                 else:
@@ -149,9 +148,10 @@ class Server:
             raise OSError(error, "a fault refuses it")
         return room
 
-    def _write(self, inode: Inode, view: memoryview) -> bytes:
+    def _write(self, inode: Inode, view: memoryview, thread: int) -> bytes:
         offset, size, how = _WRITE_IN.unpack_from(view, _IN.size)
         if not how & _FROM_CACHE:  # the kernel would drop a refused page of a mapping, and never retry
+            self._crashes.check(thread)
             size = self._refuse(inode, offset, size)
         done = self._folder.write(inode, offset, view[_DATA : _DATA + size])
         self._counters[status.WRITES] += 1
