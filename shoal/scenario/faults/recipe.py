@@ -24,7 +24,7 @@ from shoal.scenario.validation.recipe_kinds import has_real_disks, recipe_kinds
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
-    "slow-disk": 0.3, "one-way": 0.25, "delay": 0.25, "bridge": 0.15, "loss": 0.15, "restart": 0.1,
+    "slow-disk": 0.3, "one-way": 0.25, "delay": 0.25, "bridge": 0.15, "loss": 0.15, "restart": 0.3,
 }  # fmt: skip
 """The share of the seeds that turn a kind on. It is also the kind's weight within a run."""
 CRASHES: tuple[RecipeKind, ...] = ("kill", "power-failure", "crash-point")
