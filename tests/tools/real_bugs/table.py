@@ -103,7 +103,7 @@ BUGS = {
         "https://issues.apache.org/jira/browse/ZOOKEEPER-2332",
         "zookeeper/search.yaml",
         ZOOKEEPER,
-        replace(ZOOKEEPER, version="3.9.3", source="trixie"),
+        replace(ZOOKEEPER, version="3.9.6", source="sid"),
         (STAYS_DOWN, r"exiting abnormally\n.*EOFException.*\n(.*\n){1,4}.*FileTxnIterator\.inStreamCreated"),
     ),
     "zookeeper-snapshot": Bug(
