@@ -101,15 +101,15 @@ class ScenarioShrinker(Shrinking[Scenario, Result]):
         random = scenario.until if isinstance(scenario, Variant) else {}
         faults = self._faults(scenario)
         of_file = {scenario.timeline[number].id for number in faults} - random.keys()
-        if of_file and self._misses_something(scenario):
-            self._pinned = set() if self._has_no_finding(_without(scenario, faults)) else of_file
-
-    def _has_no_finding(self, candidate: Scenario) -> bool:
-        if next(problems(candidate), None) is not None:
-            return False
-        self.runs += 1
-        with closing(self._attempts(candidate)) as outcomes:
-            return not next(outcomes).verdict.findings
+        if not (of_file and self._misses_something(scenario)):
+            return
+        faultless = _without(scenario, faults)
+        if next(problems(faultless), None) is None:
+            self.runs += 1
+            with closing(self._attempts(faultless)) as outcomes:
+                if not next(outcomes).verdict.findings:
+                    return
+        self._pinned = of_file
 
     def _still_fails(self, candidate: Scenario) -> bool:
         if self._is_over or next(problems(candidate), None) is not None:
