@@ -10,5 +10,5 @@ services:
       - |
         as_nobody="setpriv --reuid 65534 --regid 65534 --clear-groups"
         test -d /data/db || { install -d -o 65534 /data; $$as_nobody initdb --no-sync -U postgres; }
-        exec $$as_nobody postgres -k /tmp
+        exec $$as_nobody postgres -k /tmp -c deadlock_timeout=20ms  # or the clients mostly wait
     stop_signal: SIGINT
