@@ -53,6 +53,12 @@ ZOOKEEPER = Build(
     tuple(f"lib{name}-java" for name in _JAVA_LIBRARIES),
     tuple(f"usr/share/java/{name}.jar" for name in (*_JARS, *_NETTY_JARS)),
 )
+FIXED_ZOOKEEPER = replace(
+    ZOOKEEPER,
+    version="3.9.6",
+    source="sid",
+    packages=(*ZOOKEEPER.packages, "libnetty-common-java", "libnetty-buffer-java"),
+)
 _MARIADB_LIBRARIES = "liburing2", "libpmem1", "libndctl6", "libdaxctl1", "libnuma1", "libkmod2", "libedit2"
 MARIADB = Build(
     "10.11",
@@ -103,7 +109,7 @@ BUGS = {
         "https://issues.apache.org/jira/browse/ZOOKEEPER-2332",
         "zookeeper/search.yaml",
         ZOOKEEPER,
-        replace(ZOOKEEPER, version="3.9.6", source="sid"),
+        FIXED_ZOOKEEPER,
         (STAYS_DOWN, r"exiting abnormally\n.*EOFException.*\n(.*\n){1,4}.*FileTxnIterator\.inStreamCreated"),
     ),
     "zookeeper-snapshot": Bug(
