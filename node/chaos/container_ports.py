@@ -25,7 +25,7 @@ from ..datapath.segment import Port
 from ..datapath.switchboard import ETHERNET_BYTES, Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
-from ..wire import discovery, ethernet, ip, ipv4
+from ..wire import arp, discovery, ethernet, ip, ipv4
 from ..wire.super_frame import segments
 from .connections import Tracked
 from .delay_line import DelayLine
@@ -116,7 +116,7 @@ class ContainerFaults:
         place = self._places.at_port(port.name)
         if place is None:
             place = self._leaves_router(port, frame) if is_outgoing else self._enters_router(port, frame)
-        if not place.names:
+        if not place.names or _announces_container(frame, place, self._places):
             return False
         if self._loses_replies and self._lose_reply(place, port, frame, is_outgoing=is_outgoing):
             return True
@@ -269,6 +269,19 @@ class ContainerFaults:
             self._senders.current = sender
             pass_on(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
         self._senders.current = before
+
+
+def _announces_container(frame: bytes, seen_from: Place, places: Places) -> bool:
+    """Whether a frame is a gratuitous ARP, or its IPv6 equivalent, for an address that Docker has assigned.
+
+    A restarted container has a new MAC address. Neighbours that missed this frame would send to the old
+    address for most of a minute after the fault, and the user's system would be blamed.
+    """
+    if frame[12:14] == ethernet.ARP:
+        is_announcement = arp.is_announcement(frame[ETHERNET_BYTES:])
+    else:
+        is_announcement = discovery.is_unasked(frame)
+    return is_announcement and bool(places.at_address(read_ends(frame)[0], seen_from).names)
 
 
 def _traffic(direction: Direction, place: Place, other: Place, port: Port, frame: bytes) -> Traffic:
