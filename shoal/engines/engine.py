@@ -36,8 +36,6 @@ class EngineOptions:
     """The running cluster that has the images."""
     trace: Path | None = None
     keep: Path | None = None
-    is_guided: bool = False
-    """Whether a search may choose its seeds: the user has given only a budget."""
     progress: Progress = field(default_factory=Progress)
 
 

@@ -78,8 +78,7 @@ class GuestKernel(Engine):
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
     ) -> Generator[Result, None, None]:
         for block in blocks_of(scenario, seeds):
-            experiment = self.experiment(scenario, block[0])
-            yield from experiment.explore(scenario, block, machines, is_guided=self.options.is_guided)
+            yield from self.experiment(scenario, block[0]).explore(scenario, block, machines)
 
     def checked(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         experiment = self.experiment(scenario, result.seed)

@@ -23,7 +23,6 @@ from shoal.guest.inputs import changes, group_hashes, remember
 from shoal.guest.machine import GuestEnded, Machine
 from shoal.guest.messages import Played, Said
 from shoal.guest.modes import why_no_fast_mode
-from shoal.guest.novelty import Novelty, turn_of
 from shoal.guest.outcome import recording_of, result_of
 from shoal.guest.preparation import Preparation
 from shoal.guest.progress import Progress
@@ -35,9 +34,8 @@ from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load import parse, written
 from shoal.scenario.play.log import Emit, ignore
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
-from shoal.scenario.results.result import Line, Result
+from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.offspring import parent_of
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scenario.worlds.transcript import Gap
 from shoal.web.runs import Recording
@@ -118,7 +116,7 @@ class Experiment:
         root = self.root(scenario, seed)
         with Machine(replace(root.boot, stop_s=stop_s)) as machine:
             machine.send(root.deploy)
-            self._begin(machine, scenario, seed, without, cancelled)
+            machine.play(self._prepared.request(scenario, without, seed), cancelled)
             yield machine
 
     @contextmanager
@@ -126,22 +124,8 @@ class Experiment:
         self, scenario: Scenario, seed: int, cancelled: threading.Event | None
     ) -> Iterator[Machine]:
         with SNAPSHOTS.lend(self.root(scenario, seed)) as machine:
-            self._begin(machine, scenario, seed, (), cancelled)
+            machine.play(self._prepared.request(scenario, (), seed), cancelled)
             yield machine
-
-    def _begin(
-        self,
-        machine: Machine,
-        scenario: Scenario,
-        seed: int,
-        without: Sequence[str],
-        cancelled: threading.Event | None,
-    ) -> None:
-        """Send a run to its guest. An offspring begins as its parent, unless a fork changes its steps."""
-        if without or (turn := turn_of(scenario, seed)) is None:
-            machine.play(self._prepared.request(scenario, without, seed), cancelled)
-        else:
-            machine.play(self._prepared.request(scenario, (), parent_of(seed)), cancelled, {turn: seed})
 
     def root(self, scenario: Scenario, seed: int) -> Root:
         """Return how the guest of a seed boots, and what it deploys."""
@@ -159,21 +143,20 @@ class Experiment:
     ) -> Result:
         """Play a seed of the scenario, or of a smaller one, from boot. A run at a limit is undecided."""
         guest = self.started(scenario, seed, without, cancelled=cancelled)
-        return self._outcome(guest, scenario, seed, emit, without)[0]
+        return self._result(guest, scenario, seed, emit, without)
 
-    def branch(self, scenario: Scenario, seed: int) -> Result:
+    def branch(self, scenario: Scenario, seed: int, cancelled: threading.Event | None = None) -> Result:
         """Play the same run as `play`, from a snapshot after the deploy."""
-        return self._outcome(self._branched(scenario, seed, None), scenario, seed)[0]
+        return self._result(self._branched(scenario, seed, cancelled), scenario, seed, ignore, ())
 
-    def _outcome(
+    def _result(
         self,
         guest: AbstractContextManager[Machine],
         scenario: Scenario,
         seed: int,
-        emit: Emit = ignore,
-        without: Sequence[str] = (),
-    ) -> tuple[Result, Sequence[Line]]:
-        """Wait for the end of a run. Return its result, and what its containers have printed."""
+        emit: Emit,
+        without: Sequence[str],
+    ) -> Result:
         try:
             with guest as machine:
                 while isinstance(message := machine.receive(), Said):
@@ -181,13 +164,12 @@ class Experiment:
                 if not isinstance(message, Played):
                     raise GuestEnded("the guest has sent no result: report it")
         except GuestEnded as error:
-            verdict = Verdict(undecided=(str(error),))
-            return Result(title=scenario.title, world=WORLD, seed=seed, verdict=verdict), ()
+            return Result(
+                title=scenario.title, world=WORLD, seed=seed, verdict=Verdict(undecided=(str(error),))
+            )
         remember(inputs := self._prepared.inputs(scenario, without))
-        # An offspring that ends before its turn has not learned its seed.
-        result = structs.replace(result_of(message, inputs, self._boot), seed=seed)
-        self._last = result, message
-        return result, message.printed.lines
+        self._last = last = result_of(message, inputs, self._boot), message
+        return last[0]
 
     def show(self, said: Said, emit: Emit) -> None:
         """Pass a line of progress on, unless ``emit`` ignores it."""
@@ -237,33 +219,17 @@ class Experiment:
         return empty
 
     def explore(
-        self,
-        scenario: Scenario,
-        seeds: Iterable[int],
-        machines: Executor | None = None,
-        *,
-        is_guided: bool = False,
+        self, scenario: Scenario, seeds: Iterable[int], machines: Executor | None = None
     ) -> Generator[Result, None, None]:
-        """Play the seeds as branches, one guest on each processor, and yield their results in order.
-
-        With ``is_guided``, some seeds on this machine give way to the offspring of earlier runs (novelty.py).
-        """
+        """Play the seeds as branches, one guest on each processor, and yield their results in order."""
         if machines is not None:
             model, files = json.dumps(self.model), self._prepared.files_hash
             job = _Job(written(scenario), model, self._cluster, self._boot.date, files)
             yield from play_seeds_on(machines, partial(_elsewhere, job), seeds)
             return
         pool, cancelled = ThreadPoolExecutor(count := len(processors_for())), threading.Event()
-        novelty = Novelty(scenario)
-
-        def play(seed: int) -> tuple[Result, Sequence[Line]]:
-            return self._outcome(self._branched(scenario, seed, cancelled), scenario, seed)
-
         try:
-            for result, lines in in_order(pool, play, map(novelty.choose, seeds), 2 * count):
-                if is_guided:
-                    novelty.learn(result, lines)
-                yield result
+            yield from in_order(pool, partial(self.branch, scenario, cancelled=cancelled), seeds, 2 * count)
         finally:
             cancelled.set()
             pool.shutdown(cancel_futures=True)

@@ -9,7 +9,7 @@ import struct
 import subprocess
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,19 +19,7 @@ import msgspec
 
 from shoal import timeouts
 from shoal.guest.kernel.build import Kernel
-from shoal.guest.messages import (
-    LENGTH,
-    MARK,
-    UNPACKING_DATE,
-    BeforeStep,
-    Deployed,
-    Play,
-    Refused,
-    Reply,
-    Request,
-    Turn,
-    framed,
-)
+from shoal.guest.messages import LENGTH, MARK, UNPACKING_DATE, Deployed, Play, Refused, Reply, Request, framed
 from shoal.guest.modes import jailer, launcher_command
 from shoal.linux import namespaces
 from shoal.node.errors import InvalidParameter
@@ -99,7 +87,6 @@ class Machine:
         self._boot, self.takes_snapshot = boot, takes_snapshot
         self.is_running = False
         self._cancelled = threading.Event()
-        self._turns: Mapping[int, int] = {}
         self._left_s = self._left_for_branch_s = float(limit(SECONDS))
         self._unsent, self._heard, self._console = bytearray(), bytearray(), bytearray()
         self._open = ExitStack()
@@ -166,14 +153,8 @@ class Machine:
         """Queue a message, which goes out during `receive`."""
         self._unsent += framed(message)
 
-    def play(
-        self, request: Play, cancelled: threading.Event | None = None, turns: Mapping[int, int] | None = None
-    ) -> None:
-        """Queue a run, after Deploy or after the end of a branch. ``cancelled`` makes `receive` raise.
-
-        ``turns`` has the seed with which the run goes on, by the number of a step.
-        """
-        self._turns = turns or {}
+    def play(self, request: Play, cancelled: threading.Event | None = None) -> None:
+        """Queue a run, after Deploy or after the end of a branch. ``cancelled`` makes `receive` raise."""
         self._cancelled, self._left_s = cancelled or threading.Event(), self._left_for_branch_s
         self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, _stall_us(request.seed))
         self.send(request)
@@ -186,24 +167,18 @@ class Machine:
 
     def receive(self) -> Reply:
         """Wait for the next message. Raises GuestEnded, and Unsupported if the guest refuses its task."""
-        while True:
-            match message := self._message():
-                case Refused(reason):
-                    raise Unsupported(reason)
-                case Deployed():  # the deploy counts for each branch, as for a run from boot
-                    self._left_for_branch_s = self._left_s
-                case BeforeStep(number):
-                    self.send(Turn(self._turns.get(number)))
-                case _:
-                    return message
-
-    def _message(self) -> Reply:
         while (frame := self._frame()) is None:
             self._wait()
         try:
-            return cast(Reply, msgspec.msgpack.decode(frame, type=Reply))
+            message = cast(Reply, msgspec.msgpack.decode(frame, type=Reply))
         except (msgspec.DecodeError, RecursionError) as error:
             raise GuestEnded(f"the guest has sent what Shoal cannot read ({error}): report it") from None
+        if isinstance(message, Refused):
+            raise Unsupported(message.reason)
+        if isinstance(message, Deployed):  # the deploy counts for each branch, as for a run from boot
+            self._left_for_branch_s = self._left_s
+            return self.receive()
+        return message
 
     def _frame(self) -> bytes | None:
         heard = self._heard

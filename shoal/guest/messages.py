@@ -86,18 +86,6 @@ class Deployed(Message, frozen=True):
     """The guest has reached the moment of its snapshot."""
 
 
-class BeforeStep(Message, frozen=True):
-    """The guest waits for a Turn."""
-
-    number: int
-
-
-class Turn(Message, frozen=True):
-    """The seed with which the timeline goes on; None to keep it (novelty.py)."""
-
-    seed: int | None
-
-
 class Refused(Message, frozen=True):
     """The scenario cannot be played."""
 
@@ -153,8 +141,8 @@ class Command(Message, frozen=True):
     words: tuple[str, ...]
 
 
-Request = Deploy | Play | Turn | Unpack | Command
-Reply = Data | Said | Deployed | BeforeStep | Refused | Played | Stopped
+Request = Deploy | Play | Unpack | Command
+Reply = Data | Said | Deployed | Refused | Played | Stopped
 
 
 def framed(message: Message) -> bytes:

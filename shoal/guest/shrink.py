@@ -9,11 +9,9 @@ import math
 from collections.abc import Callable, Generator, Sequence
 
 from shoal.guest.experiment import Experiment
-from shoal.guest.machine import STALLS_US
-from shoal.guest.snapshots import root_of
+from shoal.guest.snapshots import SEED_PERIOD
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.offspring import PARENTS, TENTHS, Offspring, parent_of
 from shoal.scenario.schema.planned import length_of
 from shoal.search.smaller_scenarios import ScenarioShrinker
 
@@ -24,12 +22,8 @@ SHORTEST_S = 1.0
 
 def seeds_like(seed: int) -> list[int]:
     """Return the seed, and others that stall threads alike and have its root: the failure may need both."""
-    step = len(STALLS_US)
-    near = [*range(seed, seed + SEEDS * step)]
-    if parent_of(seed) < PARENTS:  # the root may have too few seeds left. Without chaos, these are ordinary.
-        near += [Offspring(parent_of(seed), TENTHS - 1, number).seed for number in range(SEEDS * step)]
-    alike = [other for other in near if other % step == seed % step and root_of(other) == root_of(seed)]
-    return alike[:SEEDS]
+    alike = range(seed % SEED_PERIOD, SEEDS * SEED_PERIOD, SEED_PERIOD)
+    return [seed, *(other for other in alike if other != seed)][:SEEDS]
 
 
 class GuestShrinker(ScenarioShrinker):

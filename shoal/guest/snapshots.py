@@ -18,11 +18,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.guest.machine import Boot, Machine
+from shoal.guest.machine import STALLS_US, Boot, Machine
 from shoal.guest.messages import Deploy
-from shoal.scenario.schema.offspring import parent_of
 
 FIRST_ROOT_SEEDS = 4
+SEED_PERIOD = len(STALLS_US) * 1_000_000
+"""Seeds this far apart have the same root, and stall threads alike. So no root runs out of seeds."""
 WORKING_BYTES = 1 << 30
 """What a guest is expected to use beyond its archives."""
 IDLE_S = 120.0
@@ -34,7 +35,7 @@ def root_of(seed: int) -> int:
 
     So a short search already sees several starts, and a long one spends little on them.
     """
-    return math.isqrt(parent_of(seed) // FIRST_ROOT_SEEDS)
+    return math.isqrt(seed % SEED_PERIOD // FIRST_ROOT_SEEDS)
 
 
 @dataclass(frozen=True, slots=True)

@@ -153,7 +153,6 @@ def _prepared(file: Path, options: dict[str, Any]) -> tuple[Scenario, Engine]:
         cluster=options["name"] or "",
         trace=options["trace"],
         keep=options["keep"],
-        is_guided=options["seeds"] is None,
         progress=Progress(log_line, StatusLine()),
     )
     engine = engine_for(file, engine_options, choice)

@@ -9,19 +9,7 @@ from typing import cast
 
 import msgspec
 
-from shoal.guest.messages import (
-    LENGTH,
-    MARK,
-    BeforeStep,
-    Deployed,
-    Message,
-    Missing,
-    Play,
-    Request,
-    Status,
-    Turn,
-    framed,
-)
+from shoal.guest.messages import LENGTH, MARK, Deployed, Message, Missing, Play, Request, Status, framed
 
 STATUS, WAIT_FOR_STOP, MISSING, BRANCH, END_BRANCH = 0x5301, 0x5302, 0x5304, 0x5305, 0x5306
 RNDRESEEDCRNG = 0x5207
@@ -55,13 +43,6 @@ class Device:
             pool.write(asked.seed.to_bytes(8))
             fcntl.ioctl(pool, RNDRESEEDCRNG)
         return asked
-
-    def turn(self, number: int) -> int | None:
-        """Return the seed with which to go on from a step, or None to keep it."""
-        self.say(BeforeStep(number))
-        answer = self.hear()
-        assert isinstance(answer, Turn), "Machine.receive answers at once"
-        return answer.seed
 
     def end_branch(self) -> None:
         """Go back to the snapshot. This returns only if there is none."""

@@ -28,12 +28,9 @@ from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.faults.fork import forked
 from shoal.scenario.files.load import parse
 from shoal.scenario.play.deployment import Deployment, deploy
-from shoal.scenario.play.log import Emit
 from shoal.scenario.play.prompt import Prompt
 from shoal.scenario.play.timeline import Timeline
-from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.variant import Variant
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.runs import Recording, recorded_live
 
@@ -120,7 +117,11 @@ async def _play(device: Device, asked: Deploy, deployed: Scenario, name: str) ->
         async with recorded_live(recording, deployed, name, testbed, captures=asked.observes_packets):
             deployment = await _deploy(device, testbed, deployed, project)
             gc.freeze()  # a collection would touch every page, which each branch must map again
-            result = await _branch(device, testbed, project, deployment, emit)
+            scenario, seed = _next_branch(device)
+            notes = tuple(project.notes(scenario)) if project else ()
+            whole = project.completed(scenario) if project else scenario
+            result = await Timeline(whole, testbed, seed, emit=emit, deployment=deployment).play()
+        result = replace(result, notes=(*notes, *result.notes))
         journal, status = recording.journal, stop.status()
         times = recording.origin, journal.begin, journal.now
         device.say(Played(result, status, recording.printed, *times, tuple(journal.records), stop.missing()))
@@ -141,31 +142,16 @@ async def _deploy(
     return await deploy(project.completed(scenario), testbed, docker, running.up)
 
 
-async def _branch(
-    device: Device, testbed: LiveTestbed, project: Project | None, deployment: Deployment, emit: Emit
-) -> Result:
-    """Let the host take its snapshot, and play what it asks for. Raises InvalidParameter for a wrong fork."""
+def _next_branch(device: Device) -> tuple[Scenario, int]:
+    """Return the scenario, with its faults drawn, and the seed. Raises InvalidParameter for a wrong fork."""
     asked = device.branch()
-    scenario = parse(asked.scenario)
-
-    def as_played(seed: int) -> Scenario:
-        played = forked(drawn(scenario, seed), asked.without)
-        return project.completed(played) if project else played
-
-    def before_step(number: int) -> None:
-        if (seed := device.turn(number)) is not None:
-            timeline.turn(number, Variant.of(as_played(seed)), seed)
-
+    scenario = drawn(parse(asked.scenario), asked.seed)
     try:
-        timeline = Timeline(as_played(asked.seed), testbed, asked.seed, emit=emit, deployment=deployment)
+        return forked(scenario, asked.without), asked.seed
     except InvalidParameter as error:
         device.say(Refused(str(error)))
         device.end_branch()
         raise
-    timeline.before_step = before_step
-    result = await timeline.play()
-    notes = project.notes(scenario) if project else ()
-    return replace(result, notes=(*notes, *result.notes))
 
 
 def _homes(scenario: Scenario, project: Project | None) -> dict[str, str]:

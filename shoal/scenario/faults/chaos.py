@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Iterator
 
 from msgspec.structs import replace
 
@@ -16,7 +15,6 @@ from shoal.scenario.faults.recipe import Recipe
 from shoal.scenario.faults.varied_workloads import with_varied_workloads
 from shoal.scenario.schema import model
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.offspring import Offspring, parent_of
 from shoal.scenario.schema.planned import length_of
 from shoal.scenario.schema.targets import has_several, with_single_targets
 from shoal.scenario.schema.values import Seconds
@@ -37,11 +35,12 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     until: dict[str, float] = {}
     waits: list[model.AnyStep] = []
     choices = list(Variant.of(scenario).choices)
-    lasts, parent = scenario.lasts, parent_of(seed)
+    lasts = scenario.lasts
     for number, chaos in enumerate(scenario.chaos):
-        rng = random.Random(f"{parent}/chaos/{number}")
-        drawing = (Recipe if chaos.is_recipe else Drawing)(chaos, scenario, rng)
-        for step in _turning(drawing.steps(), rng, seed, number):
+        drawing = (Recipe if chaos.is_recipe else Drawing)(
+            chaos, scenario, random.Random(f"{seed}/chaos/{number}")
+        )
+        for step in drawing.steps():
             if isinstance(step, model.WaitStep):
                 waits.append(replace(step, id=f"chaos-wait-{len(waits)}"))
                 continue
@@ -56,21 +55,8 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     variant = replace(Variant.of(scenario), chaos=(), timeline=timeline, drawn=frozenset(until), until=until)
     if any(chaos.is_recipe for chaos in scenario.chaos):
         variant = replace(variant, lasts=Seconds(max(lasts, length_of(variant))), choices=tuple(choices))
-        variant = with_varied_workloads(variant, random.Random(f"{parent}/workloads"))
-    return with_single_targets(variant, parent)
-
-
-def _turning(
-    steps: Iterator[model.AnyStep], rng: random.Random, seed: int, entry: int
-) -> Iterator[model.AnyStep]:
-    """Yield the steps that are being drawn from ``rng``. For an offspring, reseed it after its fault."""
-    if offspring := Offspring.of(seed):
-        for step in steps:
-            yield step
-            if step.at * 10 >= offspring.tenths and not isinstance(step, model.WaitStep):
-                break
-        rng.seed(f"{seed}/chaos/{entry}")
-    yield from steps
+        variant = with_varied_workloads(variant, random.Random(f"{seed}/workloads"))
+    return with_single_targets(variant, seed)
 
 
 def _with_values(scenario: Scenario, seed: int) -> Scenario:

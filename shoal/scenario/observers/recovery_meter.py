@@ -36,19 +36,15 @@ class RecoveryMeter:
         recovery: Recovery,
         tasks: TaskScope,
     ) -> None:
-        self._testbed, self._record = testbed, record
+        self._scenario, self._testbed, self._record = scenario, testbed, record
         self._recovery, self._tasks = recovery, tasks
         self._measures = sum(model.duration_of(step) > 0 for step in scenario.timeline) <= MEASURED_MAX
-        self.expect(scenario)
+        self._ahead = {
+            number: step.at for number, step in enumerate(scenario.timeline) if _counts_pings(step)
+        }
+        """The planned times of the faults that would count a ping, and are not done yet."""
         self.recoveries: list[Recovered] = []
         self.measuring: list[asyncio.Task[None]] = []
-
-    def expect(self, scenario: model.Scenario, first: int = 0) -> None:
-        """Expect the steps of a scenario, from the number ``first`` on."""
-        self._scenario = scenario
-        steps = enumerate(scenario.timeline[first:], first)
-        self._ahead = {number: step.at for number, step in steps if _counts_pings(step)}
-        """The planned times of the faults that would count a ping, and are not done yet."""
 
     def step_over(self, done: StepResult) -> None:
         """Start a measurement for a step, if it has disturbed the swarm."""

@@ -9,9 +9,8 @@ expectation the run continues.
 from __future__ import annotations
 
 import asyncio
-import itertools
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 from msgspec.structs import replace
 
@@ -64,8 +63,6 @@ class Timeline:
         self.parties, self.executor = run.parties, run.executor
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""
-        self.before_step: Callable[[int], None] = lambda _number: None
-        """Called with the number of each step, and once after the last. It may call `turn`."""
         self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
         self._until = scenario.until if isinstance(scenario, Variant) else {}
         self._delays = Delays()
@@ -76,13 +73,6 @@ class Timeline:
         """How much later than their `at` the next steps are due."""
         self._stood_s = 0.0
         """For how long the timeline has stood still on purpose. `until` moves by this time."""
-
-    def turn(self, number: int, scenario: Variant, seed: int) -> None:
-        """Go on with another seed and its timeline, whose steps before ``number`` are the same."""
-        run = self._run
-        self._scenario, self._until, run.seed = scenario, scenario.until, seed
-        run.scenario = replace(scenario, traffic=run.scenario.traffic)
-        self._meter.expect(scenario, number)
 
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
         """Play the scenario to its end, or to time ``until``."""
@@ -161,12 +151,11 @@ class Timeline:
 
     async def _steps(self) -> None:
         """Execute every step at its time, or as soon as the one before it is done."""
-        run = self._run
+        run, timeline = self._run, self._scenario.timeline
         running: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
         together: dict[int, model.AnyStep] = {}
-        for number, written in self._numbered_steps():
-            timeline = self._scenario.timeline
+        for number, written in enumerate(timeline):
             if (aimed := await self._prepare(number, written)) is not None:
                 together[number] = aimed
             has_partner = number + 1 < len(timeline) and are_at_once(written, timeline[number + 1])
@@ -188,13 +177,6 @@ class Timeline:
                 for done in await at_one_instant(run, steps):
                     self._meter.step_over(done)
         await _all_done(running)
-
-    def _numbered_steps(self) -> Iterator[tuple[int, model.AnyStep]]:
-        for number in itertools.count():
-            self.before_step(number)
-            if number == len(self._scenario.timeline):
-                return
-            yield number, self._scenario.timeline[number]
 
     async def _prepare(self, number: int, written: model.AnyStep) -> model.AnyStep | None:
         """Wait until a step can begin. Return it with names for its roles; None if nothing is left to do."""

@@ -8,7 +8,6 @@ import re
 from collections.abc import Iterator, Sequence
 
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.offspring import parent_of
 
 SEEDS_IN_BLOCK = 4
 """So many seeds in a row share their values, and with them one deployed project in the guest kernel."""
@@ -26,7 +25,7 @@ def variables_for(scenario: Scenario, seed: int) -> dict[str, str]:
     chosen = {}
     for name, listed in scenario.variables.items():
         values = list(listed)
-        round_number, place = divmod(parent_of(seed) // SEEDS_IN_BLOCK, len(values))
+        round_number, place = divmod(seed // SEEDS_IN_BLOCK, len(values))
         if round_number:
             random.Random(f"{round_number}/variables/{name}").shuffle(values)
         chosen[name] = str(values[place])

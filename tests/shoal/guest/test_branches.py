@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from shoal.guest.choice import load_for_virtual_time
 from shoal.guest.experiment import Experiment
-from shoal.scenario.schema.offspring import Offspring
 from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
 from tests.tools.branches import compare
@@ -39,12 +38,9 @@ def running(folder, command):
 
 
 def test_branches_of_c_go_and_java_equal_their_runs_from_boot(sh):
-    seeds = 4, Offspring(parent=4, tenths=0, number=1).seed
-    (parent, offspring), differences = zip(*compare(sh.folder, seeds), strict=True)
+    branches, differences = zip(*compare(sh.folder, (4, 5)), strict=True)
     assert differences == ("", "")
-    assert (parent.seed, offspring.seed) == seeds
-    assert parent.steps[:2] == offspring.steps[:2]  # with their times, to the nanosecond
-    assert [step.what for step in parent.steps] != [step.what for step in offspring.steps]
+    assert branches[0].guest.fingerprint != branches[1].guest.fingerprint
 
 
 def test_seeds_and_other_timelines_share_a_snapshot_until_a_branch_reaches_a_limit(sh, monkeypatch):

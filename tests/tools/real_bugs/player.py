@@ -10,7 +10,6 @@ import json
 import signal
 import sys
 from contextlib import closing, suppress
-from inspect import signature
 from pathlib import Path
 
 from shoal.guest.experiment import Experiment
@@ -32,10 +31,9 @@ def evidence(result: Result) -> str:
 
 def main(file: Path, first_seed: int) -> None:
     scenario, seeds = load(file), range(first_seed, first_seed + SEEDS)
-    guidance = {"is_guided": True} if "is_guided" in signature(Experiment.explore).parameters else {}
     with (
         closing(Experiment(scenario)) as experiment,
-        closing(experiment.explore(scenario, seeds, **guidance)) as results,
+        closing(experiment.explore(scenario, seeds)) as results,
     ):
         for result in results:
             if any(finding.subject == SET_UP for finding in result.verdict.findings):
