@@ -15,6 +15,7 @@ from shoal.node.model.visible import visible
 
 SEEN_CHARACTERS_MAX = 3000
 UNDECIDED = "Not checked, because Shoal could not decide it."
+HINT = "Hint (a common cause, which may not be yours):"
 
 
 class Outcome(NamedTuple):
@@ -25,6 +26,8 @@ class Outcome(NamedTuple):
     """Feedback that overrides the condition's `why`, where that would mislead."""
     replay: str = ""
     """The arguments of the `shoal` command that replays the run."""
+    hint: str = ""
+    """A likely cause. It goes with ``why``: without that, the condition's `hint` is shown."""
 
 
 def unmet(seen: str) -> Verdict:
@@ -45,6 +48,8 @@ class Mark(msgspec.Struct, frozen=True):
     """The number of the condition that ``why`` comes from, counted from 1; 0 for other feedback."""
     undecided: bool = False
     """Whether it is "not checked" for lack of evidence, rather than because of a check that it needs."""
+    hint: str = ""
+    """A likely cause of the failure. Unlike ``why`` and ``seen``, it is a guess."""
 
     @property
     def points(self) -> int:
@@ -52,10 +57,11 @@ class Mark(msgspec.Struct, frozen=True):
         return self.points_max if self.state == "passed" else 0
 
     def reason(self, program: str = "shoal") -> str:
-        """Return the student's feedback: the reason, what was observed, and the replay command."""
+        """Return the student's feedback: the rule, what was observed, a hint, and the replay command."""
         lines = (
             self.why,
             self.seen and f"Seen: {self.seen}",
+            self.hint and f"{HINT} {self.hint}",
             self.replay and f"Look: {program} {self.replay}",
         )
         return "\n".join(filter(None, lines))
@@ -144,12 +150,14 @@ def _mark(check: Check, answers: Mapping[str, str], examine: Examine) -> Mark:
     mark = Mark(check.name, check.points, "passed")
     for number, condition in enumerate(check.conditions, 1):
         fact = condition.fact
-        verdict, why, replay = _fact(condition, answers.get(fact, "")) if fact else examine(condition)
+        outcome = _fact(condition, answers.get(fact, "")) if fact else examine(condition)
+        verdict, why, replay, hint = outcome
         if verdict.findings:
             seen = _cut(verdict.findings[0].sentence)
-            return Mark(
-                check.name, check.points, "failed", why or condition.why, seen, replay, 0 if why else number
-            )
+            failed = Mark(check.name, check.points, "failed", why, seen, replay, hint=hint)
+            if why:
+                return failed
+            return msgspec.structs.replace(failed, why=condition.why, condition=number, hint=condition.hint)
         if verdict.undecided and not mark.undecided:
             seen = _cut(verdict.undecided[0])
             mark = Mark(check.name, check.points, "not checked", UNDECIDED, seen, replay, undecided=True)

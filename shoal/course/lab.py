@@ -76,8 +76,10 @@ class RunWithRules(Run, frozen=True, kw_only=True):
 class Condition(Struct, frozen=True, kw_only=True):
     """One requirement of a check. It sets exactly one of steps, invariants, inspect, fact and run."""
 
-    why: str
-    """The student's feedback if the condition fails."""
+    why: str = ""
+    """The rule that is broken if the condition fails. A `run` may leave that to the lab's `promises`."""
+    hint: str = ""
+    """A likely cause of the failure, which the student sees as a guess."""
     steps: tuple[AnyStep, ...] = ()
     traffic: tuple[ScenarioTraffic, ...] = ()
     invariants: tuple[str, ...] = ()

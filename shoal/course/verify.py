@@ -120,13 +120,11 @@ def _problem(lab: Lab, found: Grade, wrong: WrongAnswer | None) -> str:
     ]:
         return "\n  ".join(["it is undecided", *undecided])
     if wrong is not None and set(failed) == set(wrong.loses):
-        if any(wrong.says in mark.why for mark in failed.values()):
+        if any(wrong.says in mark.reason() for mark in failed.values()):
             return ""
         expected = f'no message has "{wrong.says}"'
     else:
         expected = f"it should lose {', '.join(wrong.loses) if wrong else 'nothing'}"
-    lines = [
-        f'  "{mark.name}": {mark.why} {mark.seen}' for mark in failed.values() or found.marks[:1] if mark.why
-    ]
+    lines = [f'  "{mark.name}": {mark.reason()}' for mark in failed.values() or found.marks[:1] if mark.why]
     notes = (f"  {note}" for note in found.notes)
     return "\n".join([expected, *(lines or ["  It gets all points."]), *notes])
