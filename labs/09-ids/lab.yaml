@@ -11,6 +11,10 @@ hints:
   - What does a node know that no other node knows? And what does it still know after a crash?
   - The name of the node keeps nodes apart. A counter keeps requests apart. Something must keep the lives of one node apart.
   - Count the starts in a file, and join three parts to an id - node, start and counter. Or take 128 random bits.
+promises:
+  echo: A node answers echo with the value that it has got (step 1).
+  generate: &unique No id may come twice (step 2).
+  unique-ids: *unique
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   echo:
@@ -27,8 +31,10 @@ runs:
       - {do: ask, nodes: [<<one>>], body: *generate, unique: id}
       - {at: <<later>>ms, do: ask, nodes: [<<other>>], body: *generate, unique: id}
   together:
+    nodes: 12
     script:
       - {do: ask, body: *generate, unique: id}
+      - {do: ask, body: *generate, unique: id, times: 20, hint: "The parts of an id run into each other, as n1 + 11 and n11 + 1 do."}
   many:
     script:
       - &many {do: ask, body: *generate, unique: id, times: <<many>>}
@@ -39,7 +45,7 @@ runs:
     script:
       - {do: partition, nodes: [<<one>>]}
       - {do: partition, nodes: [<<other>>]}
-      - {do: ask, body: *generate, unique: id, times: <<before>>, silent: A node that is cut off gives no new ids. It must not need another node.}
+      - {do: ask, body: *generate, unique: id, times: <<before>>, silent: A node must give ids also while it is cut off (step 2).}
   crash:
     script:
       - &some {do: ask, body: *generate, unique: id, times: <<before>>}
@@ -54,31 +60,33 @@ runs:
     time_limit: 4s
     rate: 60
     clients: 60
-    nemesis: [crash-point, pause-point, partition, clock-skew]
+    nemesis: [crash-point, pause-point, partition, clock-skew, lull]
     nemesis_interval: 0.3s
-    tries: 2
+    recovery: 10s
+    tries: 3
+    sizes: [{nodes: 1, rate: 150}, {nodes: 2}]
 checks:
   - name: Echo
     points: 1
     conditions:
-      - {why: The node does not send back what it gets., run: echo}
+      - {run: echo}
   - name: No id twice
     points: 2
     after: [Echo]
     conditions:
-      - {why: One node alone does not give a new id for each request., run: one-node}
-      - {why: "Two nodes give the same id, although they are asked at different times. Each counts for itself.", run: in-turn}
-      - {why: Nodes that are asked at the same moment give the same id. A clock does not keep them apart., run: together}
-      - {why: "Among 3,000 quick requests, an id comes twice. Too few random bits do that, a coarse clock, or a small range for each node.", run: many}
+      - {run: one-node, hint: The id has no part that changes with each request.}
+      - {run: in-turn, hint: Each node counts for itself.}
+      - {run: together, hint: The id is a time. A clock does not keep nodes apart.}
+      - {run: many, hint: "Too few random bits, a coarse clock, or a small range for each node."}
   - name: In a partition
     points: 1
     after: [No id twice]
     conditions:
-      - {why: Nodes that do not hear each other give the same id., run: partition}
+      - {run: partition}
   - name: After a crash
     points: 1
     after: [No id twice]
     conditions:
-      - {why: A node gives old ids again after a crash. Its memory begins anew at each start., run: crash}
-      - {why: A node that has given many ids gives some of them again after a crash. A life can last any time., run: long-life}
-      - {why: An id comes twice when nodes crash at a bad moment. A node can die right after any answer., run: adversary}
+      - {run: crash, hint: "The id relies on memory, which begins anew at each start."}
+      - {run: long-life, hint: "Each life has a fixed range of ids, but a life can last any time."}
+      - {run: adversary, hint: "A node answers before it saves, or the parts of an id run into each other."}

@@ -1,11 +1,11 @@
 a counter without the node:
   replace: [["{node.id}-", ""]]
   loses: [No id twice]
-  says: Each counts for itself
+  says: counts for itself
 a clock alone:
   replace: [[import itertools, "import itertools, time"], ["{node.id}-{start}-{next(counter)}", "{time.time_ns()}"]]
   loses: [No id twice]
-  says: A clock does not keep them apart
+  says: A clock does not keep
 too few random bits:
   replace: [[import itertools, "import itertools, random"], ["{node.id}-{start}-{next(counter)}", "{random.getrandbits(16)}"]]
   loses: [No id twice]
@@ -22,11 +22,11 @@ all ask one node:
             if node.id != "n1":
                 return node.call("n1", "generate", lambda reply: node.reply(message, id=reply["id"]))
   loses: [In a partition]
-  says: must not need another node
+  says: also while it is cut off
 always the same echo:
   replace: [["message[\"echo\"]", "\"hello\""]]
   loses: [Echo]
-  says: does not send back
+  says: the value that it has got
 a small range for each node:
   replace: [['f"{node.id}-{start}-{next(counter)}"', "start * 10**6 + int(node.id[1:]) * 1000 + next(counter)"]]
   loses: [No id twice]
@@ -34,7 +34,7 @@ a small range for each node:
 one id for ever:
   replace: [["{next(counter)}", ""]]
   loses: [No id twice]
-  says: One node alone
+  says: no part that changes
 a node knows only that it has started before:
   replace: [['load("starts", 0) + 1', 'min(2, load("starts", 0) + 1)']]
   loses: [After a crash]
@@ -42,7 +42,7 @@ a node knows only that it has started before:
 the start is saved late:
   replace: [['save("starts", start)', 'node.after(1, lambda: save("starts", start))']]
   loses: [After a crash]
-  says: gives old ids again
+  says: relies on memory
 no answer to generate:
   replace: [['@node.on("generate")', '@node.on("generated")']]
   loses: [No id twice]

@@ -11,6 +11,14 @@ hints:
   - Replay the run that fails, and look for a lost message. Who could know that it was lost?
   - Keep for each neighbour the values that it has not confirmed. Pass on only values that are new to you.
   - Send nothing at once. A few times a second, send each neighbour all its unconfirmed values in one message.
+promises:
+  broadcast: &all-values Each node shows each value once, at the latest 10 s after the last fault (steps 1 to 3).
+  read: *all-values
+  answered: &at-once A node answers its clients at once, also in a partition (step 3).
+  requests: *at-once
+  messages: Gossip must stop when all nodes have a value (step 2).
+  messages_per_request: The nodes may send each other 3 messages for each request (step 4).
+  spread_s: Each value must be everywhere after 2 s (step 4).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   one-node: {nodes: 1, workload: broadcast, time_limit: 3s}
@@ -31,17 +39,18 @@ runs:
         nodes: [<<other>>]
         body: {type: read}
         answer: {messages: [<<value>>]}
-        silent: &own-copy A node that is cut off does not show an old value. It must answer from its own copy.
+        silent: *at-once
       - do: ask
         nodes: [<<other>>]
         body: {type: broadcast, message: <<later>>}
-        silent: A node that is cut off does not confirm a value. It must answer its clients at once.
+        silent: *at-once
   twice:
     workload: broadcast
     script:
       - {do: duplicate, rate: 1}
       - *broadcast
       - {do: wait, for: 2s}
+      - {do: ask, body: {type: broadcast, message: <<value>>}}
       - {do: repeat}
       - {do: wait, for: 1s}
       - *everywhere
@@ -56,45 +65,44 @@ runs:
     script:
       - *cut
       - *broadcast
-      - {at: 2s, do: ask, nodes: [<<other>>], body: {type: read}, answer: {messages: []}}
+      - {at: 2s, do: ask, nodes: [<<other>>], body: {type: read}, answer: {messages: []}, why: Nodes may talk only with messages.}
   faults:
     nodes: 5
     workload: broadcast
     topology: <<shape>>
-    time_limit: 6s
-    rate: 12
-    nemesis: [partition, partition-point, one-way, loss, duplicate, late-copy, latency, clock-skew]
+    time_limit: 5s
+    rate: 10
+    nemesis: [partition, partition-point, one-way, loss, duplicate, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 1s
-    tries: 2
+    recovery: 10s
+    tries: 4
+    sizes: [{nodes: 3, rate: 4}, {nodes: 3, rate: 100}, {nodes: 2, rate: 4}]
   busy: {nodes: 5, workload: broadcast, time_limit: 5s, rate: 40, latency: 50ms}
 checks:
   - name: One node
     points: 1
     conditions:
-      - {why: One node alone does not show all values that it has got., run: one-node, at_least: {answered: 1}}
+      - {run: one-node, at_least: {answered: 1}}
   - name: Five nodes
     points: 2
     after: [One node]
     conditions:
-      - why: One value makes a storm of messages. A node must not pass on what it knows already.
-        run: one-value
-        without: [flood]
-        at_most: {messages: 1500}
-      - {why: Not all nodes show a value exactly once., run: one-value}
+      - {run: one-value, without: [flood], at_most: {messages: 1500}, hint: "A node passes on what it knows already, and makes a storm of messages."}
+      - {run: one-value, hint: A node does not pass on what it has heard from another node.}
   - name: Partitions and loss
     points: 3
     after: [Five nodes]
     conditions:
-      - {why: *own-copy, run: alone}
-      - {why: A value that arrives twice is not shown exactly once. Messages must be idempotent., run: twice}
-      - {why: A value gets through a partition. Nodes may talk only with messages., run: apart}
-      - {why: A value from a short partition never arrives. A lost message must be sent again., run: short-cut}
-      - {why: "A value from a long partition does not arrive within 10 s. Never give up: a partition can last any time.", run: long-cut}
-      - {why: Values are missing after many faults., run: faults, at_least: {answered: 1}}
+      - {run: alone}
+      - {run: twice, hint: Messages are not idempotent.}
+      - {run: apart}
+      - {run: short-cut, hint: A lost message is not sent again.}
+      - {run: long-cut, hint: "A sender gives up, or its pauses grow beyond 10 s."}
+      - {run: faults, at_least: {answered: 1}}
   - name: Few messages
     points: 2
     after: [Partitions and loss]
     conditions:
-      - {why: Values are missing under load., run: busy, at_least: {answered: 1, requests: 150}}
-      - {why: The nodes send too many messages. One message can carry many values., run: busy, at_most: {messages_per_request: 3}}
-      - {why: Values take too long to spread., run: busy, at_most: {spread_s: 2}}
+      - {run: busy, at_least: {answered: 1, requests: 150}}
+      - {run: busy, at_most: {messages_per_request: 3}, hint: Each value has a message of its own. One message can carry many values.}
+      - {run: busy, at_most: {spread_s: 2}}

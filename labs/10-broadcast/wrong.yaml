@@ -1,7 +1,7 @@
 sends once:
   replace: [["values=values)", "values=values); confirmed(None)"]]
   loses: [Partitions and loss]
-  says: must be sent again
+  says: is not sent again
 a storm:
   replace: [[set(values) - known, set(values)], [neighbour != source, "True"], [waiting.update(new), waiting.update(new); gossip_to(neighbour)]]
   loses: [Five nodes]
@@ -9,13 +9,13 @@ a storm:
 gives up:
   replace: [["values=values)", "values=values); node.after(5, lambda: confirmed(None))"]]
   loses: [Partitions and loss]
-  says: Never give up
+  says: A sender gives up
 asks another node when it reads:
   replace:
     - - node.reply(message, messages=sorted(known))
       - 'node.call([*node.others, node.id][0], "gossip", lambda reply: node.reply(message, messages=sorted(known)), values=[])'
   loses: [Partitions and loss]
-  says: from its own copy
+  says: answers its clients at once
 each value by itself:
   replace: [[waiting.update(new), waiting.update(new); new and gossip_to(neighbour)]]
   loses: [Few messages]
@@ -23,11 +23,11 @@ each value by itself:
 only the newest value:
   replace: [["sorted(known)", "sorted(known)[-1:]"]]
   loses: [One node]
-  says: One node alone
+  says: shows each value once
 nothing is passed on:
   replace: [["if neighbour != source:", 'if source.startswith("c"):']]
   loses: [Five nodes]
-  says: Not all nodes show
+  says: does not pass on
 a value that arrives twice is kept twice:
   replace:
     - ["known = set()", "known, copies, numbers = set(), [], set()"]
@@ -35,14 +35,14 @@ a value that arrives twice is kept twice:
       - "    if (message[\"src\"], message[\"msg_id\"]) in numbers:\n        copies.extend(message[\"values\"])\n    numbers.add((message[\"src\"], message[\"msg_id\"]))\n    learn(message[\"values\"]"
     - ["sorted(known)", "[*known, *copies]"]
   loses: [Partitions and loss]
-  says: must be idempotent
+  says: not idempotent
 a client waits for a neighbour:
   replace:
     - - "[\"message\"]], message[\"src\"])\n    node.reply(message)"
       - "[\"message\"]], message[\"src\"])\n    node.call([*node.others, node.id][0], \"gossip\", lambda reply: node.reply(message), values=[])"
   loses: [Partitions and loss]
-  says: answer its clients at once
+  says: also in a partition
 too seldom:
   replace: [["every(0.4", "every(1.4"]]
   loses: [Few messages]
-  says: too long to spread
+  says: everywhere after 2 s

@@ -5,11 +5,16 @@ vary:
   # <<amount>>00 and <<more>> add up to <<amount>><<more>>.
   amount, more: 10-99
   long: 20-30
-  start: 500-1500
 hints:
   - Two nodes show 5 and 7. What is the right sum? What would you have to know to say it?
   - Let each node count only its own additions, and tell the others. The value is the sum of all these counts.
   - Keep two numbers for each node, all that it has added and all that it has subtracted. Both only grow, so the larger one is newer.
+promises:
+  add: A node answers add with add_ok.
+  read: &exact All nodes show the exact sum 10 s after the last fault and the last addition.
+  pn-counter: *exact
+  same_sum: *exact
+  answered: &anywhere A client can add and read on any node, also in a partition.
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   spread:
@@ -40,15 +45,19 @@ runs:
   long-cut:
     script:
       - {do: partition, nodes: [<<one>>]}
-      - {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>00}, silent: A node that is cut off confirms no addition. It must not need another node.}
+      - {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>00}, silent: *anywhere}
       - {do: ask, nodes: [<<other>>], body: *more}
       - {at: <<long>>s, do: heal}
       - *both
   faults:
     workload: pn-counter
-    time_limit: 8s
-    rate: 10
-    script: [{do: loss, rate: 0.2}, {at: <<start>>ms, do: partition, nodes: [<<other>>]}, {at: 8s, do: heal}]
+    time_limit: 5s
+    rate: 12
+    nemesis: [partition, partition-point, one-way, loss, duplicate, late-copy, latency, hold, clock-skew, lull]
+    nemesis_interval: 1s
+    recovery: 10s
+    tries: 3
+    sizes: [{rate: 4}, {rate: 100}]
   crash:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
   last-words:
@@ -65,33 +74,35 @@ runs:
       - *both
   crashes:
     workload: pn-counter
-    time_limit: 6s
+    rule: same_sum
+    time_limit: 5s
     rate: 15
     clients: 30
-    nemesis: [crash-point, crash, pause-point, partition, one-way, loss, late-copy, latency, clock-skew]
+    nemesis: [crash-point, crash, pause-point, partition, one-way, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 1s
+    recovery: 10s
     tries: 5
 checks:
   - name: The right sum
     points: 2
     conditions:
-      - {why: An addition on one node does not show on all., run: spread}
-      - {why: Additions on different nodes overwrite each other. Each of them must count., run: together}
-      - {why: A subtraction is lost. The larger number is not always the newer one., run: subtract}
+      - {run: spread, hint: "A node does not tell the others, or too seldom."}
+      - {run: together, hint: Additions on different nodes overwrite each other.}
+      - {run: subtract, hint: "The larger number is not always the newer one, and a sum can be negative."}
   - name: A bad network
     points: 2
     after: [The right sum]
     conditions:
-      - {why: A message that arrives twice counts twice., run: twice}
-      - {why: An old message that arrives late undoes a newer one. The order of merges must mean nothing., run: late}
-      - {why: An addition from a long partition does not show within 10 s. A lost message must be sent again., run: long-cut}
-      - {why: "After a partition, the sum is wrong, or a node has not answered meanwhile.", run: faults, at_least: {answered: 1}}
+      - {run: twice, hint: A message that arrives twice counts twice.}
+      - {run: late, hint: An old message undoes a newer one. The order of merges must mean nothing.}
+      - {run: long-cut, hint: A lost message is not sent again.}
+      - {run: faults, at_least: {answered: 1}}
   - name: Crashes
     points: 2
     after: [A bad network]
     conditions:
-      - {why: An addition was confirmed and then lost in a crash. Save it before you answer., run: crash}
-      - {why: A node dies right after add_ok and loses the addition. Save first and then answer., run: last-words}
-      - {why: "After a restart, the sum is wrong. A node must get back what the others have added, and go on with its own count.", run: restart}
-      - {why: "The others ignore what a node adds after its restart. They still know its old state, so the new one must count as newer.", run: one-restart}
-      - {why: The sum is wrong after several crashes. A node can die right after any message or save., run: crashes}
+      - {run: crash, hint: An addition is not saved before its answer.}
+      - {run: last-words, hint: "A node answers first, and saves afterwards."}
+      - {run: restart, hint: "A node does not get back what the others have added, or does not go on with its own count."}
+      - {run: one-restart, hint: "The others still know a node's old state, and take it for newer than the state after the restart."}
+      - {run: crashes, hint: A node tells or confirms something that it has not saved.}

@@ -15,19 +15,19 @@ sends the change:
 only in memory:
   replace: [['save("sums", sums)', ""]]
   loses: [Crashes]
-  says: Save it before you answer
+  says: is not saved
 nobody is told:
   replace: [["node.every(1, gossip_to_all)", ""]]
   loses: [The right sum]
-  says: does not show on all
+  says: does not tell the others
 later than 10 seconds:
   replace: [["every(1,", "every(12,"]]
   loses: [The right sum]
-  says: An addition on one node
+  says: too seldom
 no sum below zero:
   replace: [["value=sum(", "value=abs(sum("], ["sums.values()))", "sums.values())))"]]
   loses: [The right sum]
-  says: A subtraction is lost
+  says: can be negative
 the last message wins:
   replace:
     - ["node.every(1, gossip_to_all)", ""]
@@ -39,20 +39,27 @@ the last message wins:
 each state is sent once:
   replace: [["node.every(1, gossip_to_all)", ""], ['save("sums", sums)', "save(\"sums\", sums)\n    gossip_to_all()"]]
   loses: [A bad network]
-  says: must be sent again
+  says: is not sent again
 a client waits for another node:
   replace:
     - - "save(\"sums\", sums)\n    node.reply(message)"
       - "save(\"sums\", sums)\n    node.call(node.others[0], \"read\", lambda reply: node.reply(message))"
   loses: [A bad network]
-  says: must not need another node
+  says: also in a partition
 saved after the answer:
   replace: [['save("sums", sums)', 'node.after(0.1, lambda: save("sums", sums))']]
   loses: [Crashes]
-  says: confirmed and then lost
+  says: before its answer
 the own count begins anew:
   replace:
     - ["own = sums.setdefault(node.id, [0, 0])", "own = sums[node.id] = fresh"]
     - ["sums = load", "fresh = [0, 0]\nsums = load"]
   loses: [Crashes]
   says: go on with its own count
+a state is confirmed but not saved:
+  replace:
+    - ["sums = load", "confirmed = {}\nsums = load"]
+    - ["theirs))", "theirs))\n    node.reply(message)"]
+    - ['node.send(other, "merge", sums=sums)', 'confirmed.get(other) == str(sums) or node.call(other, "merge", lambda _, told={other: str(sums)}: confirmed.update(told), sums=sums)']
+  loses: [Crashes]
+  says: the exact sum

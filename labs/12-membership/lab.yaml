@@ -10,6 +10,12 @@ hints:
   - Silence can have many causes. Who else could know whether a node lives?
   - Let each node count its own heartbeats, and send the newest count that it knows of every node. A node is dead if its count has not grown for some seconds.
   - Each second, send the whole table to a few random nodes. A count must also grow over a restart - put the number of the start before it.
+promises:
+  members: &who-lives Each node names all living nodes, and learns of a crash, a freeze or a return within 12 s (steps 1 to 3).
+  knows_who_lives: *who-lives
+  not members: Stale gossip must not bring a dead node back (step 3).
+  messages: &few Each of 16 nodes may send 5 messages a second (step 4).
+  messages_of_one_node: *few
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   crash:
@@ -28,7 +34,7 @@ runs:
       - &stay {do: ask, body: *members, answer: *five, any_order: true, for: 20s}
       - {do: heal}
       - *kill
-      - {do: ask, body: *members, answer: {alive: [<<a>>, <<b>>, <<c>>, <<d>>]}, any_order: true, within: 12s, why: A crash is not noticed in time. Patience must have an end.}
+      - {do: ask, body: *members, answer: {alive: [<<a>>, <<b>>, <<c>>, <<d>>]}, any_order: true, within: 12s, hint: The timeout grows too much after lost messages.}
   one-way:
     nodes: 5
     script: [*all, *pause, {do: partition, nodes: [<<victim>>], to: [<<a>>], one_way: true}, *stay]
@@ -60,7 +66,20 @@ runs:
     rule: knows_who_lives
     nemesis: [crash-point, pause-point, late-copy, clock-skew]
     nemesis_interval: 14s
-    tries: 2
+    recovery: 25s
+  long-absences:
+    # No late copies: a node that has just started cannot know that a heartbeat is minutes old.
+    nodes: 5
+    time_limit: 20s
+    rate: 3
+    clients: 15
+    requests: members
+    rule: knows_who_lives
+    nemesis: [crash, crash-point, pause-point, clock-skew, lull]
+    nemesis_interval: 4s
+    recovery: 25s
+    tries: 3
+    sizes: [{nodes: 3}, {nodes: 2}]
   skew: {nodes: 5, nemesis: [clock-skew], script: [*all, *stay, *kill, *missed]}
   sixteen:
     nodes: 16
@@ -78,27 +97,28 @@ checks:
   - name: A crash is noticed
     points: 2
     conditions:
-      - {why: "Not all nodes know within 12 s who lives, at the start or after a crash.", run: crash}
+      - {run: crash, hint: "The timeout is too long, or a node leaves itself out."}
   - name: No false alarm
     points: 2
     after: [A crash is noticed]
     conditions:
-      - {why: A living node counts as dead because messages were lost. Be more patient., run: loss}
+      - {run: loss, hint: The timeout is too short for a few lost messages.}
   - name: Cuts and returns
     points: 2
     after: [No false alarm]
     conditions:
-      - {why: "One node does not hear another, and takes it for dead. The others hear it, and could tell.", run: one-way}
-      - {why: "A frozen node is not missed, or does not return when it continues. Dead must not mean for ever.", run: frozen}
-      - {why: A node that starts again stays dead. Its new messages must count as newer than its old ones., run: restart}
-      - {why: Stale gossip brings a dead node back to life. Only an update that is newer than all before may count., run: old-news}
-      - {why: Nodes do not know who lives when their clocks differ. A time from another node's clock says nothing., run: skew}
-      - {why: Nodes do not know who lives after several crashes and freezes., run: adversary}
+      - {run: one-way, hint: Nodes do not pass on what they have heard.}
+      - {run: frozen, hint: A node that was missed stays dead for ever.}
+      - {run: restart, hint: The messages of a node's new life do not count as newer than its old ones.}
+      - {run: old-news, hint: An update counts although it is not newer than all before.}
+      - {run: skew, hint: A time from another node's clock is compared with the own clock.}
+      - {run: adversary}
+      - {run: long-absences}
   - name: It scales
     points: 2
     after: [Cuts and returns]
     conditions:
-      - {why: Sixteen nodes do not know who lives., run: sixteen}
+      - {run: sixteen, hint: "With more nodes, news need more rounds."}
       # 14 nodes send in 17 seconds, and two in 4. One node may send a little more, as it cannot choose how often it is asked.
-      - {why: Sixteen nodes send too many messages. Not everybody has to talk to everybody., run: sixteen, at_most: {messages: 1250}}
-      - {why: One of sixteen nodes sends too many messages. The limit holds for each node., run: sixteen, at_most: {messages_of_one_node: 105}}
+      - {run: sixteen, at_most: {messages: 1250}, hint: Not everybody has to talk to everybody.}
+      - {run: sixteen, at_most: {messages_of_one_node: 105}, hint: "One node has a special role, but the limit holds for each node."}

@@ -1,4 +1,4 @@
-"""The requests and the rule of the run "adversary"."""
+"""The requests and the rule of the random runs."""
 
 from shoal.judge import Outcome
 
@@ -13,20 +13,21 @@ def members(rng, history):
 def knows_who_lives(history):
     """A node that has run for a while names those that have run as long, and none that was away as long."""
     away, since = set(), {}
-    for one in history:
-        if one.client == "nemesis" and one.server:
-            (away.add if one.function in ("crash", "pause") else away.discard)(one.server)
-            since[one.server] = one.begin
-        elif one.function == "members" and one.outcome is Outcome.OK:
-            steady = {f"n{n}" for n in range(1, 6) if one.begin - since.get(f"n{n}", -12) > NOTICE_S}
-            if one.server not in steady - away:
+    nodes = {event.server for event in history if event.server}
+    for event in history:
+        if event.client == "nemesis" and event.server:
+            (away.add if event.function in ("crash", "pause") else away.discard)(event.server)
+            since[event.server] = event.begin
+        elif event.function == "members" and event.outcome is Outcome.OK:
+            steady = {node for node in nodes if event.begin - since.get(node, -12) > NOTICE_S}
+            if event.server not in steady - away:
                 continue
-            alive = one.result.get("alive")
-            said = f"at {one.end:.2f} s, {one.server} says that {alive} live"
-            assert isinstance(alive, list), (f"{said}, which is no list", one)
+            alive = event.result.get("alive")
+            said = f"at {event.end:.2f} s, {event.server} says that {alive} live"
+            assert isinstance(alive, list), (f"{said}, which is no list", event)
             for node in sorted(steady):
                 truth = "has been away" if node in away else "has been running"
                 assert (node in alive) != (node in away), (
                     f"{said}, but {node} {truth} since {since.get(node, 0):.2f} s",
-                    one,
+                    event,
                 )

@@ -1,7 +1,7 @@
 dead after one lost message:
   replace: [["4, 7", "4, 1.2"]]
   loses: [No false alarm]
-  says: Be more patient
+  says: too short
 everybody tells everybody:
   replace: [["4, 7", "99, 7"]]
   loses: [It scales]
@@ -9,11 +9,11 @@ everybody tells everybody:
 no gossip:
   replace: [[beats=beats, "beats={node.id: beats[node.id]}"]]
   loses: [Cuts and returns]
-  says: The others hear it
+  says: do not pass on
 the dead never return:
   replace: [["if theirs >", "if is_alive(name) and theirs >"]]
   loses: [Cuts and returns]
-  says: must not mean for ever
+  says: dead for ever
 old news outlive a restart:
   replace: [["[start, ", "[1, "], ["if theirs >", "if name != node.id and theirs >"]]
   loses: [Cuts and returns]
@@ -21,7 +21,7 @@ old news outlive a restart:
 no timeout:
   replace: [["= 4, 7", "= 4, 700"]]
   loses: [A crash is noticed]
-  says: who lives
+  says: too long
 a little later than 12 seconds:
   replace: [["= 4, 7", "= 4, 13.5"]]
   loses: [A crash is noticed]
@@ -29,11 +29,11 @@ a little later than 12 seconds:
 a node leaves itself out:
   replace: [["name == node.id or", "name != node.id and"]]
   loses: [A crash is noticed]
-  says: at the start
+  says: leaves itself out
 six messages a second:
   replace: [["4, 7", "6, 7"]]
   loses: [It scales]
-  says: Sixteen nodes send too many
+  says: 5 messages a second
 one node talks to all:
   replace: [["min(FANOUT, len(node.others))", 'len(node.others) if node.id == "n1" else FANOUT']]
   loses: [It scales]
@@ -43,10 +43,10 @@ news from a node that was away count as new:
     - - "if theirs > beats[name]:"
       - "if theirs > beats[name] or (name != node.id and theirs != beats[name] and not is_alive(name)):"
   loses: [Cuts and returns]
-  says: back to life
+  says: bring a dead node back
 the victim by heart:
   replace:
     - - "def members(message):"
       - "def members(message):\n    if len(node.ids) == 16:\n        return node.reply(message, alive=node.ids[:15])"
   loses: [It scales]
-  says: Sixteen nodes do not know
+  says: names all living nodes

@@ -11,6 +11,16 @@ hints:
   - Keep nothing in the node. If all is in lin-kv, a crash loses nothing, and all nodes see the same.
   - Between your read and your write, another node can write. cas tells you if that has happened.
   - Keep each log as one list. Read it, append, cas; if the cas fails, begin again. Do the same with max for committed offsets.
+promises:
+  send: The messages of a key get the offsets 0, 1, 2 ..., and no offset is given twice.
+  poll: A poll shows the confirmed messages of all keys that it names, from the given offsets on.
+  commit_offsets: A node answers commit_offsets with commit_offsets_ok.
+  list_committed_offsets: &highest Each node lists the highest offset that was committed for a key. It never goes backwards.
+  commits_stay: *highest
+  kafka: All nodes show one log for each key, which has each message once and in order, at the offset of its send_ok.
+  no_holes: A log has no holes.
+  shows_all: Ten seconds after the last fault, polls show every confirmed message (step 5).
+  answered: The nodes carry out all four kinds of request, also for many clients (step 4).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   one-node:
@@ -51,18 +61,30 @@ runs:
     services: true
     workload: kafka
     time_limit: 6s
-    rate: 20
+    rate: 40
     script: [{at: <<moment>>ms, do: kill, nodes: [<<one>>]}, {do: start}]
   adversary:
     services: true
     workload: kafka
+    rule: [no_holes, shows_all]
     time_limit: 4s
     rate: 25
     clients: 30
-    nemesis: [crash-point, pause-point, latency, clock-skew]
+    nemesis: [crash-point, pause-point, latency, hold, clock-skew, lull]
     nemesis_interval: 0.5s
+    recovery: 10s
     tries: 4
-    rule: no_holes
+    sizes: [{rate: 60, clients: 45}]
+  slow-commits:
+    services: true
+    workload: kafka
+    rule: commits_stay
+    time_limit: 4s
+    rate: 50
+    clients: 15
+    nemesis: [hold, pause-point, latency, clock-skew, lull]
+    nemesis_interval: 0.5s
+    tries: 2
   commit:
     services: true
     script:
@@ -103,40 +125,39 @@ checks:
   - name: One node
     points: 1
     conditions:
-      - {why: One node alone does not number and show its messages., run: one-node}
-      - {why: "Each key needs a log of its own, and a poll must show all keys that it names.", run: two-keys}
+      - {run: one-node}
+      - {run: two-keys, hint: "All keys share one log, or a poll stops after its first key."}
   - name: Confirmed means kept
     points: 2
     after: [One node]
     conditions:
-      - {why: A message was confirmed before it was kept. A crash has taken it., run: crash}
+      - {run: crash, hint: A message is confirmed before it is in lin-kv.}
   - name: One order for all
     points: 3
     after: [Confirmed means kept]
     conditions:
-      - {why: Each node counts offsets for itself. All must share one log., run: in-turn}
-      - {why: Nodes that append at the same moment do not each get an offset of their own. Read and write are two steps., run: together}
+      - {run: in-turn, hint: Each node counts offsets for itself.}
+      - {run: together, hint: "Read and write are two steps, and another node can write between them."}
   - name: Committed offsets
     points: 2
     after: [One order for all]
     conditions:
-      - {why: A committed offset does not show on all nodes after a crash., run: commit}
-      - {why: A committed offset goes backwards. A late commit must not undo a newer one., run: late-commit}
-      - {why: "Of two commits at the same moment, the lower one wins. Another node can write between your read and your write.", run: commits-together}
-      - {why: "Of two commits at the same moment, the higher one is confirmed and not kept. A cas that fails has written nothing.", run: commit-that-loses}
-      - {why: "Each key needs a committed offset of its own, and a request can name several keys.", run: commit-two-keys}
+      - {run: commit, hint: The committed offsets are not shared in lin-kv.}
+      - {run: late-commit, hint: A late commit undoes a newer one.}
+      - {run: commits-together, hint: Another node can write between your read and your write.}
+      - {run: commit-that-loses, hint: A cas that fails has written nothing.}
+      - {run: commit-two-keys, hint: A commit of one key changes or forgets the others.}
+      - {run: slow-commits, without: [broken rule]}
   - name: No holes
     points: 1
     after: [One order for all]
     conditions:
-      - {why: The nodes refuse many requests under load. They need all four kinds., run: busy, without: [], at_least: {answered: 0.8}}
-      - {why: A reader misses a message. A poll must leave no holes., run: busy, without: [lost message, skipped message]}
-      - why: A reader misses a message when a node is slow or dies between two of its requests. A poll must leave no holes.
-        run: adversary
-        without: [lost message, skipped message, broken rule]
+      - {run: busy, without: [], at_least: {answered: 0.8}}
+      - {run: busy, without: [lost message, skipped message]}
+      - {run: adversary, without: [lost message, skipped message, broken rule], hint: "A send takes its offset and stores its message in two steps, and can stop between them."}
   - name: Each message once, in order
     points: 1
     after: [No holes]
     conditions:
-      - {why: "A message comes twice or out of order, or a node does not answer at the end.", run: busy}
-      - {why: "When nodes are slow or die, a message comes twice or out of order, or a node does not answer at the end.", run: adversary}
+      - {run: busy, without: [two messages, doubled message, backwards, invented value, no answer]}
+      - {run: adversary, without: [two messages, doubled message, backwards, invented value, no answer]}

@@ -11,7 +11,7 @@ confirmed before it is kept:
     - ['node.call("lin-kv", "cas"', 'then(new); node.after(0.2, lambda: node.call("lin-kv", "cas"']
     - ["old})", "old}))"]
   loses: [Confirmed means kept]
-  says: before it was kept
+  says: before it is in lin-kv
 commits that go backwards:
   replace: [["max(offset, old.get(key, 0))", offset]]
   loses: [Committed offsets]
@@ -19,19 +19,19 @@ commits that go backwards:
 holes:
   replace: [["[offset:]", "[offset::2]"]]
   loses: [No holes]
-  says: leave no holes
+  says: All nodes show one log
 an offset too high:
   replace: [["len(log) - 1", "len(log)"]]
   loses: [One node]
-  says: One node alone
+  says: the offsets 0
 the newest first:
   replace: [["[offset:]", "[offset:][::-1]"]]
   loses: ["Each message once, in order"]
-  says: out of order
+  says: once and in order
 one log for all keys:
   replace: [["log/{key}", "log"]]
   loses: [One node]
-  says: a log of its own
+  says: share one log
 a poll shows one key:
   replace: [["if not waiting:", "if found or not waiting:"]]
   loses: [One node]
@@ -39,7 +39,7 @@ a poll shows one key:
 a poll ignores its offset:
   replace: [["[offset:]", ""]]
   loses: [One node]
-  says: number and show
+  says: from the given offsets on
 a failed cas is not tried again:
   replace: [["change(name, default, changed, then)\n            else", "pass\n            else"]]
   loses: [One order for all]
@@ -47,14 +47,14 @@ a failed cas is not tried again:
 committed offsets of each node:
   replace: [['"committed"', 'f"committed/{node.id}"']]
   loses: [Committed offsets]
-  says: does not show on all nodes
+  says: not shared
 commits by read and write:
   replace:
     - - '        node.call("lin-kv", "cas"'
       - "        kind = \"write\" if name == \"committed\" else \"cas\"\n        node.call(\"lin-kv\", kind"
     - ["to=new,", "to=new, value=new,"]
   loses: [Committed offsets]
-  says: the lower one wins
+  says: between your read and your write
 a commit that loses is confirmed:
   replace: [['if reply["type"] == "error":', 'if reply["type"] == "error" and name != "committed":']]
   loses: [Committed offsets]
@@ -62,4 +62,4 @@ a commit that loses is confirmed:
 a commit forgets the other keys:
   replace: [["return old | {", "return {"]]
   loses: [Committed offsets]
-  says: committed offset of its own
+  says: forgets the others

@@ -11,6 +11,22 @@ hints:
   - Figure 2 of the paper is exact. Compare your code with it line by line, and replay the run that fails.
   - Look at the term of each message and each reply first. A higher one makes you a follower. A reply from an older term means nothing.
   - Put reads into the log like writes, and answer a client only when its entry is applied. Save term, vote and log before each answer.
+promises:
+  status: A majority that can talk elects exactly one leader, and keeps it until a fault comes (step 1).
+  not status: A node leads only with the votes of a majority. It follows when it sees a higher term, or the leader of its term (step 1).
+  request_vote: &vote A node takes over each higher term. It gives that term's one vote to the first candidate whose log is new enough, and keeps both over a crash (steps 1 to 3).
+  not request_vote: *vote
+  one_vote: Each node has one vote in a term (step 1).
+  two senders: A term has at most one leader (step 1).
+  read: &one-copy Clients see one copy of the store, which does one request at a time.
+  write: *one-copy
+  cas: *one-copy
+  not read: *one-copy
+  not cas: *one-copy
+  lin-kv: *one-copy
+  one_store: *one-copy
+  not write: A client gets its answer only when a majority has its entry (step 2).
+  answered: &available While a majority can talk, each of its nodes carries out requests.
 silent: A node does not answer, or says "not now", although it could. So this run cannot tell whether its answer would be right.
 runs:
   # -- elections
@@ -25,13 +41,14 @@ runs:
         body: &first {type: request_vote, term: <<term>>100, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
         answer: {vote_granted: true, term: <<term>>100}
         within: 3s
-        why: &new-term A node must take over a higher term. There it has a new vote, for the first candidate whose log is as good as its own.
+        hint: &new-term A node must take over a higher term. There it has a new vote, for the first candidate whose log is as good as its own.
       - do: ask
         from: <<one>>
         body: *first
         answer: &no {vote_granted: false}
         fails: true
-        why: A candidate asks again, and does not get the vote that it has already. The first answer may have been lost.
+        why: A candidate that asks again gets the same answer (step 1).
+        hint: A candidate asks again, and does not get the vote that it has already. The first answer may have been lost.
       - &second
         do: ask
         from: <<other>>
@@ -44,14 +61,14 @@ runs:
         body: &stale {type: request_vote, term: <<term>>099, candidate_id: <<one>>, last_log_index: 1000, last_log_term: <<term>>099}
         answer: &yes {vote_granted: true}
         fails: true
-        why: A node votes in a term that is older than its own.
+        hint: A node votes in a term that is older than its own.
       - &granted-later
         do: ask
         from: <<other>>
         body: {type: request_vote, term: <<term>>200, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
         answer: *yes
         within: 3s
-        why: *new-term
+        hint: *new-term
       # A node may ignore candidates for a while after it has voted.
       - do: ask
         from: <<one>>
@@ -65,13 +82,14 @@ runs:
         rising: term
         every: 0.1s
         for: 2.5s
-        why: A node begins an election just after it has given its vote. A vote restarts its election timer.
+        why: A vote restarts the election timer, so a node has a free vote in the next term (step 1).
+        hint: A node begins an election just after it has given its vote. A vote restarts its election timer.
       - do: ask
         body: *status
         answer: &leads {role: leader}
         fails: true
         for: 3s
-        why: &lonely A node that is alone becomes leader. It needs the votes of a majority.
+        hint: &lonely A node that is alone becomes leader. It needs the votes of a majority.
   votes-of-five: {nodes: 5, script: *votes}
   election:
     one_sender: &leaders {append_entries: term}
@@ -84,7 +102,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 10s
-        why: &no-leader The nodes can all talk, and do not elect exactly one leader within 10 s. A candidate asks all others, and timeouts must be random.
+        hint: &no-leader The nodes can all talk, and do not elect exactly one leader within 10 s. A candidate asks all others, and timeouts must be random.
       - &second-passes {do: wait, for: 1s}
       - *elect
       - do: ask
@@ -92,7 +110,7 @@ runs:
         body: *status
         answer: *leads
         for: 2s
-        why: A leader loses its role without any fault. It must send heartbeats, and each restarts the election timer of a follower.
+        hint: A leader loses its role without any fault. It must send heartbeats, and each restarts the election timer of a follower.
       - {do: kill, nodes: [leader]}
       - &replace
         do: find
@@ -103,7 +121,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 15s
-        why: &no-successor A majority that has lost its leader does not elect exactly one new leader. A candidate asks all others, in a new term.
+        hint: &no-successor A majority that has lost its leader does not elect exactly one new leader. A candidate asks all others, in a new term.
       - {do: kill, nodes: [next, helper]}
       - {do: duplicate, rate: 1}
       - {do: ask, body: *status, answer: *leads, fails: true, for: 4s}
@@ -127,7 +145,7 @@ runs:
         body: *status
         answer: *leads
         within: 15s
-        why: Three of five nodes elect no leader after elections without a winner. Three are a majority, and a candidate must try again.
+        hint: Three of five nodes elect no leader after elections without a winner. Three are a majority, and a candidate must try again.
   retry:
     script:
       - *apart
@@ -188,13 +206,14 @@ runs:
         fails: true
         every: 0.25s
         for: 5s
-        why: &one-vote A node must give its vote of a term to the first candidate and to no other.
+        hint: &one-vote A node must give its vote of a term to the first candidate and to no other.
       - do: ask
         from: <<one>>
         body: {type: request_vote, term: <<term>>201, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
         answer: *yes
         fails: true
-        why: A node begins no election while it refuses candidates. Only a vote that it gives restarts its timer.
+        why: A node that hears no leader and gives no vote begins an election, and votes for itself (step 1).
+        hint: A node begins no election while it refuses candidates. Only a vote that it gives restarts its timer.
       # Only an answer can tell the first node of the term of the second.
       - {do: partition, nodes: [<<one>>], to: [<<voter>>], one_way: true, type: request_vote}
       - {do: start, nodes: [<<one>>]}
@@ -228,7 +247,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 15s
-        why: Two of three nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
+        hint: Two of three nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
       - {do: kill, nodes: [b]}
       - &voted-for-itself
         do: ask
@@ -237,7 +256,7 @@ runs:
         body: {type: request_vote, term: <<term>>101, candidate_id: b, last_log_index: 1000, last_log_term: <<term>>100}
         answer: *yes
         fails: true
-        why: A leader has a vote left for the term that its election should have begun. A candidate begins a new term, and gives its one vote to itself.
+        hint: A leader has a vote left for the term that its election should have begun. A candidate begins a new term, and gives its one vote to itself.
       # The third node becomes a candidate in that term, too.
       - {do: partition, nodes: [leader], to: [<<other>>], type: append_entries}
       - {do: start, nodes: [<<other>>]}
@@ -268,7 +287,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 15s
-        why: Three of five nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
+        hint: Three of five nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
       - {do: kill, nodes: [b]}
       - *voted-for-itself
       - {do: partition, nodes: [leader], to: [<<other>>], type: append_entries}
@@ -297,7 +316,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 15s
-        why: &old-heartbeats Heartbeats of an old term keep a majority from electing a leader. A node must refuse them, and not restart its timer.
+        hint: &old-heartbeats Heartbeats of an old term keep a majority from electing a leader. A node must refuse them, and not restart its timer.
       - *heard
       # One old leader hears only a new one. The other hears only answers.
       - *heal
@@ -314,7 +333,7 @@ runs:
         fails: true
         every: 0.1s
         within: 3s
-        why: &deaf A leader gets append_entries of a higher term, and does not become a follower in that term.
+        hint: &deaf A leader gets append_entries of a higher term, and does not become a follower in that term.
       - &learns-from-answers
         do: ask
         nodes: [next]
@@ -323,7 +342,7 @@ runs:
         fails: true
         every: 0.1s
         within: 3s
-        why: A leader does not learn of a higher term from the answers to append_entries. Each answer has the term of its sender.
+        hint: A leader does not learn of a higher term from the answers to append_entries. Each answer has the term of its sender.
       # A leader without a quorum may have stepped down by itself, before any heartbeat.
       - *second-passes
       - {do: kill, nodes: [next, rest]}
@@ -335,7 +354,7 @@ runs:
         body: {type: request_vote, term: 2, candidate_id: rest, last_log_index: 1000, last_log_term: 1}
         answer: *yes
         fails: true
-        why: *deaf
+        hint: *deaf
       # A leader may ignore candidates.
       - &leader-votes
         do: ask
@@ -356,7 +375,7 @@ runs:
       - {do: partition, nodes: [not-leader], one_way: true}
       - {do: kill, nodes: [next]}
       - {do: start}
-      - {do: find, name: next, nodes: [not-leader], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *old-heartbeats}
+      - {do: find, name: next, nodes: [not-leader], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, hint: *old-heartbeats}
       - *heard
       # Now it hears only the new leader.
       - *heal
@@ -367,7 +386,7 @@ runs:
       # The new leader is replaced in turn, and hears only answers.
       - *heal
       - {do: partition, nodes: [next]}
-      - {do: find, name: third, nodes: [not-next], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *no-successor}
+      - {do: find, name: third, nodes: [not-next], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, hint: *no-successor}
       - *heard
       - *heal
       - {do: partition, nodes: [next], to: [third]}
@@ -388,20 +407,20 @@ runs:
         nodes: [leader]
         body: &put {type: write, key: <<key>>, value: <<old>>}
         within: 5s
-        why: &no-write A leader that reaches a majority does not confirm a write.
-        silent: *no-write
+        hint: &no-write A leader that reaches a majority does not confirm a write.
+        silent: *available
       - do: ask
         body: *get
         answer: &is-old {value: <<old>>}
         within: 5s
         final: true
-        why: &shared A node does not show the last confirmed value. Each node must answer from the shared log.
-        silent: &no-forward A follower does not carry out a request. It must pass it to the leader, and the answer back.
+        hint: &shared A node does not show the last confirmed value. Each node must answer from the shared log.
+        silent: *available
       - {do: ask, nodes: [leader], body: *never, answer: {type: error, code: 22}, within: 5s, final: true, why: A cas must get error 22 if the value is not "from".}
-      - {do: ask, nodes: [b], body: &put-second {type: write, key: <<second_key>>, value: <<old>>}, within: 5s, why: *no-forward, silent: *no-forward}
-      - {do: ask, nodes: [leader], body: {type: cas, key: <<key>>, from: <<old>>, to: <<new>>}, within: 5s, final: true, why: &cas A cas must change the value if it is "from".}
-      - {do: ask, nodes: [leader], body: *get, answer: &is-new {value: <<new>>}, within: 5s, final: true, why: *cas}
-      - {do: ask, nodes: [leader], body: *put, within: 5s, why: *no-write, silent: *no-write}
+      - {do: ask, nodes: [b], body: &put-second {type: write, key: <<second_key>>, value: <<old>>}, within: 5s, hint: &no-forward "A follower does not carry out a request. It must pass it to the leader, and the answer back.", silent: *available}
+      - {do: ask, nodes: [leader], body: {type: cas, key: <<key>>, from: <<old>>, to: <<new>>}, within: 5s, final: true, hint: &cas A cas must change the value if it is "from".}
+      - {do: ask, nodes: [leader], body: *get, answer: &is-new {value: <<new>>}, within: 5s, final: true, hint: *cas}
+      - {do: ask, nodes: [leader], body: *put, within: 5s, hint: *no-write, silent: *available}
       - {do: kill, nodes: [leader]}
       - &read-old
         do: ask
@@ -410,7 +429,7 @@ runs:
         every: 0.1s
         within: 15s
         final: true
-        silent: &stuck A majority can talk, and carries out no request. It must not need the other nodes.
+        silent: *available
       - &read-second {do: ask, body: {type: read, key: <<second_key>>}, answer: *is-old, within: 15s, final: true}
   replication-of-five: {nodes: 5, script: *replication}
   minority:
@@ -422,7 +441,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 10s
-        why: *no-leader
+        hint: *no-leader
       - *write
       - {do: partition, nodes: [b, c], to: [leader], one_way: true}
       - *heard
@@ -436,7 +455,7 @@ runs:
         body: *change
         fails: true
         background: true
-        why: A leader takes a late answer as proof of entries that it has appended since. An answer confirms only what was sent.
+        hint: A leader takes a late answer as proof of entries that it has appended since. An answer confirms only what was sent.
       - *heard
       - {do: repeat, nodes: [b, c]}
       - *heard
@@ -457,7 +476,7 @@ runs:
         answer: *no
         within: 3s
         final: true
-        why: A node votes for a candidate whose log lacks a committed entry.
+        hint: A node votes for a candidate whose log lacks a committed entry.
       - do: ask
         from: c
         body: {type: request_vote, term: <<term>>200, candidate_id: c, last_log_index: 1000, last_log_term: 0}
@@ -468,7 +487,7 @@ runs:
         body: {type: request_vote, term: <<term>>300, candidate_id: c, last_log_index: 1, last_log_term: <<term>>299}
         answer: *yes
         within: 3s
-        why: A node refuses a log that is shorter but newer. The index counts only if the last terms are equal.
+        hint: A node refuses a log that is shorter but newer. The index counts only if the last terms are equal.
   long-log-of-five: {nodes: 5, script: *long-log}
   old-log:
     script: &old-log
@@ -476,7 +495,7 @@ runs:
       - *write
       - *heard
       - {do: partition, nodes: [c]}
-      - &overwrite {do: ask, nodes: [leader], body: *change, within: 5s, why: *no-write, silent: *no-write}
+      - &overwrite {do: ask, nodes: [leader], body: *change, within: 5s, hint: *no-write, silent: *available}
       - &stale-read
         do: ask
         nodes: [c]
@@ -484,7 +503,7 @@ runs:
         answer: *is-old
         fails: true
         background: true
-        why: A follower answers a read from its own store, which is out of date. It must pass reads to the leader, too.
+        hint: A follower answers a read from its own store, which is out of date. It must pass reads to the leader, too.
       - {do: wait, for: 3s}
       - *stale-read
       - *moment
@@ -499,7 +518,8 @@ runs:
         fails: true
         every: 0.25s
         for: 3s
-        why: A node wins an election without a committed entry. With the same last term a shorter log gets no vote.
+        why: A new leader has all committed entries (step 2).
+        hint: A node wins an election without a committed entry. With the same last term a shorter log gets no vote.
       - *heal
       - *cut
       - *replace
@@ -507,8 +527,8 @@ runs:
         nodes: [next]
         body: *put-second
         within: 10s
-        why: &no-catch-up A new leader confirms no write, because a follower that it needs is behind. It must try again from further back.
-        silent: *no-catch-up
+        hint: &no-catch-up A new leader confirms no write, because a follower that it needs is behind. It must try again from further back.
+        silent: *available
       # Only a node that was behind can win now.
       - *heal
       - {do: partition, nodes: [b]}
@@ -524,7 +544,7 @@ runs:
       - *granted
       - &crash {do: kill}
       - &return {do: start, nodes: [<<voter>>]}
-      - {do: ask, from: <<one>>, body: *stale, answer: *yes, fails: true, why: &term-lost "A node forgets its term in a crash, and votes in an older one. Save each new term before you answer."}
+      - {do: ask, from: <<one>>, body: *stale, answer: *yes, fails: true, hint: &term-lost "A node forgets its term in a crash, and votes in an older one. Save each new term before you answer."}
       - *second
       - {do: wait, for: 2.5s}
       - *has-campaigned
@@ -535,7 +555,7 @@ runs:
         body: *after-first
         answer: *yes
         fails: true
-        why: A candidate forgets in a crash that it has voted for itself. Save term and vote before you ask for votes.
+        hint: A candidate forgets in a crash that it has voted for itself. Save term and vote before you ask for votes.
   last-words:
     script:
       - *choose
@@ -569,7 +589,7 @@ runs:
       - *read-old
       - *replace
       - {do: partition, nodes: [helper]}
-      - &overwrite-next {do: ask, nodes: [next], body: *change, within: 10s, why: *no-write, silent: *no-write}
+      - &overwrite-next {do: ask, nodes: [next], body: *change, within: 10s, hint: *no-write, silent: *available}
       - *crash
       - *heal
       - {do: start, nodes: [leader, next, helper]}
@@ -578,7 +598,7 @@ runs:
         answer: *is-new
         within: 20s
         final: true
-        why: A confirmed value is gone after a crash of its leader. A leader counts itself, so it must save its own log first.
+        hint: A confirmed value is gone after a crash of its leader. A leader counts itself, so it must save its own log first.
       - {do: kill, nodes: [leader, helper]}
       - *leader-is-missed
       - do: ask
@@ -593,7 +613,7 @@ runs:
         body: {type: request_vote, term: <<term>>099, candidate_id: leader, last_log_index: 1000, last_log_term: <<term>>098}
         answer: *yes
         fails: true
-        why: *term-lost
+        hint: *term-lost
   kept-log-of-five: {nodes: 5, script: *kept-log}
 
   # -- old leaders and late messages
@@ -609,9 +629,9 @@ runs:
         body: *never
         fails: true
         background: true
-        why: A client gets the answer to another request. The entry at its index was replaced by a later leader.
+        hint: A client gets the answer to another request. The entry at its index was replaced by a later leader.
       - *replace
-      - {do: ask, nodes: [next], body: {type: cas, key: <<key>>, from: <<old>>, to: <<old>>}, times: 2, within: 10s, why: *no-write, silent: *no-write}
+      - {do: ask, nodes: [next], body: {type: cas, key: <<key>>, from: <<old>>, to: <<old>>}, times: 2, within: 10s, hint: *no-write, silent: *available}
       - *overwrite-next
       # The leader of a third term does not know where the logs begin to differ.
       - {do: kill, nodes: [next]}
@@ -624,13 +644,13 @@ runs:
         nodes: [next]
         body: *put-second
         within: 20s
-        why: &no-repair A leader confirms no write, because a follower that it needs has other entries. That follower must replace them.
-        silent: *no-repair
+        hint: &no-repair A leader confirms no write, because a follower that it needs has other entries. That follower must replace them.
+        silent: *available
       - *second-passes
       # Only the first one can win now.
       - {do: kill, nodes: [next, helper]}
       - *heal
-      - &read-new {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *stuck}
+      - &read-new {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *available}
       - *read-second
   replaced-entries:
     script:
@@ -663,7 +683,7 @@ runs:
         answer: *is-old
         fails: true
         background: true
-        why: A leader that is cut off still answers reads. It cannot know whether it still leads.
+        hint: A leader that is cut off still answers reads. It cannot know whether it still leads.
       - *moment
       # Its messages reach the only follower that has the new value.
       - *crash
@@ -709,7 +729,7 @@ runs:
   late-request:
     script: &late-request
       - *elect
-      - {do: ask, nodes: [not-leader], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
+      - {do: ask, nodes: [not-leader], body: *put, within: 5s, hint: *no-forward, silent: *available}
       - *overwrite
       - {do: repeat, nodes: [not-leader]}
       - {do: wait, for: 0.5s}
@@ -722,7 +742,7 @@ runs:
         answer: {type: error, code: 11}
         fails: true
         background: true
-        why: An old leader answers error 11 for a request that is in its log. It cannot know that nothing has happened.
+        hint: An old leader answers error 11 for a request that is in its log. It cannot know that nothing has happened.
       - *heard
       - *cut
       - *replace
@@ -732,7 +752,7 @@ runs:
   older-request:
     script:
       - *elect
-      - {do: ask, nodes: [c], body: *get, answer: {type: error, code: 20}, within: 5s, why: *no-forward, silent: *no-forward}
+      - {do: ask, nodes: [c], body: *get, answer: {type: error, code: 20}, within: 5s, hint: *no-forward, silent: *available}
       - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<key>>, value: <<old>>, msg_id: 1}, or_end: true}
       - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<key>>, value: <<new>>, msg_id: 2}, or_end: true}
       - {do: ask, nodes: [c], client: carol, body: {type: write, key: <<second_key>>, value: <<new>>, msg_id: 3}, or_end: true}
@@ -743,7 +763,7 @@ runs:
   request-after-crash:
     script: &request-after-crash
       - *elect
-      - {do: ask, nodes: [c], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
+      - {do: ask, nodes: [c], body: *put, within: 5s, hint: *no-forward, silent: *available}
       # That follower misses the second write. So only the old leader can win after its crash.
       - {do: partition, nodes: [c]}
       - *overwrite
@@ -756,8 +776,8 @@ runs:
         answer: *is-new
         within: 30s
         final: true
-        why: A node that leads again after a crash does not show the last confirmed value. It must apply its whole log first.
-        silent: *stuck
+        hint: A node that leads again after a crash does not show the last confirmed value. It must apply its whole log first.
+        silent: *available
       - {do: repeat, nodes: [c]}
       - {do: wait, for: 0.5s}
       - *read-new
@@ -779,7 +799,7 @@ runs:
       - *heal
       - {do: partition, nodes: [next, helper]}
       - *second-passes
-      - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s, why: *no-successor}
+      - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s, hint: *no-successor}
       - *second-passes
       - {do: partition, nodes: [spare], to: [leader], one_way: true}
       - *heard
@@ -787,12 +807,12 @@ runs:
       - *heal
       - {do: partition, nodes: [leader, helper]}
       - *second-passes
-      - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s, why: *no-successor}
-      - {do: ask, nodes: [fourth], body: *change, within: 20s, why: *no-repair, silent: *no-repair}
+      - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s, hint: *no-successor}
+      - {do: ask, nodes: [fourth], body: *change, within: 20s, hint: *no-repair, silent: *available}
       # Only the first one can win at the end. Its store must have that write.
       - *heal
       - *without-spare
-      - {do: ask, nodes: [next], body: *put-second, within: 30s, why: *no-repair, silent: *no-repair}
+      - {do: ask, nodes: [next], body: *put-second, within: 30s, hint: *no-repair, silent: *available}
       - {do: kill, nodes: [next, helper]}
       - *heal
       - *read-new
@@ -803,14 +823,14 @@ runs:
         body: *change
         fails: true
         background: true
-        why: A leader confirms a write that no other node has. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
+        hint: A leader confirms a write that no other node has. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
       - *moment
       - {do: repeat, nodes: [spare]}
       - *moment
       # A follower that had the old entries wins.
       - {do: kill, nodes: [leader]}
       - {do: start, nodes: [next]}
-      - {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *stuck, why: &too-early A follower applies entries before the leader says that they are committed.}
+      - {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *available, hint: &too-early A follower applies entries before the leader says that they are committed.}
   figure-8-of-five: {nodes: 5, script: *figure-8}
   early-apply:
     nodes: 5
@@ -824,11 +844,11 @@ runs:
         answer: *leads
         every: 0.2s
         within: 10s
-        why: *no-leader
+        hint: *no-leader
       - *write
       - &cut-two {do: partition, nodes: [leader, b]}
       - *scratch
-      - &replace-of-five {do: find, name: next, nodes: [c, d, e], others: [x, y], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *no-successor}
+      - &replace-of-five {do: find, name: next, nodes: [c, d, e], others: [x, y], body: *status, answer: *leads, every: 0.2s, within: 15s, hint: *no-successor}
       - *overwrite-next
       # The follower among them gets the longest log, and wins.
       - {do: kill, nodes: [leader]}
@@ -862,7 +882,7 @@ runs:
       - *heard
       - {do: kill, nodes: [next]}
       - *heal
-      - {do: find, name: third, others: [u, v], body: *status, answer: *leads, every: 0.2s, within: 20s, why: *no-successor}
+      - {do: find, name: third, others: [u, v], body: *status, answer: *leads, every: 0.2s, within: 20s, hint: *no-successor}
       - {do: kill, nodes: [v]}
       - *moment
       - {do: ask, nodes: [third], body: *put, fails: true}
@@ -871,7 +891,7 @@ runs:
         body: *put
         fails: true
         background: true
-        why: A leader confirms a write that only two of five nodes have. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
+        hint: A leader confirms a write that only two of five nodes have. A late answer to append_entries counts only in its own term, and only for the entries that it answers.
       - *heard
       - {do: repeat, nodes: [b]}
       - *heard
@@ -927,6 +947,17 @@ runs:
       - {do: duplicate, rate: 0.1}
       - {do: wait, for: 2s}
       - {do: start}
+  elections:
+    time_limit: 25s
+    rate: 0.5
+    requests: status
+    rule: one_vote
+    observe: [request_vote]
+    one_sender: *leaders
+    nemesis: [latency, late-copy, hold, partition, partition-point, pause, one-way, loss]
+    nemesis_interval: 1.5s
+    tries: 8
+    sizes: [{nodes: 5}]
   adversary:
     time_limit: 14s
     rate: 12
@@ -935,9 +966,10 @@ runs:
     last_requests: read_all
     rule: one_store
     one_sender: *leaders
-    nemesis: &all-faults [partition-point, crash-point, pause-point, one-way, loss, late-copy, latency, clock-skew]
+    nemesis: &all-faults [partition-point, crash-point, pause-point, one-way, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 2s
-    tries: 6
+    recovery: 10s
+    tries: 4
   adversary-of-five:
     nodes: 5
     time_limit: 14s
@@ -948,77 +980,78 @@ runs:
     rule: one_store
     nemesis: *all-faults
     nemesis_interval: 2s
-    tries: 2
+    recovery: 10s
 checks:
   - name: One leader a term
     points: 5
     conditions:
-      - {why: *one-vote, run: votes}
-      - {why: &same-term-senders-why A candidate leads in a term that another has won. A refusal is no vote., run: same-term, without: [two senders]}
-      - {why: &same-term-why A candidate hears the leader of its own term and does not become a follower., run: same-term}
-      - {why: &two Two nodes lead in the same term. Each election needs a new term and a majority., run: election, without: [two senders]}
-      - {why: *lonely, run: election}
-      - {why: *two, run: election-of-five, without: [two senders]}
-      - {why: "Two of five nodes elect a leader. A majority is more than half of all nodes, and each voter counts once.", run: election-of-five}
-      - {why: A node wins with votes of different terms. Each election counts its votes anew., run: pairs}
-      - {why: &late-votes-why A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
-      - {why: &campaign-why A candidate does not take over the higher term in an answer to request_vote., run: campaign}
-      - {why: &step-down-why A leader votes for a candidate of a higher term and still leads., run: step-down}
-      - {why: "Two of three nodes elect no leader after elections without a winner. Two are a majority, and a candidate must try again.", run: retry}
-      - {why: *one-vote, run: votes-of-five}
-      - {why: *same-term-senders-why, run: same-term-of-five, without: [two senders]}
-      - {why: *same-term-why, run: same-term-of-five}
-      - {why: *late-votes-why, run: late-votes-of-five}
-      - {why: *campaign-why, run: campaign-of-five}
-      - {why: *step-down-why, run: step-down-of-three}
+      - {hint: *one-vote, run: votes}
+      - {hint: &same-term-senders-hint A candidate leads in a term that another has won. A refusal is no vote., run: same-term, without: [two senders]}
+      - {hint: &same-term-hint A candidate hears the leader of its own term and does not become a follower., run: same-term}
+      - {hint: &two Two nodes lead in the same term. Each election needs a new term and a majority., run: election, without: [two senders]}
+      - {hint: *lonely, run: election}
+      - {hint: *two, run: election-of-five, without: [two senders]}
+      - {hint: "Two of five nodes elect a leader. A majority is more than half of all nodes, and each voter counts once.", run: election-of-five}
+      - {hint: A node wins with votes of different terms. Each election counts its votes anew., run: pairs}
+      - {hint: &late-votes-hint A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
+      - {hint: &campaign-hint A candidate does not take over the higher term in an answer to request_vote., run: campaign}
+      - {hint: &step-down-hint A leader votes for a candidate of a higher term and still leads., run: step-down}
+      - {hint: "Two of three nodes elect no leader after elections without a winner. Two are a majority, and a candidate must try again.", run: retry}
+      - {hint: *one-vote, run: votes-of-five}
+      - {hint: *same-term-senders-hint, run: same-term-of-five, without: [two senders]}
+      - {hint: *same-term-hint, run: same-term-of-five}
+      - {hint: *late-votes-hint, run: late-votes-of-five}
+      - {hint: *campaign-hint, run: campaign-of-five}
+      - {hint: *step-down-hint, run: step-down-of-three}
+      - {hint: A node clears its vote although the term stays the same., run: elections}
   - name: Replication
     points: 6
     after: [One leader a term]
     conditions:
-      - {why: A leader confirms a write before a majority has it., run: minority}
-      - {why: A leader confirms a write that only two of five nodes have., run: minority-of-five}
-      - {why: &replication-why "A confirmed value is gone with its leader. Followers must append all entries, and a new leader must apply them all before it answers.", run: replication}
-      - {why: *replication-why, run: replication-of-five}
-      - {why: &long-log-why A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
-      - {why: &gap "A follower that was behind lacks confirmed values. It must refuse entries that leave a gap, and its refusal confirms nothing.", run: old-log}
-      - {why: *gap, run: old-log-of-five}
-      - {why: *long-log-why, run: long-log-of-five}
+      - {hint: A leader confirms a write before a majority has it., run: minority}
+      - {hint: A leader confirms a write that only two of five nodes have., run: minority-of-five}
+      - {hint: &replication-hint "A confirmed value is gone with its leader. Followers must append all entries, and a new leader must apply them all before it answers.", run: replication}
+      - {hint: *replication-hint, run: replication-of-five}
+      - {hint: &long-log-hint A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
+      - {hint: &gap "A follower that was behind lacks confirmed values. It must refuse entries that leave a gap, and its refusal confirms nothing.", run: old-log}
+      - {hint: *gap, run: old-log-of-five}
+      - {hint: *long-log-hint, run: long-log-of-five}
   - name: Persistence
     points: 5
     after: [Replication]
     conditions:
-      - {why: &kept-vote-why A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
-      - {why: &kept-log-why "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
-      - {why: *kept-log-why, run: kept-log-of-five}
-      - {why: A node dies right after its vote and forgets it. Save first and then answer., run: last-words}
-      - {why: A follower dies right after it has confirmed entries and loses them. Save them before you answer., run: last-copy}
-      - {why: *kept-vote-why, run: kept-vote-of-five}
+      - {hint: &kept-vote-hint A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
+      - {hint: &kept-log-hint "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
+      - {hint: *kept-log-hint, run: kept-log-of-five}
+      - {hint: A node dies right after its vote and forgets it. Save first and then answer., run: last-words}
+      - {hint: A follower dies right after it has confirmed entries and loses them. Save them before you answer., run: last-copy}
+      - {hint: *kept-vote-hint, run: kept-vote-of-five}
   - name: Linearizable
     points: 4
     after: [Persistence]
     conditions:
-      - {why: &other-entries-why "An old leader keeps or applies entries that were never committed. Compare the term of the entry before, and delete an entry that differs with all after it.", run: other-entries}
-      - {why: *other-entries-why, run: other-entries-of-five}
-      - {why: &old-leader-why A follower obeys the leader of an older term and loses a confirmed write. It must refuse that append_entries., run: old-leader}
-      - {why: *old-leader-why, run: old-leader-of-five}
-      - {why: &own-entries-why "A node applies entries that are not committed. After a start it knows of no commit, and that of the leader counts only up to the last entry of the message.", run: own-entries}
-      - {why: &late-entries-why "A late append_entries makes a follower lose a confirmed write. It may delete only entries that differ, and append only those that it lacks.", run: late-entries}
-      - {why: *late-entries-why, run: late-entries-of-five}
-      - {why: &late-request-why "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
-      - {why: &request-after-crash-why "A request that a follower has passed on happens again when a copy reaches the leader after its crash, in a later term. What finds copies must outlive both, as the log does.", run: request-after-crash}
-      - {why: &figure-8-why A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
-      - {why: *too-early, run: early-apply}
-      - {why: A node that leads again counts what its followers had in its earlier term. Set matchIndex to 0 after each election., run: old-matches}
-      - {why: *two, run: everything, without: [two senders]}
-      - {why: The answers do not fit a single store., run: everything}
-      - {why: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}
-      - {why: "A new leader commits entries that only two of five nodes have. It knows nothing of its followers yet, so matchIndex begins at 0.", run: new-matches}
-      - {why: *own-entries-why, run: own-entries-of-five}
-      - {why: *late-request-why, run: late-request-of-five}
-      - {why: *request-after-crash-why, run: request-after-crash-of-five}
-      - {why: *figure-8-why, run: figure-8-of-five}
-      - {why: "An older request of a client happens again when its copy arrives after newer ones. Its last msg_id is not enough, unless you compare by size.", run: older-request}
-      - {why: A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
-      - {why: *two, run: adversary, without: [two senders]}
-      - {why: &searched "Under the adversary's faults, the answers do not fit a single store, or none come when the faults are over.", run: adversary}
-      - {why: *searched, run: adversary-of-five}
+      - {hint: &other-entries-hint "An old leader keeps or applies entries that were never committed. Compare the term of the entry before, and delete an entry that differs with all after it.", run: other-entries}
+      - {hint: *other-entries-hint, run: other-entries-of-five}
+      - {hint: &old-leader-hint A follower obeys the leader of an older term and loses a confirmed write. It must refuse that append_entries., run: old-leader}
+      - {hint: *old-leader-hint, run: old-leader-of-five}
+      - {hint: &own-entries-hint "A node applies entries that are not committed. After a start it knows of no commit, and that of the leader counts only up to the last entry of the message.", run: own-entries}
+      - {hint: &late-entries-hint "A late append_entries makes a follower lose a confirmed write. It may delete only entries that differ, and append only those that it lacks.", run: late-entries}
+      - {hint: *late-entries-hint, run: late-entries-of-five}
+      - {hint: &late-request-hint "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
+      - {hint: &request-after-crash-hint "A request that a follower has passed on happens again when a copy reaches the leader after its crash, in a later term. What finds copies must outlive both, as the log does.", run: request-after-crash}
+      - {hint: &figure-8-hint A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
+      - {hint: *too-early, run: early-apply}
+      - {hint: A node that leads again counts what its followers had in its earlier term. Set matchIndex to 0 after each election., run: old-matches}
+      - {hint: *two, run: everything, without: [two senders]}
+      - {run: everything}
+      - {hint: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}
+      - {hint: "A new leader commits entries that only two of five nodes have. It knows nothing of its followers yet, so matchIndex begins at 0.", run: new-matches}
+      - {hint: *own-entries-hint, run: own-entries-of-five}
+      - {hint: *late-request-hint, run: late-request-of-five}
+      - {hint: *request-after-crash-hint, run: request-after-crash-of-five}
+      - {hint: *figure-8-hint, run: figure-8-of-five}
+      - {hint: "An older request of a client happens again when its copy arrives after newer ones. Its last msg_id is not enough, unless you compare by size.", run: older-request}
+      - {hint: A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
+      - {hint: *two, run: adversary, without: [two senders]}
+      - {run: adversary}
+      - {run: adversary-of-five}

@@ -1,4 +1,7 @@
-"""The requests and the rule of the runs "adversary". Each value is written once, so a lost write shows."""
+"""The requests and the rules of the random runs.
+
+Most keys get each value once, so a lost write shows. In every third key, a few values recur.
+"""
 
 from dataclasses import replace
 
@@ -6,16 +9,42 @@ from shoal.judge import CasRegister, Outcome, linearizable
 
 REQUESTS_PER_KEY = 15
 ABSENT = 20
+VOTE_FIELDS = {"term", "candidate_id", "last_log_index", "last_log_term", "src", "msg_id"}
 
 
 def request(rng, history):
     key = max(0, len(history) // REQUESTS_PER_KEY - rng.choice((0, 0, 1, 2)))
-    written = [one.argument.get("value", one.argument.get("to")) for one in history if one.key == str(key)]
+    written = [
+        operation.argument.get("value", operation.argument.get("to"))
+        for operation in history
+        if operation.key == str(key)
+    ]
     known = [value for value in written if value is not None][-2:]
     kind = rng.choice(("read", "read", "write", "cas" if known else "write"))
+    value = rng.randrange(3) if key % 3 == 2 else len(history)
     if kind == "cas":
-        return {"type": kind, "key": key, "from": rng.choice(known), "to": len(history)}
-    return {"type": kind, "key": key} | ({"value": len(history)} if kind == "write" else {})
+        return {"type": kind, "key": key, "from": rng.choice(known), "to": value}
+    return {"type": kind, "key": key} | ({"value": value} if kind == "write" else {})
+
+
+def status(rng, history):
+    return {"type": "status"}
+
+
+def one_vote(history):
+    """A candidate votes for itself. A request with a further field may be a pre-vote, and does not count."""
+    first_votes = {}
+    for asked in history:
+        if asked.function != "request_vote" or set(asked.argument) != VOTE_FIELDS:
+            continue
+        term, candidate = asked.argument["term"], asked.argument["src"]
+        votes = [(candidate, asked.begin)]
+        if asked.result.get("vote_granted") is True:
+            votes.append((asked.server, asked.end))
+        for voter, at in votes:
+            first, first_at = first_votes.setdefault((voter, repr(term)), (candidate, at))
+            said = f"in term {term}, {voter} votes for {first} at {first_at:.2f} s"
+            assert first == candidate, (f"{said}, and for {candidate} at {at:.2f} s", asked)
 
 
 def read_all(history):
@@ -23,19 +52,23 @@ def read_all(history):
 
 
 def one_store(history):
-    operations = [as_register(one) for one in history if one.key]
+    operations = [as_register(operation) for operation in history if operation.key]
     return linearizable(operations, CasRegister(), must_read=True, every_key=True)
 
 
-def as_register(one):
-    result = one.result if one.outcome is Outcome.OK else {}
-    if one.function == "read":
+def as_register(operation):
+    result = operation.result if operation.outcome is Outcome.OK else {}
+    if operation.function == "read":
         return replace(
-            one, argument=None, result=None if result.get("code") == ABSENT else result.get("value", result)
+            operation,
+            argument=None,
+            result=None if result.get("code") == ABSENT else result.get("value", result),
         )
-    if one.function == "write":
-        outcome = Outcome.FAILED if "code" in result else one.outcome
-        return replace(one, argument=one.argument["value"], result=None, outcome=outcome)
+    if operation.function == "write":
+        outcome = Outcome.FAILED if "code" in result else operation.outcome
+        return replace(operation, argument=operation.argument["value"], result=None, outcome=outcome)
     return replace(
-        one, argument=(one.argument["from"], one.argument["to"]), result=False if "code" in result else None
+        operation,
+        argument=(operation.argument["from"], operation.argument["to"]),
+        result=False if "code" in result else None,
     )

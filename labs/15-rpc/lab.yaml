@@ -8,6 +8,13 @@ hints:
   - What do the first request and its copy have in common, that no other request has?
   - Keep for each client the msg_id of its last request, and the answer. A smaller msg_id is a late copy.
   - Save the balance and that table with one call of save, before you answer.
+promises:
+  deposit: &once Each request happens exactly once, and is answered with the balance right after it. A withdrawal beyond the balance gets error 22.
+  withdraw: *once
+  balance: *once
+  exactly_once: *once
+  same_answer: A request that comes again gets the answer of the first time, also if that was an error (step 2).
+  answered: A request that comes again gets an answer (step 2).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   account:
@@ -43,13 +50,17 @@ runs:
       - *unchanged
   retries:
     nodes: 1
-    time_limit: 10s
-    rate: 30
-    clients: 6
     requests: request
     last_requests: last_balance
-    rule: exactly_once
-    nemesis: [retry]
+    observe: &all [deposit, withdraw, balance]
+    recovery: 10s
+    rule: [same_answer, exactly_once]
+    time_limit: 8s
+    rate: 40
+    clients: 12
+    nemesis: [retry, hold, lull]
+    tries: 4
+    sizes: [{clients: 2}, {clients: 150, rate: 220}, {clients: 4}]
   crash:
     nodes: 1
     script: [*carol, &kill {do: kill}, &start {do: start}, *unchanged, *carol, *unchanged]
@@ -58,37 +69,39 @@ runs:
     script: [*too-much, *kill, *start, *carol, *too-much]
   adversary:
     nodes: 1
-    time_limit: 8s
-    rate: 15
-    clients: 4
     requests: request
     last_requests: last_balance
-    rule: exactly_once
-    nemesis: [crash-point, retry, pause-point]
+    observe: *all
+    recovery: 10s
+    rule: [same_answer, exactly_once]
+    time_limit: 6s
+    rate: 20
+    clients: 6
+    nemesis: [crash-point, retry, hold, pause-point, lull]
     nemesis_interval: 0.5s
-    tries: 5
+    tries: 6
 checks:
   - name: The account
     points: 1
     conditions:
-      - {why: The account is wrong without any fault., run: account}
+      - {run: account}
   - name: A request comes again
     points: 2
     after: [The account]
     conditions:
-      - {why: A request that comes again happens again., run: again}
-      - {why: A request is taken for that of another client. Each client counts its msg_id for itself., run: two-clients}
-      - {why: A request that comes again gets today's balance. It must get the answer of the first time., run: same-answer}
-      - {why: A request was refused and succeeds when it comes again. An error is an answer too., run: same-error}
+      - {run: again, hint: A request that comes again happens again.}
+      - {run: two-clients, hint: A request is taken for that of another client. Each client counts its msg_id for itself.}
+      - {run: same-answer, hint: A request that comes again gets today's balance.}
+      - {run: same-error, hint: "An error is an answer too, and must be kept."}
   - name: A late copy
     points: 1
     after: [A request comes again]
     conditions:
-      - {why: A late copy of an older request happens again., run: retries, at_least: {answered: 0.9}}
+      - {run: retries, at_least: {answered: 0.9}, hint: "A late copy of an older request happens again, or two requests are taken for the same."}
   - name: Crashes
     points: 2
     after: [A late copy]
     conditions:
-      - {why: "After a crash, a deposit is gone or happens again. The table of answers must outlive it, as the balance does.", run: crash}
-      - {why: An error is forgotten in a crash., run: error-and-crash}
-      - {why: "A crash at a bad moment loses a request, or lets it happen twice. Save all at once, and before you answer.", run: adversary}
+      - {run: crash, hint: "The table of answers does not outlive a crash, as the balance does."}
+      - {run: error-and-crash, hint: An error is not saved.}
+      - {run: adversary, hint: "A node answers before it saves, or saves in two steps."}

@@ -1,7 +1,7 @@
 an overdraft:
   replace: [['message["amount"] > balance', "False"]]
   loses: [The account]
-  says: without any fault
+  says: beyond the balance
 no table:
   replace: [['message["msg_id"] > number', "True"]]
   loses: [A request comes again]
@@ -9,11 +9,11 @@ no table:
 one table for all clients:
   replace: [['message["src"]', '"all"']]
   loses: [The account]
-  says: The account is wrong
+  says: exactly once
 the balance of today:
   replace: [["node.reply(message, **answer)", 'node.reply(message, **answer | {"balance": balance})']]
   loses: [A request comes again]
-  says: the answer of the first time
+  says: today's balance
 errors are not kept:
   replace: [['last[message["src"]] = [message["msg_id"], answer]', 'last.update({} if "code" in answer else {message["src"]: [message["msg_id"], answer]})']]
   loses: [A request comes again]
@@ -25,10 +25,19 @@ only the same msg_id is a copy:
 the table is not saved:
   replace: [["[balance, last])", "[balance, {}])"]]
   loses: [Crashes]
-  says: must outlive it
+  says: does not outlive
 two files:
   replace:
     - ['load("account", [0, {}])', 'load("balance", 0), load("last", {})']
     - ['save("account", [balance, last])', 'save("balance", balance); save("last", last)']
   loses: [Crashes]
-  says: Save all at once
+  says: in two steps
+answers expire:
+  replace:
+    - ["        save(", "        node.after(30, lambda: last.pop(message[\"src\"], None))\n        save("]
+  loses: [A late copy]
+  says: lab replay retries
+a balance is read anew:
+  replace: [['message["msg_id"] > number', 'message["msg_id"] > number or message["type"] == "balance"']]
+  loses: [A late copy]
+  says: the answer of the first time

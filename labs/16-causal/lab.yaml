@@ -8,6 +8,16 @@ hints:
   - Send with each post how many posts of each node its author showed. What can the receiver conclude from that?
   - A post may be shown if it is the next one of its author, and no other number of its clock is larger than yours.
   - After you show a post, look at all waiting ones again. A happened before B if no number of A's clock is larger than B's.
+promises:
+  post: A node answers post with post_ok.
+  read: All nodes show all posts once and in causal order, within 10 s after the network is whole again (steps 1 and 2).
+  everywhere: &everywhere All nodes show all posts within 10 s after the network is whole again (step 1).
+  only_grows: A node only appends to its list, shows each post once, and appends its own posts at once.
+  causal: &causal A node shows a post only after all that happened before it (step 2).
+  not read: *causal
+  compare: &compare A post happened before another if the other's node showed it when it took the other. Otherwise they are concurrent (step 3).
+  compares: *compare
+  answered: A node answers its clients at once, also in a partition.
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   long-cut:
@@ -21,8 +31,11 @@ runs:
     rate: 12
     requests: post_or_read
     last_requests: last_read
-    rule: everywhere
-    nemesis: &all-faults [partition, partition-point, one-way, loss, duplicate, late-copy, latency, clock-skew]
+    rule: [only_grows, everywhere]
+    recovery: 10s
+    tries: 3
+    sizes: [{rate: 3}, {nodes: 2, rate: 60}]
+    nemesis: &all-faults [partition, partition-point, one-way, loss, duplicate, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 1s
   answer-first:
     script:
@@ -41,7 +54,8 @@ runs:
     rate: 15
     requests: post_or_read
     last_requests: last_read
-    rule: causal
+    rule: [only_grows, causal, everywhere]
+    sizes: [{nodes: 3}, {nodes: 5, rate: 10}]
     nemesis: *all-faults
     nemesis_interval: 1s
     tries: 4
@@ -53,9 +67,10 @@ runs:
       - {do: ask, nodes: [<<other>>], body: {type: post, text: later}}
       - {do: heal}
       - {do: wait, for: 10s}
+      - {do: ask, body: *read, answer: {texts: [<<question>>, <<answer>>, later]}, any_order: true, why: *everywhere}
       - {do: ask, body: {type: compare, a: <<question>>, b: later}, answer: {order: concurrent}}
   waiting-post:
-    rule: compares
+    rule: [only_grows, compares]
     script:
       # The third node has the answer without its question, so it shows neither when it takes a post.
       - {do: partition, nodes: [<<third>>]}
@@ -68,33 +83,34 @@ runs:
       - {do: ask, nodes: [<<third>>], body: {type: post, text: later}}
       - {do: heal}
       - {do: wait, for: 10s}
-      - {do: ask, body: *read}
+      - {do: ask, body: *read, answer: {texts: [<<question>>, <<answer>>, later]}, any_order: true, or_end: true}
       - {do: ask, body: {type: compare, a: <<answer>>, b: later}}
   compare:
     time_limit: 5s
     rate: 15
     requests: post_or_read
     last_requests: last_read_and_compare
-    rule: compares
-    nemesis: *all-faults
+    rule: [only_grows, compares]
+    recovery: 10s
+    nemesis: [partition, partition-point, one-way, loss, late-copy, latency, hold, clock-skew]
     nemesis_interval: 1s
     tries: 2
 checks:
   - name: Everywhere
     points: 2
     conditions:
-      - {why: A post from a long partition does not arrive within 10 s. A lost message must be sent again., run: long-cut}
-      - {why: "A post is missing or doubled, or a list does not only grow.", run: spread, at_least: {answered: 1}}
+      - {run: long-cut, hint: "A lost message is not sent again, or the pauses grow beyond 10 s."}
+      - {run: spread, at_least: {answered: 1}}
   - name: In causal order
     points: 3
     after: [Everywhere]
     conditions:
-      - {why: An answer shows before its question. It must wait for all that its node had shown., run: answer-first}
-      - {why: "A post shows too early, or waits for ever.", run: adversary, at_least: {answered: 1}}
+      - {run: answer-first}
+      - {run: adversary, at_least: {answered: 1}}
   - name: Before, after or concurrent
     points: 1
     after: [In causal order]
     conditions:
-      - {why: Two posts from both sides of a partition are not called concurrent. One number cannot tell that., run: concurrent}
-      - {why: "Two posts are compared wrongly. A post comes after those that its node showed, not after those that still waited there.", run: waiting-post}
-      - {why: Two posts are compared wrongly., run: compare}
+      - {run: concurrent, hint: "The comparison leaves out some numbers of the two clocks, or adds them up."}
+      - {run: waiting-post, hint: "A post comes after those that its node showed, not after those that still waited there."}
+      - {run: compare}

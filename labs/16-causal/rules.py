@@ -4,6 +4,8 @@ import random
 
 from shoal.judge import Outcome, Undecided
 
+COMPARISONS = 20
+
 
 def post_or_read(rng, history):
     return {"type": "post", "text": f"p{len(history)}"} if rng.random() < 0.6 else {"type": "read"}
@@ -14,24 +16,32 @@ def last_read(history):
 
 
 def last_read_and_compare(history):
-    texts = list(posts_of(history))
+    """Compare only posts that every node has shown, as the text promises."""
+    lists = {request.server: [] for request in history}
+    for read in answered(history, "read"):
+        if isinstance(read.result.get("texts"), list):
+            lists[read.server] = read.result["texts"]
+    texts = [text for text in posts_of(history) if all(text in shown for shown in lists.values())]
+    if len(texts) < 2:
+        return last_read(history)
     rng = random.Random(len(history))
-    starts = [rng.randrange(len(texts) - 1) for _ in range(30 * (len(texts) > 1))]
+    starts = [rng.randrange(len(texts) - 1) for _ in range(COMPARISONS)]
     pairs = [rng.sample(texts[start : start + 12], 2) for start in starts]
     return [{"type": "read"}, *({"type": "compare", "a": a, "b": b} for a, b in pairs)]
 
 
 def answered(history, function):
-    return [one for one in history if one.function == function and one.outcome is Outcome.OK]
+    return [request for request in history if request.function == function and request.outcome is Outcome.OK]
 
 
 def posts_of(history):
-    return {one.argument["text"]: one for one in answered(history, "post")}
+    return {post.argument["text"]: post for post in answered(history, "post")}
 
 
-def last_reads(history):
-    """Return the last read of each node, after a check that its list has only grown."""
-    last, sent = {}, {one.argument["text"] for one in history if one.function == "post"}
+def only_grows(history):
+    """The other rules rely on this rule."""
+    last, posts = {}, posts_of(history)
+    sent = {post.argument["text"] for post in history if post.function == "post"}
     for read in answered(history, "read"):
         texts, at = read.result.get("texts"), f"at {read.end:.2f} s, {read.server}"
         is_known = isinstance(texts, list) and all(isinstance(text, str) and text in sent for text in texts)
@@ -39,39 +49,32 @@ def last_reads(history):
         assert len(set(texts)) == len(texts), (f"{at} shows a post twice: {texts}", read)
         if earlier := last.get(read.server):
             old = earlier.result["texts"]
-            assert texts[: len(old)] == old, (
-                f"{at} shows {texts}, which does not begin with its earlier {old}",
-                earlier,
-                read,
-            )
-        for text, post in posts_of(history).items():
+            said = f"{at} shows {texts}, which does not begin with its earlier {old}"
+            assert texts[: len(old)] == old, (said, earlier, read)
+        for text, post in posts.items():
             is_own = post.server == read.server and post.end < read.begin
             assert text in texts or not is_own, (f"{at} does not show its own post {text}", post, read)
         last[read.server] = read
-    if not last or not posts_of(history):
+    if not last or not posts:
         raise Undecided("no post or no read has succeeded")
-    return last
 
 
 def pasts(history):
     """Return for each post those that happened before it."""
-    lists = {node: read.result["texts"] for node, read in last_reads(history).items()}
+    lists = {read.server: read.result["texts"] for read in answered(history, "read")}
     posts = {text: lists.get(post.server, []) for text, post in posts_of(history).items()}
     return {text: texts[: texts.index(text)] for text, texts in posts.items() if text in texts}
 
 
 def everywhere(history):
-    for node, read in last_reads(history).items():
-        for text, post in posts_of(history).items():
-            assert text in read.result["texts"], (
-                f"{node} never shows {text}, which {post.server} took at {post.end:.2f} s",
-                post,
-                read,
-            )
+    for read in answered(history, "read"):
+        if read.phase == "final":
+            for text, post in posts_of(history).items():
+                said = f"at {read.end:.2f} s, {read.server} lacks {text}, which {post.server} took"
+                assert text in read.result["texts"], (f"{said} at {post.end:.2f} s", post, read)
 
 
 def causal(history):
-    everywhere(history)
     posts, before = posts_of(history), pasts(history)
     for read in answered(history, "read"):
         seen = set()
@@ -86,10 +89,9 @@ def causal(history):
 
 
 def compares(history):
-    everywhere(history)
     before = pasts(history)
-    for one in answered(history, "compare"):
-        a, b = one.argument["a"], one.argument["b"]
+    for compare in answered(history, "compare"):
+        a, b, order = compare.argument["a"], compare.argument["b"], compare.result.get("order")
         right = "before" if a in before[b] else "after" if b in before[a] else "concurrent"
-        said = f"{one.server} compares {a} with {b} as {one.result.get('order')!r}"
-        assert one.result.get("order") == right, (f"{said}, but the lists of their nodes say {right!r}", one)
+        said = f"{compare.server} compares {a} with {b} as {order!r}"
+        assert order == right, (f"{said}, but the lists of their nodes say {right!r}", compare)

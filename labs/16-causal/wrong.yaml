@@ -1,27 +1,27 @@
 sends once:
   replace: [["node.every(1, offer_again)", ""]]
   loses: [Everywhere]
-  says: must be sent again
+  says: is not sent again
 sorted by text:
   replace: [["list(shown)", "sorted(shown)"]]
   loses: [Everywhere]
-  says: does not only grow
+  says: only appends
 only the order of each author:
   replace: [["its[name] <= clock[name]", "True"]]
   loses: [In causal order]
-  says: before its question
+  says: only after all that happened
 a gap of the author is allowed:
   replace: [["its[author] == clock[author] + 1", "True"]]
   loses: [In causal order]
-  says: too early
+  says: before it (step 2)
 sums are compared:
   replace: [["all(a[name] <= b[name] for name in a)", "sum(a.values()) < sum(b.values())"]]
   loses: ["Before, after or concurrent"]
-  says: One number cannot tell
+  says: adds them up
 all numbers must be smaller:
   replace: [["a[name] <= b[name]", "a[name] < b[name]"]]
   loses: ["Before, after or concurrent"]
-  says: compared wrongly
+  says: Otherwise they are concurrent
 a post comes after those that wait:
   replace: [["dict(clock)", "{name: max([count, *(its[name] for _, its in waiting.values())]) for name, count in clock.items()}"]]
   loses: ["Before, after or concurrent"]

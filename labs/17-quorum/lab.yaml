@@ -4,11 +4,17 @@ vary:
   one, other, third: [n1, n2, n3]
   p, q, r, s, t: [n1, n2, n3, n4, n5]
   key, second_key: 1000-9999
-  old, new: 100-999
+  old, new, third_value, fourth_value, fifth_value, sixth_value: 100-999
 hints:
   - Both requests have the same two phases. First ask a majority, then tell a majority.
   - A version is a counter and something that no other write has. A node keeps a copy only if its version is higher.
   - A read stores what it has found on a majority before it answers. Save a copy before you confirm it.
+promises:
+  read: &one-copy Clients see one copy of each key, which does one request at a time.
+  write: *one-copy
+  one_register: *one-copy
+  not read: &majority A node that reaches no majority says nothing.
+  not write: *majority
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   plain:
@@ -22,7 +28,7 @@ runs:
     tries: 3
     script:
       - {do: partition, nodes: [<<third>>]}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, times: 3, silent: &enough A majority can talk and does not answer. It must not wait for all nodes.}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, times: 3, silent: &enough The store must work while a majority of the nodes can talk.}
       - {do: heal}
       - {do: partition, nodes: [<<one>>]}
       - {do: ask, nodes: [<<third>>], body: &change {type: write, key: <<key>>, value: <<new>>}, silent: *enough}
@@ -51,16 +57,26 @@ runs:
       - {do: heal}
       - {do: partition, nodes: [<<other>>], to: [<<third>>]}
       - *reads
+  slow-messages:
+    requests: request
+    rule: one_register
+    time_limit: 12s
+    rate: 25
+    clients: 45
+    nemesis: [hold]
+    tries: 8
   half-done:
-    time_limit: 6s
-    rate: 30
-    clients: 90
     requests: request
     last_requests: read_all
     rule: one_register
-    nemesis: [latency, partition-point, one-way, loss, late-copy, clock-skew]
+    recovery: 10s
+    time_limit: 6s
+    rate: 30
+    clients: 90
+    nemesis: [latency, hold, partition-point, one-way, loss, late-copy, clock-skew, lull]
     nemesis_interval: 1s
-    tries: 6
+    tries: 3
+    sizes: [{nodes: 5, rate: 20}]
   crash:
     script: [*old, {do: kill}, {do: start}, *read-old]
   last-copy:
@@ -82,71 +98,73 @@ runs:
       # number of messages before that point, so there are several rounds.
       - &apart {do: partition, nodes: [<<third>>]}
       - {do: halt, nodes: [<<one>>], skip: 3}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>3}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, background: true}
       - {do: wait, for: 0.2s}
       - &die {do: kill, nodes: [<<one>>]}
       - {do: heal}
       - &away {do: partition, nodes: [<<other>>]}
       - &back {do: start, nodes: [<<one>>]}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>13}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<new>>}}
       - {do: heal}
       - *apart
       - &two {do: ask, nodes: [<<other>>, <<one>>], body: *get, times: 2}
       - {do: heal}
       - *apart
       - {do: halt, nodes: [<<one>>], skip: 5}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>5}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<third_value>>}, background: true}
       - {do: wait, for: 0.2s}
       - *die
       - {do: heal}
       - *away
       - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>15}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<fourth_value>>}}
       - {do: heal}
       - *apart
       - *two
       - {do: heal}
       - *apart
       - {do: halt, nodes: [<<one>>], skip: 6}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>6}, background: true}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<fifth_value>>}, background: true}
       - {do: wait, for: 0.2s}
       - *die
       - {do: heal}
       - *away
       - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>16}}
+      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<sixth_value>>}}
       - {do: heal}
       - *apart
       - *two
       - {do: heal}
   adversary:
-    time_limit: 6s
-    rate: 25
-    clients: 90
     requests: request
     last_requests: read_all
     rule: one_register
-    nemesis: [crash-point, pause-point, partition, loss, latency, clock-skew]
+    recovery: 10s
+    time_limit: 6s
+    rate: 25
+    clients: 90
+    nemesis: [crash-point, pause-point, partition, loss, latency, hold, late-copy, clock-skew, lull]
     nemesis_interval: 0.5s
     tries: 3
 checks:
   - name: Majorities
     points: 3
     conditions:
-      - {why: A read does not show the last write of its key., run: plain}
-      - {why: A write on another majority does not win over older ones. It must ask a majority for the highest version., run: majorities}
-      - {why: Two of five nodes answer a request. They cannot know what the other three have done., run: minority}
-      - {why: Requests at the same time do not fit one register. No two writes may have the same version., run: together}
+      - {run: plain}
+      - {run: majorities, hint: A write does not ask a majority for the highest version.}
+      - {run: minority, hint: "A node counts twice, or a majority of five is taken to be two."}
+      - {run: together, hint: Two writes have the same version.}
   - name: A write that is half done
     points: 3
     after: [Majorities]
     conditions:
-      - {why: "With slow and lost messages, the answers do not fit one register. A read must leave its value on a majority, a late message must not undo a newer one, and two writes on one node need different versions.", run: half-done}
+      - {run: slow-messages, hint: &half-done "A read does not leave its value on a majority, a late message undoes a newer one, or two writes on one node share a version."}
+      - {run: half-done, hint: *half-done}
   - name: Crashes
     points: 2
     after: [A write that is half done]
     conditions:
-      - {why: A confirmed value is gone after all nodes have crashed., run: crash}
-      - {why: A crash at a bad moment loses a value. A node must save a copy before it confirms it., run: last-copy}
-      - {why: A node crashes in a write. Its next write must not get the same version., run: same-version}
-      - {why: "Under crashes and a bad network, the answers do not fit one register, or none come in the end.", run: adversary}
+      - {run: crash, hint: The copies are not saved.}
+      - {run: last-copy, hint: A node does not save a copy before it confirms it.}
+      - {run: same-version, hint: "After a crash in a write, the next write gets the same version."}
+      - {run: adversary}

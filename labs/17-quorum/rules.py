@@ -1,4 +1,7 @@
-"""The requests and the rule of the runs with an adversary. Each value is written once."""
+"""The requests and the rule of the runs with an adversary.
+
+Half of the keys get each value once, so a lost write shows. In the others, two values take turns.
+"""
 
 from dataclasses import replace
 
@@ -8,10 +11,14 @@ REQUESTS_PER_KEY = 25
 
 
 def request(rng, history):
-    key = max(0, len(history) // REQUESTS_PER_KEY - (rng.random() < 0.2))
-    if rng.random() < 0.3:
-        return {"type": "write", "key": key, "value": rng.randrange(1000) * 1000 + len(history)}
-    return {"type": "read", "key": key}
+    key = max(0, len(history) // REQUESTS_PER_KEY - (rng.random() < 0.1))
+    if rng.random() >= 0.3:
+        return {"type": "read", "key": key}
+    if key % 2:
+        value = sum(earlier.function == "write" and earlier.key == str(key) for earlier in history) % 2
+    else:
+        value = rng.randrange(1000) * 1000 + len(history)
+    return {"type": "write", "key": key, "value": value}
 
 
 def read_all(history):
@@ -20,12 +27,17 @@ def read_all(history):
 
 def one_register(history):
     return linearizable(
-        [plain(one) for one in history if one.key], Register(), must_read=True, every_key=True
+        [plain(operation) for operation in history if operation.key],
+        Register(),
+        must_read=True,
+        every_key=True,
     )
 
 
-def plain(one):
-    is_read = one.function == "read" and one.outcome is Outcome.OK
+def plain(operation):
+    is_read = operation.function == "read" and operation.outcome is Outcome.OK
     return replace(
-        one, argument=one.argument.get("value"), result=one.result.get("value") if is_read else None
+        operation,
+        argument=operation.argument.get("value"),
+        result=operation.result.get("value") if is_read else None,
     )

@@ -1,7 +1,7 @@
 one register for all keys:
   replace: [['str(message["key"])', '"all"']]
   loses: [Majorities]
-  says: last write of its key
+  says: one copy of each key
 the time is the version:
   replace: [["import random", "import random, time"], ["version[0] + 1", "time.time()"]]
   loses: [Majorities]
@@ -9,19 +9,19 @@ the time is the version:
 two nodes are a majority:
   replace: [["2 * len(replies) <= len(node.ids)", "len(replies) < 2"], ["2 * len(replies) > len(node.ids)", "len(replies) == 2"]]
   loses: [Majorities]
-  says: Two of five
+  says: reaches no majority
 versions can be equal:
   replace: [["random.getrandbits(50)", "0"]]
   loses: [Majorities]
-  says: the same version
+  says: have the same version
 a read does not write back:
   replace: [['        ask_majority("put"', "        else:\n            return node.reply(message, value=value)\n        ask_majority(\"put\""]]
   loses: [A write that is half done]
-  says: must leave its value
+  says: does not leave its value
 nothing is saved:
   replace: [['save("copies", copies)', "pass"]]
   loses: [Crashes]
-  says: all nodes have crashed
+  says: are not saved
 saved after the answer:
   replace: [['save("copies", copies)', 'node.after(0, lambda: save("copies", copies))']]
   loses: [Crashes]
@@ -32,4 +32,4 @@ the last version is not saved:
     - ["version[0] + 1", "issued.append(max(issued[-1], version[0]) + 1) or issued[-1]"]
     - ["random.getrandbits(50)", "node.ids.index(node.id)"]
   loses: [Crashes]
-  says: must not get the same version
+  says: gets the same version

@@ -7,6 +7,17 @@ hints:
   - For each message, ask what its sender has promised with it, and whether it still knows that after a crash.
   - A prepared node never decides by itself. It asks the coordinator again and again, or the coordinator tells it again and again.
   - Save a vote before you send it, and a decision before you tell anybody. After a crash, a coordinator aborts all that it had not decided.
+promises:
+  commit: A coordinator commits if all nodes vote yes, and aborts after a veto or without a vote (steps 1 and 2).
+  veto: &takes-veto A node takes a veto, unless it has voted yes. Then it answers with error 22.
+  status: A node shows none for a new transaction. It shows the decision within 10 s, and from then on.
+  not status: A transaction with a veto is never committed.
+  in_time: A coordinator answers within 4 s. A node answers veto and status at once, also in a partition.
+  known_states: A transaction has one of four states, and is prepared or committed only after its commit request.
+  atomic: No two answers may differ in committed and aborted, and a transaction with a veto is never committed.
+  stays_final: The states committed and aborted are final.
+  settles: Ten seconds after the last fault, no node is prepared, and all nodes show each committed transaction (step 2).
+  commits_again: Without a veto or a fault, a transaction must commit (step 1).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   commit:
@@ -17,19 +28,20 @@ runs:
       - {do: ask, body: &veto {type: veto, txn: <<txn>>}, answer: {type: error, code: 22}}
   veto:
     script:
-      - &vetoes {do: ask, nodes: [<<other>>], body: *veto, times: 2}
+      - &vetoes {do: ask, nodes: [<<other>>], body: *veto}
+      - {do: ask, nodes: [<<other>>], body: *veto, why: *takes-veto}
       - &aborts {do: ask, nodes: [<<one>>], body: *commit, answer: &aborted {state: aborted}}
       - &nowhere {do: ask, body: *status, answer: *committed, fails: true, for: 3s}
   own-veto:
     script: [{do: ask, nodes: [<<one>>], body: *veto}, *aborts, *nowhere]
   no-vote:
-    rule: is_answered
+    rule: in_time
     script:
       - {do: partition, nodes: [<<third>>]}
       - {do: duplicate, rate: 1}
       - {do: ask, nodes: [<<one>>], body: *commit, answer: *aborted, background: true}
       - {do: wait, for: 4s}
-      - {do: ask, nodes: [<<one>>], body: *status, answer: *aborted}
+      - {do: ask, nodes: [<<one>>], body: *status, answer: *aborted, why: A coordinator that lacks a vote aborts within 4 s (step 2).}
   copies:
     script:
       # The coordinator's messages come again, the oldest last. The nodes are asked before they can ask it.
@@ -38,58 +50,61 @@ runs:
       - {do: repeat, nodes: [<<one>>]}
       - {do: ask, body: *status, answer: *committed}
   network:
-    time_limit: 6s
+    requests: request
+    last_requests: ask_all
+    recovery: 10s
+    rule: &network-rules [known_states, atomic, stays_final, settles, in_time, commits_again]
+    time_limit: 5s
     rate: 15
     clients: 30
-    requests: request
-    last_requests: ask_all
-    rule: atomic
-    nemesis: [late-copy, partition-point, one-way, loss, duplicate, latency, clock-skew]
+    nemesis: [hold, late-copy, partition-point, one-way, loss, duplicate, latency, clock-skew, lull]
     nemesis_interval: 1.5s
-    tries: 5
+    tries: 4
   long-cuts:
-    time_limit: 40s
-    rate: 2
-    clients: 9
     requests: request
     last_requests: ask_all
-    rule: atomic
-    nemesis: [partition-point]
-    nemesis_interval: 12s
+    recovery: 10s
+    rule: *network-rules
+    time_limit: 2s
+    rate: 30
+    clients: 30
+    nemesis: [partition-point, partition, one-way, lull]
+    nemesis_interval: 0.3s
     tries: 4
   crash:
     script: [*commits, &kill {do: kill}, &start {do: start}, *everywhere]
   kept-veto:
     script: [*vetoes, *kill, *start, *aborts]
   adversary:
-    time_limit: 6s
-    rate: 15
-    clients: 24
     requests: request
     last_requests: ask_all
-    rule: atomic
-    nemesis: [crash-point, pause-point, loss, late-copy, latency, clock-skew]
+    recovery: 10s
+    rule: [known_states, atomic, stays_final, settles, commits_again]
+    time_limit: 5s
+    rate: 15
+    clients: 24
+    nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 6
+    tries: 5
 checks:
   - name: All or none
     points: 2
     conditions:
-      - {why: "Without a fault or a veto, not all nodes commit, or a veto is taken after the commit.", run: commit}
-      - {why: A transaction is not aborted after a veto. Each node must vote., run: veto}
-      - {why: A coordinator commits against its own veto. It takes part like the others., run: own-veto}
+      - {run: commit}
+      - {run: veto, hint: "The coordinator does not wait for each node's vote, or overlooks a no."}
+      - {run: own-veto, hint: The coordinator overlooks its own veto.}
   - name: A bad network
     points: 3
     after: [All or none]
     conditions:
-      - {why: A coordinator lacks a vote and does not abort within 4 s. It must tell its client. Each node's vote counts once., run: no-vote}
-      - {why: A late copy of a message undoes a decision. A decision is final., run: copies}
-      - {why: "With lost and late messages, nodes differ or stay prepared. A decision must be sent again, and is final.", run: network}
-      - {why: Nodes differ after a long partition. A prepared node must never decide by itself., run: long-cuts}
+      - {run: no-vote, hint: "The coordinator has no timeout, does not tell its client, or counts a node's vote twice."}
+      - {run: copies, hint: A late copy of a message undoes a decision.}
+      - {run: network}
+      - {run: long-cuts, hint: "A prepared node decides by itself after a while, or stops asking."}
   - name: Crashes
     points: 3
     after: [A bad network]
     conditions:
-      - {why: A commit is forgotten when all nodes crash., run: crash}
-      - {why: A veto is forgotten in a crash., run: kept-veto}
-      - {why: "After a crash at a bad moment, nodes differ or stay prepared. Save each promise before you give it.", run: adversary}
+      - {run: crash, hint: A decision is not saved.}
+      - {run: kept-veto, hint: A veto is not saved.}
+      - {run: adversary, hint: A node gives a promise before it has saved it.}

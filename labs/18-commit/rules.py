@@ -1,12 +1,14 @@
-"""The requests and the rule of the runs with an adversary."""
+"""The requests and the rules of the random runs."""
 
 from shoal.judge import Outcome, Undecided
 
 FINAL = ("committed", "aborted")
+ANSWER_S = 4.1
+"""The text's 4 s, and the ways of the request and its answer."""
 
 
 def request(rng, history):
-    begun = sum(one.function == "commit" for one in history)
+    begun = sum(asked.function == "commit" for asked in history)
     kind = rng.choice(("commit", "commit", "veto", "status", "status"))
     back = 0 if kind == "commit" else rng.choice((0, 1, 1, 2, 4))
     return {"type": kind, "txn": f"t{max(0, begun - back)}"}
@@ -14,62 +16,87 @@ def request(rng, history):
 
 def ask_all(history):
     return [
-        {"type": "status", "txn": one.argument["txn"], "last": True}
-        for one in history
-        if one.function == "commit"
+        {"type": "status", "txn": asked.argument["txn"]} for asked in history if asked.function == "commit"
     ]
 
 
-def claim(one):
-    """Return the state that an answer shows."""
-    return (
-        one.result.get("state")
-        if one.function != "veto"
-        else "prepared"
-        if "code" in one.result
-        else "aborted"
-    )
+def answers_in(history):
+    answers = [asked for asked in history if asked.client != "nemesis" and asked.outcome is Outcome.OK]
+    return sorted(answers, key=lambda answer: answer.end)
 
 
-def says(one):
-    return f"{one.server} answers {one.function} with {one.result or 'ok'} at {one.end:.2f} s"
+def claim(answer):
+    """Return the state that an answer shows. A refused veto shows none for sure."""
+    if answer.function == "veto":
+        return None if "code" in answer.result else "aborted"
+    return answer.result.get("state")
 
 
-def is_answered(history):
-    commits = [one for one in history if one.function == "commit"]
-    assert any(one.outcome is Outcome.OK for one in commits), (
-        "commit gets no answer",
-        *commits,
-    )
+def says(answer):
+    asked = f"{answer.function} of {answer.argument['txn']}"
+    return f"{answer.server} answers {asked} with {answer.result or 'ok'} at {answer.end:.2f} s"
+
+
+def in_time(history):
+    """This holds only in runs without crashes and freezes."""
+    for asked in history:
+        if asked.client != "nemesis":
+            said = f"{asked.server} gets {asked.function} of {asked.argument['txn']} at {asked.begin:.2f} s"
+            is_in_time = asked.outcome is Outcome.OK and asked.end - asked.begin <= ANSWER_S
+            assert is_in_time, (f"{said}, and has not carried it out 4 s later", asked)
+
+
+def known_states(history):
+    begun = {asked.argument["txn"]: asked.begin for asked in history if asked.function == "commit"}
+    for answer in answers_in(history):
+        if answer.function == "veto":
+            continue
+        allowed = FINAL if answer.function == "commit" else ("none", "prepared", *FINAL)
+        assert claim(answer) in allowed, (f"{says(answer)}, which is none of {', '.join(allowed)}", answer)
+        if claim(answer) in ("prepared", "committed"):
+            is_begun = begun.get(answer.argument["txn"], answer.end) < answer.end
+            assert is_begun, (f"{says(answer)}, before anybody has asked to commit it", answer)
 
 
 def atomic(history):
-    answers = [one for one in history if one.client != "nemesis" and one.outcome is Outcome.OK]
-    begun = {one.argument["txn"]: one.begin for one in history if one.function == "commit"}
-    decided, shown = {}, {}
-    for one in sorted(answers, key=lambda one: one.end):
-        txn, state = one.argument["txn"], claim(one)
-        allowed = FINAL if one.function == "commit" else ("none", "prepared", *FINAL)
-        assert state in allowed, (f"{txn}: {says(one)}, which is none of {', '.join(allowed)}", one)
-        is_early = state in ("prepared", "committed") and begun.get(txn, one.end) >= one.end
-        assert not is_early, (f"{txn}: {says(one)}, before anybody has asked to commit it", one)
-        if state in FINAL:
-            first = decided.setdefault(txn, one)
-            assert claim(first) == state, (f"{txn}: {says(first)}, but {says(one)}", first, one)
-        if one.function == "status":
-            earlier = shown.setdefault((txn, one.server), one)
-            is_kept = claim(earlier) not in FINAL or state == claim(earlier)
-            assert is_kept, (f"{txn}: {says(earlier)}, but later {says(one)}", earlier, one)
-            shown[txn, one.server] = one
-    for one in answers:
-        if one.argument.get("last"):
-            txn = one.argument["txn"]
-            assert claim(one) != "prepared", (f"{txn}: long after the last fault, {says(one)}", one)
-            if (first := decided.get(txn)) and claim(first) == "committed":
-                assert claim(one) == "committed", (
-                    f"{txn}: {says(first)}, but in the end {says(one)}",
-                    first,
-                    one,
-                )
+    decided = {}
+    for answer in answers_in(history):
+        if claim(answer) in FINAL:
+            first = decided.setdefault(answer.argument["txn"], answer)
+            assert claim(first) == claim(answer), (f"{says(first)}, but {says(answer)}", first, answer)
     if not decided:
         raise Undecided("no transaction was decided")
+
+
+def stays_final(history):
+    shown = {}
+    for answer in answers_in(history):
+        if answer.function == "status":
+            place = answer.argument["txn"], answer.server
+            if earlier := shown.get(place):
+                assert claim(earlier) == claim(answer), (
+                    f"{says(earlier)}, but {says(answer)}",
+                    earlier,
+                    answer,
+                )
+            if claim(answer) in FINAL:
+                shown[place] = answer
+
+
+def settles(history):
+    answers = answers_in(history)
+    committed = {answer.argument["txn"]: answer for answer in answers[::-1] if claim(answer) == "committed"}
+    for answer in answers:
+        if answer.phase == "final":
+            assert claim(answer) != "prepared", (f"10 s after the last fault, {says(answer)}", answer)
+            if first := committed.get(answer.argument["txn"]):
+                assert claim(answer) == "committed", (f"{says(first)}, but {says(answer)}", first, answer)
+
+
+def commits_again(history):
+    """After the first heal, requests come only while no fault is active."""
+    healed_at = min(fault.begin for fault in history if fault.function == "heal")
+    vetoed = {asked.argument["txn"] for asked in history if asked.function == "veto"}
+    for answer in answers_in(history):
+        if answer.function == "commit" and answer.begin > healed_at and answer.argument["txn"] not in vetoed:
+            assert claim(answer) == "committed", (f"without a veto or a fault, {says(answer)}", answer)

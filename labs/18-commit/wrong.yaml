@@ -1,7 +1,7 @@
 a no is not heard:
   replace: [['if not reply["yes"]', "if False"]]
   loses: [All or none]
-  says: Each node must vote
+  says: overlooks a no
 the coordinator does not vote:
   replace: [["node.ids", "node.others"]]
   loses: [All or none]
@@ -9,27 +9,27 @@ the coordinator does not vote:
 the timeout does not answer:
   replace: [['node.after(3, lambda: decide("aborted"))', 'node.after(3, lambda: undecided.discard(txn) or enter(txn, "aborted"))']]
   loses: [A bad network]
-  says: must tell its client
+  says: tell its client
 no timeout:
   replace: [["node.after(3,", "node.after(300,"]]
   loses: [A bad network]
-  says: within 4 s
+  says: aborts within 4 s
 a late prepare undoes a decision:
   replace: [['    enter(message["txn"], "prepared")', "    if states.get(message[\"txn\"]) == \"committed\":\n        del states[message[\"txn\"]]\n    enter(message[\"txn\"], \"prepared\")"]]
   loses: [A bad network]
-  says: is final
+  says: from then on
 a prepared node gives up:
-  replace: [['    enter(message["txn"], "prepared")', "    enter(message[\"txn\"], \"prepared\")\n    node.after(12, lambda: enter(message[\"txn\"], \"aborted\"))"]]
+  replace: [['    enter(message["txn"], "prepared")', "    enter(message[\"txn\"], \"prepared\")\n    node.after(60, lambda: enter(message[\"txn\"], \"aborted\"))"]]
   loses: [A bad network]
-  says: never decide by itself
+  says: No two answers may differ
 nothing is saved:
   replace: [['save("state", [states, coordinators])', "pass"]]
   loses: [Crashes]
-  says: when all nodes crash
+  says: is not saved
 the answer comes before the decision is saved:
   replace: [["enter(txn, state)\n            node.reply(message, state=state)", "node.reply(message, state=state)\n            enter(txn, state)"]]
   loses: [Crashes]
-  says: before you give it
+  says: before it has saved
 a late prepare undoes a commit:
   replace: [['not in ("committed", "aborted"):', '!= "aborted" and (states.get(txn), state) != ("committed", "aborted"):']]
   loses: [A bad network]

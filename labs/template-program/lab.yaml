@@ -7,6 +7,10 @@ hints:
   - What must a node do if its message is lost?
   - It does no harm to tell a number twice.
   - Send your largest number to all others, again and again.
+promises:                           # the rules of the text, by the request or the function that checks them
+  offer: A node answers offer with offer_ok.
+  largest: &agree All nodes know the largest number 10 s after the last fault.
+  all_agree: *agree
 runs:
   one-number:                       # a script finds a mistake with every seed
     script:
@@ -17,16 +21,17 @@ runs:
     requests: offer                 # these three are functions of rules.py
     last_requests: ask_for_largest
     rule: all_agree
-    nemesis: [loss, partition, late-copy]
+    nemesis: [loss, partition, late-copy, lull]
     nemesis_interval: 1s
-    tries: 10
+    recovery: 10s                   # then new requests must succeed
+    tries: 6
 checks:
   - name: One number
     points: 1
     conditions:
-      - {why: A number does not reach all nodes., run: one-number}
+      - {run: one-number}
   - name: All agree
     points: 2
     after: [One number]
     conditions:
-      - {why: The nodes differ after faults. A lost message must be sent again., run: adversary}
+      - {run: adversary, hint: A lost message is not sent again.}

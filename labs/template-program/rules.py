@@ -12,10 +12,10 @@ def ask_for_largest(history):
 
 
 def all_agree(history):
-    answers = [one for one in history if one.function == "largest" and one.outcome is Outcome.OK]
+    answers = [answer for answer in history if answer.phase == "final" and answer.outcome is Outcome.OK]
     if not answers:
         raise Undecided("no node has answered")
     first = answers[0]
-    for one in answers:
-        said = f"{first.server} answers {first.result}, but {one.server} answers {one.result}"
-        assert one.result == first.result, (said, first, one)
+    for answer in answers:
+        said = f"{first.server} answers {first.result}, but {answer.server} answers {answer.result}"
+        assert answer.result == first.result, (said, first, answer)

@@ -19,7 +19,7 @@ Value = str | int | bool
 Measure = Literal[
     "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
 ]
-"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from Senders (program_checks.py)."""
+"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from Senders (messages.py)."""
 
 
 class LabError(Exception):
@@ -38,6 +38,14 @@ class Inspection(Struct, frozen=True, kw_only=True):
     """A dotted path, such as "HostConfig.NetworkMode" or "IPAM.Config.0.Subnet"."""
 
 
+class Size(Struct, frozen=True, kw_only=True):
+    """Other values for these keys of a run, in some of its tries."""
+
+    nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] | None = None
+    clients: Annotated[int, Meta(ge=0, le=1000)] | None = None
+    rate: Annotated[float, Meta(gt=0, le=1000)] | None = None
+
+
 class Run(Struct, frozen=True, kw_only=True):
     """One run of a student's program on nodes n1, n2 ... The keys are options of `shoal maelstrom test`."""
 
@@ -52,19 +60,32 @@ class Run(Struct, frozen=True, kw_only=True):
     nemesis_interval: Seconds = seconds(3.0)
     tries: Annotated[int, Meta(ge=1, le=1000)] = 1
     """How often a check plays the run. Each further try has another seed, and other faults of `nemesis`."""
+    sizes: tuple[Size, ...] = ()
+    """The tries take the run's own size and then these, in turn."""
+    recovery: Seconds = seconds(0.0)
+    """So long after the faults, all that was confirmed must show, and new requests must succeed."""
     clients: Annotated[int, Meta(ge=0, le=1000)] = 0
     """The number of the workload's clients; 0 for one on each node."""
     requests: str = ""
     """The function of rules.py that makes the clients' requests, in place of a workload."""
     last_requests: str = ""
     """The function of rules.py that lists the requests for each node after the faults."""
-    rule: str = ""
-    """The function of rules.py that judges the history."""
+    rule: str | tuple[str, ...] = ""
+    """The function of rules.py that judges the history, or several."""
+    observe: tuple[str, ...] = ()
+    """Types of requests whose answers the rules see as they are sent, also between nodes."""
     script: tuple[steps.AnyStep, ...] = ()
     services: bool = False
     """Whether nodes may use lin-kv and the other services."""
     one_sender: dict[str, str] = msgspec.field(default_factory=dict)
     """Message type -> field. For each value of that field, only one node may send that type."""
+
+    @property
+    def rule_names(self) -> tuple[str, ...]:
+        """The functions that `rule` names."""
+        if isinstance(self.rule, str):
+            return (self.rule,) if self.rule else ()
+        return self.rule
 
 
 class RunWithRules(Run, frozen=True, kw_only=True):
@@ -119,7 +140,11 @@ class Lab(Struct, frozen=True, kw_only=True):
     cluster: Scenario | None = None
     facts: dict[str, str] = msgspec.field(default_factory=dict)
     """The questions of answers.yaml, by their keys."""
+    readable: tuple[str, ...] = ()
+    """The facts whose task is to read them from `docker ps`, `inspect` or the logs."""
     runs: dict[str, Run] = msgspec.field(default_factory=dict)
+    promises: dict[str, str] = msgspec.field(default_factory=dict)
+    """The rules of the text, by what shows them broken: a request's type, a rule, a workload or a measure."""
     silent: str = ""
     """The student's feedback if a script's request gets no response. It overrides the condition's `why`."""
     checks: Annotated[tuple[Check, ...], Meta(min_length=1)]

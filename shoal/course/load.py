@@ -18,6 +18,7 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from shoal.course.lab import Condition, Lab, LabError, Run, RunWithRules
+from shoal.course.reasons import promises_needed
 from shoal.course.rules import RULES, functions_of
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
@@ -184,12 +185,25 @@ def _problems(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
                     yield ("checks", number, part), f'no earlier check has the name "{name}"'
         earlier.append(check.name)
         for place, condition in enumerate(check.conditions):
-            for reason in _condition_problems(lab, condition):
+            for reason in (*_condition_problems(lab, condition), *_reason_problems(lab, condition)):
                 yield ("checks", number, "conditions", place), reason
     for name, run in lab.runs.items():
         for key, reason in (*_run_problems(run), *_rule_problems(run, functions)):
             yield ("runs", name, *key), reason
+    for fact in sorted(set(lab.readable).difference(lab.facts)):
+        yield ("readable",), f'there is no fact "{fact}": this lab has {", ".join(lab.facts) or "none"}'
     yield from limits.problems(lab)
+
+
+def _reason_problems(lab: Lab, condition: Condition) -> Iterator[str]:
+    if condition.why:
+        return
+    if condition.run not in lab.runs:
+        yield '"why" is missing: say which rule is broken if this condition fails'
+        return
+    for name in promises_needed(condition, lab.runs[condition.run]):
+        if name not in lab.promises:
+            yield f'a student would get no reason: add "why" here, or "{name}" to the lab\'s promises'
 
 
 def _condition_problems(lab: Lab, one: Condition) -> Iterator[str]:
@@ -233,9 +247,14 @@ def _run_problems(run: Run) -> Iterator[Problem]:
     if run.nemesis and run.nemesis_interval <= 0:
         yield ("nemesis_interval",), "nemesis_interval must be more than 0s"
     for kind in run.nemesis:
-        if kind in POINT_KINDS and not run.time_limit:
+        if kind in (*POINT_KINDS, "hold", "lull") and not run.time_limit:
             yield ("nemesis",), f"{kind} needs a time_limit"
-    known = {f"n{number}" for number in range(1, run.nodes + 1)}
+    if run.recovery and (run.script or not run.time_limit):
+        yield ("recovery",), "recovery needs a time_limit, and no script"
+    if len(run.sizes) >= run.tries:
+        yield ("sizes",), f"not all sizes would be played: raise tries to {len(run.sizes) + 1}"
+    fewest = min([run.nodes, *(size.nodes for size in run.sizes if size.nodes)])
+    known = {f"n{number}" for number in range(1, fewest + 1)}
     for number, step in enumerate(run.script):
         for name in (*getattr(step, "nodes", ()), *getattr(step, "to", ()), getattr(step, "source", "")):
             if name and name not in known:
@@ -252,13 +271,16 @@ def _run_problems(run: Run) -> Iterator[Problem]:
 
 
 def _rule_problems(run: Run, functions: Sequence[str]) -> Iterator[Problem]:
-    for key in ("rule", "requests", "last_requests"):
-        if (name := getattr(run, key)) and name not in functions:
+    rules = [("rule", name) for name in run.rule_names]
+    for key, name in (*rules, ("requests", run.requests), ("last_requests", run.last_requests)):
+        if name and name not in functions:
             yield (key,), f'{RULES} has no function "{name}": it has {", ".join(functions) or "none"}'
     if run.requests and (not run.rule or not run.time_limit or run.workload != Run().workload):
         yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
     if run.last_requests and not run.requests:
         yield ("last_requests",), "last_requests needs requests"
+    if run.observe and not run.rule:
+        yield ("observe",), "observe needs a rule"
 
 
 def _ask_problems(step: steps.Ask) -> Iterator[str]:

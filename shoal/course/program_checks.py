@@ -2,37 +2,36 @@
 
 from __future__ import annotations
 
-import asyncio
 import random
-from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 import msgspec
 
-from shoal.course.grade import Outcome, unmet
+from shoal.course.grade import Outcome
 from shoal.course.lab import Condition, Lab, LabError, Run
+from shoal.course.messages import ObservedAnswers, Senders
+from shoal.course.reasons import reason_for, step_of
 from shoal.course.rules import RuleError, requests_of, rule_of
-from shoal.judge.values import key_of
+from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
-from shoal.maelstrom.messages import Message, is_client
+from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.play import play
 from shoal.maelstrom.programs.choose import Choice
-from shoal.maelstrom.questions import SILENT, WRONG
+from shoal.maelstrom.questions import WRONG
 from shoal.maelstrom.result import Result
 from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, Watch
-from shoal.maelstrom.script import step_name
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
+from shoal.node.interfaces import Clock
 from shoal.scenario.schema.values import Seconds
 from shoal.search.runs import confirmed
 
 STARTS_MAX = 2
 """A program that breaks this many runs before their first request, and has played no other, cannot start."""
-CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
     "requests": "clients could send {:.0f} requests",
     "answered": "the nodes carried out {:.0%} of the requests",
@@ -57,13 +56,18 @@ def tried(run: Run, seed: int, number: int) -> tuple[Run, int]:
     """Return the run and the seed of a try, counted from 1.
 
     A try after the first has the first fault and only some of the others, at another pace: all faults at once
-    can keep a system from the state in which it goes wrong (Groce et al., "Swarm Testing", 2012).
+    can keep a system from the state in which it goes wrong (Groce et al., "Swarm Testing", 2012). Lulls stay,
+    because they only change how long the other faults last.
     """
     if number == 1:
         return run, seed
     rng = random.Random(f"{seed}/{number}")
-    kinds = (*run.nemesis[:1], *(kind for kind in run.nemesis[1:] if rng.random() < 0.5))
+    share = rng.choice((0.15, 0.5, 0.7))
+    kinds = (*run.nemesis[:1], *(kind for kind in run.nemesis[1:] if rng.random() < share or kind == "lull"))
     interval = Seconds(run.nemesis_interval * rng.choice((0.4, 1, 2)))
+    if place := (number - 1) % (len(run.sizes) + 1):
+        size = msgspec.structs.asdict(run.sizes[place - 1])
+        run = msgspec.structs.replace(run, **{key: value for key, value in size.items() if value is not None})
     return msgspec.structs.replace(run, nemesis=kinds, nemesis_interval=interval), rng.getrandbits(30)
 
 
@@ -88,6 +92,7 @@ def settings_of(run: Run, jail: Limits | None, cluster: str = "") -> Settings:
         cluster=cluster,
         requests=requests_of(run),
         rule=rule_of(run),
+        recovery_s=run.recovery,
         must_be_touched=False,  # a student chooses neither the faults nor the seed
     )
 
@@ -95,39 +100,28 @@ def settings_of(run: Run, jail: Limits | None, cluster: str = "") -> Settings:
 def play_settings(run: Run, settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) -> Result:
     """Play a lab's run with these settings, which may be shrunk ones. Raises as play_run does."""
     nodes = settings.options.nodes
-    senders = Senders(run.one_sender)
+    senders, answers, rule = Senders(run.one_sender), ObservedAnswers(run.observe), settings.rule
+
+    def begin(clock: Clock) -> None:
+        answers.now = clock.now
+        watch.begins(clock)
+
+    def judge_with_answers(history: Sequence[Operation]) -> Verdict:
+        assert rule is not None, "the loader refuses `observe` without a rule"
+        whole = sorted([*history, *answers.operations], key=lambda operation: operation.begin)
+        return rule(whole) + answers.verdict
 
     def note(event: str, message: Message) -> None:
         senders.watch(event, message)
+        answers.watch(event, message)
         if watch.messages is not None:
             watch.messages(event, message)
 
-    result = play(settings, choice, seed, replace(watch, messages=note))
+    if run.observe:
+        settings = replace(settings, rule=judge_with_answers)
+    result = play(settings, choice, seed, replace(watch, messages=note, begins=begin))
     measures = {**result.measures, "messages_of_one_node": max(senders.sent[node] for node in nodes)}
     return msgspec.structs.replace(result, verdict=senders.verdict + result.verdict, measures=measures)
-
-
-class Senders:
-    """Counts the messages of each node, and finds the first violation of a run's `one_sender`."""
-
-    def __init__(self, fields: Mapping[str, str]) -> None:
-        self._fields = fields
-        self._first: dict[str, str] = {}
-        self._begun: float | None = None
-        self.verdict = Verdict()
-        self.sent = Counter[str]()
-        """Message counts by sender, excluding responses to clients."""
-
-    def watch(self, event: str, message: Message) -> None:
-        """Count a sent message, and check `one_sender`. This is a ``Network.watch`` callback."""
-        now = asyncio.get_running_loop().time()
-        self._begun = now if self._begun is None else self._begun
-        self.sent[message.src] += event == "send" and not is_client(message.dest)
-        if event == "send" and (field := self._fields.get(kind := str(message.body.get("type")))):
-            what = f"{kind} with {field} {key_of(message.body.get(field))}"
-            if (first := self._first.setdefault(what, message.src)) != message.src and self.verdict:
-                text = f"{first} and {message.src} have sent {what}"
-                self.verdict = Verdict((Finding("two senders", text, now - self._begun),))
 
 
 class ProgramChecks:
@@ -170,7 +164,8 @@ class ProgramChecks:
             replay = f"lab replay {condition.run} --seed {seed}" + f" --try {number}" * (number > 1)
             if verdict.findings:
                 self._play_again(run, self._results[key])
-                return Outcome(verdict, _why(lab, condition, verdict.findings[0]), replay)
+                why, hint = reason_for(lab, condition, verdict.findings[0])
+                return Outcome(verdict, why, replay, hint)
             outcomes.append(Outcome(verdict, replay=replay if verdict.undecided else ""))
         faulty = [one for one in outcomes if any(isinstance(why, RuleError) for why in one.verdict.undecided)]
         return [*faulty, *(one for one in outcomes if one.verdict), *outcomes][0]
@@ -202,11 +197,11 @@ def _verdict(condition: Condition, run: Run, result: Result) -> Verdict:
     """Evaluate one condition against the result of a run."""
     kinds = condition.without
     for finding in result.mistakes:
-        is_unexpected = _step_of(run, finding) is not None and WRONG in (kinds or ())
+        is_unexpected = step_of(run, finding) is not None and WRONG in (kinds or ())
         if kinds is None or finding.kind in (*kinds, BROKEN, FLOOD) or is_unexpected:
             return Verdict((finding,))
     for finding in result.mistakes:
-        if _step_of(run, finding) is not None:
+        if step_of(run, finding) is not None:
             return Verdict(undecided=(f"the run has ended early: {finding.sentence}",))
     verdict = Verdict(undecided=result.undecided)
     for bounds, sign, word in ((condition.at_most, 1, "most"), (condition.at_least, -1, "least")):
@@ -215,22 +210,6 @@ def _verdict(condition: Condition, run: Run, result: Result) -> Verdict:
                 verdict += Verdict(undecided=(f"the run has not measured {name}",))
             elif found * sign > bound * sign:
                 limit = f"{bound:.0%}" if name == "answered" else f"{bound:g}"
-                return unmet(f"{MEASURES[name].format(found)}; the lab asks for at {word} {limit}")
+                seen = f"{MEASURES[name].format(found)}; the lab asks for at {word} {limit}"
+                return Verdict((Finding("check", seen, 0.0, subject=name),))
     return verdict
-
-
-def _why(lab: Lab, condition: Condition, finding: Finding) -> str:
-    """Return the feedback that overrides the condition's `why`, or ""."""
-    if finding.kind in (BROKEN, FLOOD) and finding.kind not in (condition.without or ()):
-        return CRASHED
-    if (step := _step_of(lab.runs[condition.run], finding)) is None:
-        return ""
-    return (finding.kind == SILENT and (step.silent or lab.silent)) or step.why
-
-
-def _step_of(run: Run, finding: Finding) -> steps.Question | None:
-    """Return the script step that produced a finding, or None."""
-    for number, step in enumerate(run.script, 1):
-        if isinstance(step, steps.Question) and finding.subject == step_name(number):
-            return step
-    return None

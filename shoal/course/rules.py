@@ -7,6 +7,7 @@ import json
 import random
 import traceback
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
@@ -34,23 +35,32 @@ def functions_of(source: str, lab: str) -> list[str]:
 
 
 def rule_of(run: Run) -> Rule | None:
-    """Return the run's rule, if it has one. A mistake in the rule itself makes the verdict undecided."""
+    """Return the judge of the run's rules, if it has any. It stops at the first rule that is broken."""
 
     def judge(history: Sequence[Operation]) -> Verdict:
-        try:
-            found = _function(run, run.rule)(history)
-        except AssertionError as broken:
-            return Verdict((_finding(run.rule, broken.args),))
-        except Undecided as reason:
-            return Verdict(undecided=(str(reason),))
-        except Exception as error:  # noqa: BLE001 - it is reported
-            return Verdict(undecided=(RuleError(_crash(run.rule, error)),))
-        if found is None or isinstance(found, Verdict):
-            return Verdict() if found is None else found
-        misuse = RuleError(f"{run.rule} in {RULES} returns {found!r}: use assert, or a Verdict")
-        return Verdict(undecided=(misuse,))
+        verdict = Verdict()
+        for name in run.rule_names:
+            verdict += _judged(run, name, history)
+            if verdict.findings:
+                return Verdict(tuple(replace(found, subject=name) for found in verdict.findings))
+        return verdict
 
     return judge if run.rule else None
+
+
+def _judged(run: Run, rule: str, history: Sequence[Operation]) -> Verdict:
+    """Call one rule. A mistake in the rule itself makes the verdict undecided."""
+    try:
+        found = _function(run, rule)(history)
+    except AssertionError as broken:
+        return Verdict((_finding(rule, broken.args),))
+    except Undecided as reason:
+        return Verdict(undecided=(str(reason),))
+    except Exception as error:  # noqa: BLE001 - it is reported
+        return Verdict(undecided=(RuleError(_crash(rule, error)),))
+    if found is None or isinstance(found, Verdict):
+        return Verdict() if found is None else found
+    return Verdict(undecided=(RuleError(f"{rule} in {RULES} returns {found!r}: use assert, or a Verdict"),))
 
 
 def requests_of(run: Run) -> OwnRequests | None:

@@ -15,24 +15,31 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
+from shoal.maelstrom.holds import Holds
+from shoal.maelstrom.lulls import log_uniform
 from shoal.maelstrom.messages import Message, is_client
+from shoal.maelstrom.network import Arrival
+from shoal.node.interfaces import Clock
 
 POINT_KINDS = ("crash-point", "pause-point", "partition-point")
 """The faults that begin at a point. faults.py makes their steps."""
 DELAY_S_MAX = 1.0
 """The most that "latency" adds to the time of a message."""
 LATE_S_MAX = 5.0
-"""The latest that a copy arrives after its message."""
+"""The latest that a copy arrives after its message, on the schedule clock."""
 OFFSET_S_MAX = 1000.0
 RESEND_S = 0.5
 """With "retry": how long a client waits before it sends its request again."""
 CLIENT_LOSS, CLIENT_COPIES = 0.2, 0.2
 """With "retry": the fraction of the messages from and to clients that is lost, and that comes again late."""
+SLOW_RETRIES = 0.1
+"""With "hold" and "retry": the fraction of the requests that may be repeated as late as the faults end."""
 SIGNATURES_MAX = 10_000
 SAVED = "has saved a file"
 LASTING_KINDS = {
     "latency": f"a message can take up to {DELAY_S_MAX:g} s longer",
-    "late-copy": f"a message between nodes can arrive again, up to {LATE_S_MAX:g} s later",
+    "late-copy": "a message between nodes can arrive again later",
+    "hold": "messages can be held back for any time",
     "retry": "messages of clients are lost or come again, and clients repeat their requests",
     "clock-skew": f"the clocks of the nodes differ by up to {OFFSET_S_MAX:,.0f} s",
 }
@@ -50,11 +57,15 @@ class Strike:
 
 @dataclass(eq=False, repr=False)
 class Adversary:
-    """The adversary of one run. ``_rng`` returns the random generator of a kind; ``_now`` is in seconds."""
+    """The adversary of one run. ``_rng`` returns the random generator of a kind.
+
+    ``_now`` gives the run's time in seconds. All deadlines are on ``schedule``, which stands still in lulls.
+    """
 
     _kinds: Collection[str]
     _rng: Callable[[str], random.Random]
     _now: Callable[[], float]
+    schedule: Clock
 
     def __post_init__(self) -> None:
         self.until_s = 0.0
@@ -70,60 +81,98 @@ class Adversary:
         self._slow_part, self._late_part = (
             self._rng(f"part of {kind}").choice((0.03, 0.1, 0.3)) for kind in ("latency", "late-copy")
         )
+        self._holds = Holds(self._rngs["hold"]) if "hold" in self._kinds else None
         self._seen = Counter[tuple[str, str]]()
         self._before_saves: set[tuple[str, str]] = set()
         self._last: dict[str, tuple[float, tuple[str, str]]] = {}
         """By node: the time and the signature of its last point."""
-        self._waiting: dict[str, tuple[asyncio.Future[Strike], float]] = {}
+        self._waiting: dict[str, tuple[asyncio.Future[Strike | None], float]] = {}
         """By kind: who waits for a strike, and from when on a common point is good enough."""
 
     def clock_offset_s(self, node: str) -> float:
         """Return how far the clocks of a node are ahead, in all its lives."""
         return self._rng(f"clock/{node}").uniform(0, OFFSET_S_MAX) if "clock-skew" in self._kinds else 0.0
 
-    def resend_s(self, client: str) -> float:
-        """Return after how many seconds a client repeats a request. Its messages are then disturbed."""
-        if "retry" not in self._kinds:
-            return math.inf
+    @property
+    def has_retries(self) -> bool:
+        """Whether clients repeat their requests."""
+        return "retry" in self._kinds
+
+    @property
+    def left_s(self) -> float:
+        """How long messages are still disturbed."""
+        return max(0.0, self.until_s - self.schedule.now())
+
+    def patience(self, client: str, timeout_s: float) -> tuple[float, float]:
+        """Return after how many seconds a client gives a request up, and after how many it repeats it.
+
+        The messages of a client that repeats are disturbed from then on.
+        """
+        if not self.has_retries:
+            return timeout_s, math.inf
         self._retrying.add(client)
-        return RESEND_S
+        rng = self._rngs.get("hold")
+        if rng is None or not self.left_s:
+            return timeout_s, RESEND_S
+        longest_s = max(self.left_s, RESEND_S) if rng.random() < SLOW_RETRIES else RESEND_S
+        resend_s = log_uniform(rng, longest_s / 20, longest_s)
+        return self.left_s + resend_s + timeout_s, resend_s
 
     def arrivals(
         self, message: Message, source: str, delay_s: float, is_between_nodes: bool
-    ) -> Sequence[float]:
-        """Return the delay of each delivery of a message, in seconds; none if it is lost."""
-        if (left_s := self.until_s - self._now()) <= 0:
-            return (delay_s,)
-        copies, rng = 0.0, None
+    ) -> Sequence[Arrival]:
+        """Return each delivery of a message; none if it is lost."""
+        if not self.left_s:
+            return (Arrival(delay_s),)
         if is_client(source) or is_client(message.dest):
-            if (rng := self._rngs.get("retry")) and self._retrying & {source, message.dest}:
-                if rng.random() < CLIENT_LOSS:
-                    self.disturbs("retry")
-                    return ()
-                copies = CLIENT_COPIES
-        else:
-            if slow := self._rngs.get("latency"):
-                self.disturbs("latency")
-                most_s = DELAY_S_MAX * slow.random() if slow.random() < self._slow_part else 3 * delay_s
-                delay_s += slow.uniform(0, min(most_s, DELAY_S_MAX, left_s))
-            if is_between_nodes:
-                copies, rng = self._late_part, self._rngs.get("late-copy")
-        if rng and rng.random() < copies:
-            self.disturbs("late-copy" if is_between_nodes else "retry")
-            return delay_s, delay_s + rng.uniform(0, min(LATE_S_MAX, left_s))
-        return (delay_s,)
+            if not self._retrying & {source, message.dest}:
+                return (Arrival(delay_s),)
+            if self._hits("retry", CLIENT_LOSS):
+                return ()
+            return self._with_copy(Arrival(delay_s), "retry", CLIENT_COPIES)
+        if rng := self._rngs.get("latency"):
+            self.disturbs("latency")
+            most_s = DELAY_S_MAX * rng.random() if rng.random() < self._slow_part else 3 * delay_s
+            delay_s += rng.uniform(0, min(most_s, DELAY_S_MAX, self.left_s))
+        arrival = Arrival(delay_s)
+        message_type = str(message.body.get("type"))
+        if self._holds and (
+            held_s := self._holds.delay_s(source, message.dest, message_type, self._now(), self.left_s)
+        ):
+            self.disturbs("hold")
+            arrival = Arrival(delay_s + held_s, self.schedule)
+        return self._with_copy(arrival, "late-copy", self._late_part) if is_between_nodes else (arrival,)
+
+    def _hits(self, kind: str, chance: float) -> bool:
+        """Draw whether a lasting fault hits a message, and count it if so."""
+        if kind not in self._rngs or self._rngs[kind].random() >= chance:
+            return False
+        self.disturbs(kind)
+        return True
+
+    def _with_copy(self, first: Arrival, kind: str, chance: float) -> Sequence[Arrival]:
+        if not self._hits(kind, chance):
+            return (first,)
+        late_s = self._rngs[kind].uniform(0, min(LATE_S_MAX, max(0.0, self.left_s - first.delay_s)))
+        return first, Arrival(first.delay_s + late_s, self.schedule)
 
     async def strike(self, kind: str, late_s: float) -> Strike | None:
         """Wait for a point, for a fault of this kind; None if none comes in time.
 
         After ``late_s``, any point has a good chance.
         """
-        struck: asyncio.Future[Strike] = asyncio.get_running_loop().create_future()
-        self._waiting[kind] = struck, self._now() + late_s
+        struck: asyncio.Future[Strike | None] = asyncio.get_running_loop().create_future()
+        self._waiting[kind] = struck, self.schedule.now() + late_s
+
+        def give_up() -> None:
+            if not struck.done():
+                struck.set_result(None)
+
+        deadline = self.schedule.call_at(self.until_s, give_up)
         try:
-            await asyncio.wait([struck], timeout=self.until_s - self._now())
-            return struck.result() if struck.done() else None
+            return await struck
         finally:
+            deadline.cancel()
             self._waiting.pop(kind, None)
 
     def passes(self, node: str, received: str, what: str) -> bool:
@@ -135,11 +184,12 @@ class Adversary:
             if what == SAVED and at_s == self._now() and before[0] == received:
                 self._before_saves.add(before)
             self._last[node] = self._now(), signature
-        if node in self.down or self._now() >= self.until_s:
+        if node in self.down or not self.left_s:
             return True
         for kind, (struck, late_s) in self._waiting.items():
             is_half_done = kind == "crash-point" and signature in self._before_saves
-            chance = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * (self._now() > late_s))
+            is_overdue = self.schedule.now() > late_s
+            chance = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * is_overdue)
             if not struck.done() and self._rngs[kind].random() < chance:
                 struck.set_result(Strike(node, what))
                 if kind != "partition-point":

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from shoal.judge.history import Call, History
+from shoal.judge.history import Call, History, Operation, Outcome
 from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Malformed
@@ -24,6 +24,9 @@ from shoal.node.tasks import TaskScope
 SMALLER = "lower --rate or --time-limit"
 LAST_TRIES = 3
 """How many attempts a client makes at its final reads."""
+NEW_REQUESTS, NEW_REQUESTS_MAX = 4, 30
+"""How many new requests each node gets after the faults, and at most if some of them fail."""
+AGAIN_S = 0.5
 LAST_REQUESTS_MAX = 1_000
 """The most final requests that a client sends in one attempt."""
 
@@ -53,26 +56,33 @@ class Clients:
         self._freed = asyncio.Event()
         self._seats: list[Seat] = []
         self._nodes: tuple[str, ...] = ()
+        self.error_codes: dict[int, int | None] = {}
+        """The code of each definite error, by the index of its request in the history."""
 
-    def new(self, name: str = "") -> Client:
+    def new(self, name: str = "", clock: Clock | None = None) -> Client:
         """Return a new client. The default names are c0, c1 ..."""
         self._count += 1
-        return Client(name or f"c{self._count - 1}", self._network, self._clock)
+        return Client(name or f"c{self._count - 1}", self._network, clock or self._clock)
+
+    def _new_for_seat(self) -> Client:
+        """Return a client for the workload. If it repeats its requests, it waits out a lull first."""
+        return self.new(clock=self._adversary.schedule if self._adversary.has_retries else None)
 
     def connect(self, nodes: tuple[str, ...], concurrency: int) -> None:
         """Create ``concurrency`` clients, and assign them to the nodes round-robin."""
-        self._seats = [Seat(nodes[at % len(nodes)], self.new()) for at in range(concurrency)]
+        self._seats = [Seat(nodes[at % len(nodes)], self._new_for_seat()) for at in range(concurrency)]
         self._free, self._nodes = list(self._seats), nodes
 
     async def ask(self, workload: Workload, rate: float, until_s: float, scope: TaskScope) -> None:
         """Send ``rate`` requests a second until ``until_s``, then wait for those in flight."""
         running: set[asyncio.Task[None]] = set()
+        schedule = self._adversary.schedule
         while rate:
-            await self._clock.sleep(self._rng.uniform(0.0, 2 / rate))
+            await schedule.sleep(self._rng.uniform(0.0, 2 / rate))
             while not self._free:
                 self._freed.clear()
                 await self._freed.wait()
-            if self._clock.now() >= until_s:
+            if schedule.now() >= until_s:
                 break
             seat = self._rng.choice(
                 [one for one in self._free if one.node not in self._adversary.dead] or self._free
@@ -81,16 +91,39 @@ class Clients:
             task = scope.start(self._perform(workload, seat), f"client {seat.client.name}")
             running.add(task)
             task.add_done_callback(running.discard)
-        await self._clock.sleep(max(0.0, until_s - self._clock.now()))
+        await schedule.sleep(max(0.0, until_s - schedule.now()))
         if running:
             await asyncio.wait(running)
 
     async def ask_last(self, workload: Workload) -> list[str]:
-        """Send the final requests, from one client per node. Return the nodes that did not respond."""
-        first = {seat.node: seat for seat in reversed(self._seats)}
-        first |= {node: Seat(node, self.new()) for node in self._nodes if node not in first}
-        answered = await asyncio.gather(*(self._finish(workload, seat) for seat in first.values()))
-        return sorted(node for node, is_answered in zip(first, answered, strict=True) if not is_answered)
+        """Send the final requests, from a new client per node. Return the nodes that did not respond."""
+        workload.begin_last_requests()
+        seats = [Seat(node, self.new()) for node in self._nodes]
+        answered = await asyncio.gather(*(self._finish(workload, seat) for seat in seats))
+        return sorted(seat.node for seat, is_answered in zip(seats, answered, strict=True) if not is_answered)
+
+    async def ask_new(self, workload: Workload) -> list[Operation]:
+        """Send each node some new requests, one at a time. Return those that show a node to be stuck.
+
+        A node is stuck if LAST_TRIES requests of one function fail in a row. One failure may be bad luck,
+        such as an election.
+        """
+        for node in self._nodes:
+            seat = Seat(node, self.new())
+            failures: dict[str, list[Operation]] = {}
+            for number in range(NEW_REQUESTS_MAX):
+                if number >= NEW_REQUESTS and not failures:
+                    break
+                first = len(self._history)
+                if not await self._request(workload, seat, workload.next_request(seat.client.name)):
+                    await self._clock.sleep(AGAIN_S)
+                for operation in tuple(self._history)[first:]:
+                    earlier = failures.pop(operation.function, [])
+                    if operation.outcome is not Outcome.OK:
+                        failures[operation.function] = [*earlier, operation]
+                if stuck := [failed for failed in failures.values() if len(failed) >= LAST_TRIES]:
+                    return stuck[0]
+        return []
 
     async def _finish(self, workload: Workload, seat: Seat) -> bool:
         full_tries = 0
@@ -131,12 +164,13 @@ class Clients:
 
     async def _ask_once(self, seat: Seat, request: Request) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
-        resend_s = self._adversary.resend_s(seat.client.name)
+        timeout_s, resend_s = self._adversary.patience(seat.client.name, request.timeout_s)
+        index = len(self._history)
         call = self._history.begin(
             seat.client.name, request.function, request.key, request.argument, server=seat.node
         )
         try:
-            body = await seat.client.ask(seat.node, request.body, request.timeout_s, resend_s)
+            body = await seat.client.ask(seat.node, request.body, timeout_s, resend_s)
             if body.get("type") != request.answer_type:
                 raise Malformed(f"its type is {body.get('type')!r} instead of {request.answer_type!r}")
             value = request.read_answer(body)
@@ -153,6 +187,7 @@ class Clients:
                 return True, request.refusals[refused.code]
             if refused.is_definite:
                 call.fail()
+                self.error_codes[index] = refused.code
             else:
                 self._replace(seat, call)
             return False, None
@@ -162,4 +197,4 @@ class Clients:
     def _replace(self, seat: Seat, call: Call) -> None:
         call.give_up()
         seat.client.close()
-        seat.client = self.new()
+        seat.client = self._new_for_seat()

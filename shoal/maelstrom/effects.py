@@ -110,6 +110,8 @@ class Effects:
                 self._by_kind[kind] = self._begin(kind)
             case steps.Loss() | steps.Duplicate():
                 self._by_kind.pop(kind, None)
+            case steps.Lull():
+                self._begin(kind).matched = 1  # the clocks of the programs run on
             case steps.Pause():
                 for node in step.nodes:
                     self._begin(f"{node} freezes").matched = 1  # it also holds up the timers of a program

@@ -12,6 +12,7 @@ from typing import Literal, get_args
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, Strike
+from shoal.maelstrom.lulls import log_uniform, lull_s
 from shoal.maelstrom.network import Link
 from shoal.node.chaos.faults import cut_from
 from shoal.scenario.schema.partition_shapes import ring
@@ -20,10 +21,13 @@ from shoal.scenario.schema.values import Seconds
 Kind = Literal[
     "partition", "one-way", "loss", "duplicate", "crash", "pause",
     "crash-point", "pause-point", "partition-point", "latency", "late-copy", "retry", "clock-skew",
+    "hold", "lull",
 ]  # fmt: skip
 KINDS: tuple[str, ...] = get_args(Kind)
 """All kinds of random fault."""
-TIMED_KINDS = frozenset(KINDS).difference(POINT_KINDS, LASTING_KINDS)
+TIMED_KINDS = frozenset(KINDS).difference(POINT_KINDS, LASTING_KINDS, ["lull"])
+LULLS = 3
+"""About how many lulls a run has."""
 BRIEF_S = 0.02
 """The shortest fault that begins at a point: messages in flight outlive it."""
 LATE = 0.8
@@ -47,11 +51,16 @@ class RandomFaults:
 
     def __post_init__(self) -> None:
         self._down = self._adversary.down
+        self._outages = 0
+        """How many cuts, crashes and pauses have begun."""
 
     async def draw(self, kind: str) -> AsyncIterator[steps.DrawnStep]:
         """Yield the steps for one kind of fault. They depend on the clock: apply each before the next."""
         if kind in LASTING_KINDS:
             yield steps.Note(text=LASTING_KINDS[kind])
+        if kind == "lull":
+            for step in self._lulls():
+                yield step
         must_fit = self._fits_first
         while kind in TIMED_KINDS and self._now() < self._until_s:
             yield self._wait(must_fit=must_fit)
@@ -67,6 +76,29 @@ class RandomFaults:
             must_fit = False
             yield steps.Wait(lasts=Seconds(self._wait().lasts / 2))
 
+    async def crash_at_rest(self, rest_s: float) -> AsyncIterator[steps.DrawnStep]:
+        """Yield the steps of a crash that no new request follows, so that none can repair what it loses."""
+        count = self._rng.choice((1, self._rng.randint(1, len(self._nodes))))
+        victims = tuple(sorted(self._rng.sample(self._nodes, count)))
+        yield steps.Wait(lasts=Seconds(self._rng.uniform(0, rest_s / 2)))
+        yield steps.Kill(nodes=victims)
+        yield steps.Wait(lasts=Seconds(log_uniform(self._rng, BRIEF_S, rest_s / 2)))
+        yield steps.Start(nodes=victims)
+
+    def _lulls(self) -> Iterator[steps.DrawnStep]:
+        """Yield the lulls of a run. Most wait for the next outage, and so make that outage long."""
+        for at in sorted(self._rng.uniform(self._now(), self._until_s) for _ in range(LULLS)):
+            yield steps.Wait(lasts=Seconds(max(0.0, at - self._now())))
+            if self._rng.random() < 0.75:
+                outages, deadline = (
+                    self._outages,
+                    min(self._now() + self._interval_s, self._until_s - BRIEF_S),
+                )
+                while self._outages == outages and self._now() < deadline:
+                    yield steps.Wait(lasts=Seconds(BRIEF_S / 2))
+            if self._now() < self._until_s:
+                yield steps.Lull(lasts=Seconds(lull_s(self._rng)))
+
     def _at_point(self, kind: str, strike: Strike, *, must_restart: bool) -> Iterator[steps.DrawnStep]:
         """Yield the steps of a fault that hits the node at its point, and at times others with it."""
         others = [name for name in self._nodes if name != strike.node and name not in self._down]
@@ -79,6 +111,7 @@ class RandomFaults:
             if self._rng.random() < 0.6
             else steps.Wait(lasts=Seconds(BRIEF_S))
         )
+        self._outages += 1
         yield steps.Note(text=f"{strike.node} {strike.what}, and at that instant:")
         if kind == "partition-point":
             apart = {(one, other) for one in victims for other in self._nodes if other not in victims}
@@ -106,6 +139,7 @@ class RandomFaults:
     def _fault_and_repair(self, kind: str, *, must_restart: bool) -> Iterator[steps.DrawnStep]:
         up = [name for name in self._nodes if name not in self._down]
         if kind in ("partition", "one-way") and (cut := self._cut(kind)):
+            self._outages += 1
             yield cut
             yield self._wait()
             text = (
@@ -122,6 +156,7 @@ class RandomFaults:
         elif kind in ("crash", "pause") and up:
             victim = self._rng.choice(up)
             self._down.add(victim)
+            self._outages += 1
             yield (steps.Kill if kind == "crash" else steps.Pause)(nodes=(victim,))
             yield self._wait(must_fit=must_restart)
             yield (steps.Start if kind == "crash" else steps.Resume)(nodes=(victim,))

@@ -10,7 +10,7 @@ import random
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import Literal, Protocol, get_args
+from typing import Literal, NamedTuple, Protocol, get_args
 
 from shoal.maelstrom.messages import Message, is_client
 from shoal.node.interfaces import Clock
@@ -31,6 +31,13 @@ Fate = Literal["loss", "duplicate", "due"]
 """A message is lost at random, is doubled, or is due at its destination, where a cut may still drop it."""
 Link = tuple[str, str]
 """A directed link: (source, destination)."""
+
+
+class Arrival(NamedTuple):
+    """When a message is delivered: after ``delay_s`` on ``clock``, by default on the network's own."""
+
+    delay_s: float
+    clock: Clock | None = None
 
 
 class Wires(Protocol):
@@ -60,6 +67,10 @@ class Latency:
         if self.distribution == "exponential" and self.mean_s:
             return rng.expovariate(1 / self.mean_s)
         return self.mean_s
+
+
+def _on_time(message: Message, source: str, delay_s: float, is_between_nodes: bool) -> Sequence[Arrival]:
+    return (Arrival(delay_s),)
 
 
 def flood_limit(nodes: int, rate: float) -> int:
@@ -106,7 +117,7 @@ class Network:
         """Called wherever a fault can touch a message."""
         self.gives_up: Callable[[str], None] = lambda reason: None
         """Called at MESSAGES_MAX, which is Shoal's limit and no mistake of the program."""
-        self.arrivals: Callable[[Message, str, float, bool], Sequence[float]] = lambda *given: (given[2],)
+        self.arrivals: Callable[[Message, str, float, bool], Sequence[Arrival]] = _on_time
         """Changes the delay of a message, as ``Adversary.arrivals`` does."""
 
     def join(self, name: str, receive: Callable[[Message], None]) -> None:
@@ -183,10 +194,10 @@ class Network:
         return 1
 
     def _deliver_in(self, seconds: float, message: Message, source: str) -> None:
-        for delay_s in self.arrivals(
-            message, source, seconds, source in self.nodes and message.dest in self.nodes
-        ):
-            self._clock.call_at(self._clock.now() + delay_s, lambda: self._deliver(message, source))
+        is_between_nodes = source in self.nodes and message.dest in self.nodes
+        for arrival in self.arrivals(message, source, seconds, is_between_nodes):
+            clock = arrival.clock or self._clock
+            clock.call_at(clock.now() + arrival.delay_s, lambda: self._deliver(message, source))
 
     def _deliver(self, message: Message, source: str) -> None:
         receive, link = self._receivers.get(message.dest), (source, message.dest)

@@ -2,6 +2,8 @@
 
 start, init --> requests and faults --> heal all faults --> rest --> final reads --> judge
                 until the time limit                        10 s
+
+ending.py has all that follows the faults.
 """
 
 from __future__ import annotations
@@ -15,13 +17,15 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from shoal.judge.history import History, HistoryFull, Operation, Outcome
+from shoal.judge.history import History, HistoryFull
 from shoal.judge.verdict import Finding, MaelstromKind, Verdict
 from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.clients import SMALLER, Clients
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.effects import Effects
+from shoal.maelstrom.ending import Ending
 from shoal.maelstrom.faults import RandomFaults
+from shoal.maelstrom.lulls import ScheduleClock
 from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import Network, Wires, flood_limit
 from shoal.maelstrom.node import Failure, Node
@@ -67,8 +71,6 @@ QUIET = Watch()
 BROKEN: MaelstromKind = "broken program"
 """The kind of finding for a program that exits, exceeds a limit or violates the protocol."""
 FLOOD: MaelstromKind = "flood"
-NEMESIS = "nemesis"
-"""The client of the faults, in the history that a rule gets."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +110,8 @@ class Run:
             self._network.watch = watch.messages
         self._history = History(clock.now)
         self._scripted = History(clock.now)
-        self._adversary = adversary = Adversary(settings.faults, self._rng, clock.now)
+        self._schedule = ScheduleClock(clock)
+        self._adversary = adversary = Adversary(settings.faults, self._rng, clock.now, self._schedule)
         self._network.arrivals = adversary.arrivals
         self._network.gives_up = self._give_up
         self._effects = Effects(settings.options.nodes)
@@ -120,6 +123,9 @@ class Run:
             OwnWorkload(*given, settings.requests, self._history)
             if settings.requests
             else WORKLOADS[settings.workload](*given)
+        )
+        self._ending = Ending(
+            settings, self._workload, self._clients, clock, self._history, self._scripted, self._changes
         )
         self._nodes = [
             Node(name, self._network, place.launcher, self._fail, watch.errors, adversary.passes)
@@ -134,21 +140,14 @@ class Run:
         try:
             ends: list[asyncio.Future[Any]] = [work, self._failure]
             await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-            if self._failure.done():
-                judgement, silent = self._failure.result(), []
-            else:
-                silent = work.result()
-                judgement = self._workload.judge(tuple(self._history))
+            judgement = self._failure.result() if self._failure.done() else work.result()
         finally:
             await self._scope.close()
             await cluster.close()
-        unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
-        verdict = judgement + Verdict(tuple(unanswered), tuple(self._history.gaps))
+        verdict = judgement + Verdict(undecided=tuple(self._history.gaps))
         if judgement.findings or not self._failure.done():  # requests that Shoal cut off have not failed
             verdict += Verdict(self._judge_availability())
-        if settings.rule and not self._failure.done():
-            verdict = settings.rule(self._whole_history()) + verdict
         if verdict and not self._history and not settings.script:
             verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
         if verdict and settings.faults and settings.must_be_touched:
@@ -176,8 +175,8 @@ class Run:
             },
         )
 
-    async def _work(self, cluster: Cluster) -> list[str]:
-        """Run everything through the final reads. Return the nodes that did not answer those."""
+    async def _work(self, cluster: Cluster) -> Judgement:
+        """Run everything through the final reads, and judge it."""
         settings, workload = self._settings, self._workload
         self._network.nodes = frozenset(settings.options.nodes)
         if any(isinstance(step, Repeat) for step in settings.script):
@@ -197,7 +196,7 @@ class Run:
             faults = RandomFaults(
                 cluster.names,
                 self._rng("faults"),
-                self._clock.now,
+                self._schedule.now,
                 settings.fault_interval_s,
                 until,
                 self._adversary,
@@ -216,22 +215,27 @@ class Run:
                 )
                 for _ in range(2)
             )
+            apply = partial(nemesis.apply, schedule=self._schedule)
             parts = (
                 self._clients.ask(workload, settings.rate, until, self._scope),
-                *(nemesis.apply(self._effects.follow(kind, faults.draw(kind))) for kind in settings.faults),
+                *(apply(self._effects.follow(kind, faults.draw(kind))) for kind in settings.faults),
                 script.play(settings.script),
             )
             await asyncio.gather(*(self._scope.start(self._run_part(part), "part") for part in parts))
+            if self._failure.done():
+                return Judgement()
+            if settings.recovery_s:
+                return await self._ending.with_progress(lambda: apply(faults.crash_at_rest(REST_S)))
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
-                await self._clock.sleep(REST_S)
-                return await self._clients.ask_last(workload)
+                return await self._ending.after_rest(REST_S)
             if settings.must_be_touched and self._effects.awaits_requests:
                 # Its clients have spent the rest of the time waiting for the dead node.
-                until = self._clock.now() + settings.time_limit_s / 2
+                until = self._schedule.now() + settings.time_limit_s / 2
                 await self._clients.ask(workload, settings.rate, until, self._scope)
         except Failure as failure:
             self._fail(str(failure))
-        return []
+            return Judgement()
+        return self._ending.judge()
 
     def _start_of(self, root: Path, node: str, number: int) -> Start:
         halts = any(isinstance(step, Halt) for step in self._settings.script)
@@ -244,15 +248,6 @@ class Run:
             self._adversary.clock_offset_s(node),
             is_stepped=halts or "crash-point" in self._settings.faults,
         )
-
-    def _whole_history(self) -> list[Operation]:
-        """Return the requests of the workload and the script, and the faults, by their begins."""
-        faults = [
-            Operation(NEMESIS, one.kind, "", one.text, None, one.at_s, one.at_s, Outcome.OK, one.node)
-            for one in self._changes
-            if one.kind != "note"
-        ]
-        return sorted((*self._history, *self._scripted, *faults), key=lambda one: one.begin)
 
     async def _run_part(self, part: Awaitable[None]) -> None:
         """Await one concurrent part of the run. A program's failure in it aborts the whole run."""

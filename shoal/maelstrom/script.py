@@ -11,6 +11,7 @@ from shoal.judge.history import History
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client
 from shoal.maelstrom.cluster import Cluster
+from shoal.maelstrom.lulls import ScheduleClock
 from shoal.maelstrom.network import Link, Network, Wires
 from shoal.maelstrom.questions import Questions, Unexpected
 from shoal.maelstrom.result import Change, ChangeKind
@@ -66,10 +67,21 @@ class Script:
         if self._errors:
             raise self._errors[0]
 
-    async def apply(self, faults: AsyncIterable[steps.DrawnStep]) -> None:
+    async def apply(self, faults: AsyncIterable[steps.DrawnStep], schedule: ScheduleClock) -> None:
         """Apply random faults, one after the other. Raises Failure."""
         async for step in faults:
-            await self._do(0, step)
+            if isinstance(step, steps.Wait):
+                await schedule.sleep(step.lasts)
+            elif isinstance(step, steps.Lull):
+                await self._lull(step, schedule)
+            else:
+                await self._do(0, step)
+
+    async def _lull(self, step: steps.Lull, schedule: ScheduleClock) -> None:
+        place, text = len(self._changes), "no fault ends and no client asks"
+        self._log(f"{text} for a while", "note")
+        lasted_s = await schedule.stand_still(step.lasts, lambda: bool(self._frozen))
+        self._changes[place] = Change(self._changes[place].at_s, f"{text} for {lasted_s:,.2f} s", "note")
 
     async def _do(self, number: int, step: steps.AnyStep | steps.DrawnStep) -> None:
         match step:
@@ -94,7 +106,7 @@ class Script:
                 senders = self._chosen(step.nodes)
                 self._log(f"the old messages of {', '.join(senders)} arrive once more")
                 await self._network.repeat(senders)
-            case _:
+            case steps.Partition() | steps.Cut() | steps.Loss() | steps.Duplicate() | steps.Heal():
                 await self._change_network(step)
 
     def _chosen(self, names: Sequence[str]) -> list[str]:

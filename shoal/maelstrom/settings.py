@@ -61,3 +61,5 @@ class Settings:
     """If set, each node must run in a jail with these limits. Python on virtual time always has a jail."""
     must_be_touched: bool = True
     """Whether a run with ``faults`` is undecided unless one of them touches something."""
+    recovery_s: float = 0.0
+    """If set, the nodes must show all that was confirmed, and take new requests, so long after the faults."""

@@ -35,6 +35,8 @@ class Question(NodeStep, frozen=True, kw_only=True):
     """The interval between repeated requests."""
     why: str = ""
     """The student's feedback for a wrong response. It overrides the condition's `why`."""
+    hint: str = ""
+    """A likely cause of a wrong response. It overrides the condition's `hint`."""
     silent: str = ""
     """The student's feedback if no response arrives. It overrides the lab's `silent`."""
     or_end: bool = False
@@ -146,6 +148,12 @@ class Note(Step, frozen=True, kw_only=True):
     text: str
 
 
+class Lull(Step, frozen=True, kw_only=True):
+    """Stop the schedule of faults and clients for at most this duration (lulls.py)."""
+
+    lasts: Seconds
+
+
 class Cut(Step, frozen=True, kw_only=True):
     """Drop all messages on these links. It replaces the previous cut with the same name."""
 
@@ -156,5 +164,5 @@ class Cut(Step, frozen=True, kw_only=True):
 
 AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Halt | Kill | Start | Pause
 """The steps that a lab.yaml can contain."""
-DrawnStep = Wait | Note | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
+DrawnStep = Wait | Lull | Note | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
 """The steps that faults.py generates."""

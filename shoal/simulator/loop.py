@@ -73,7 +73,8 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self._frozen: dict[TaskOwner, list[asyncio.Handle]] = {}
         self._timers: list[tuple[float, int, asyncio.TimerHandle]] = []
         """A heap. Timers for the same time are in the order in which they were set."""
-        self._timers_set = 0
+        self.timers_set = 0
+        """How many timers were set so far: a measure of work that every replay repeats."""
         super().__init__(_NoFiles())
 
     def time(self) -> float:
@@ -89,8 +90,8 @@ class VirtualLoop(asyncio.SelectorEventLoop):
     ) -> asyncio.TimerHandle:
         """Schedule a callback at a virtual time."""
         timer = asyncio.TimerHandle(when, callback, args, self, context)
-        self._timers_set += 1
-        heappush(self._timers, (when, self._timers_set, timer))
+        self.timers_set += 1
+        heappush(self._timers, (when, self.timers_set, timer))
         return timer
 
     def run_forever(self) -> None:

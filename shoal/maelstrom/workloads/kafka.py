@@ -30,7 +30,7 @@ class Kafka(Workload):
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
         count = self.options.key_count or KEY_COUNT
-        self._keys = [str(number) for number in range(count)]
+        self._keys = [_key(number) for number in range(count)]
         """The keys of the logs in use. A full log is replaced by a new one."""
         self._written: dict[str, int] = dict.fromkeys(self._keys, 0)
         self._next_message = 0
@@ -75,7 +75,7 @@ class Kafka(Workload):
         key = self.rng.choice(self._keys)
         self._written[key] += 1
         if self._written[key] >= self.options.max_writes_per_key * 4:
-            new = str(len(self._written))
+            new = _key(len(self._written))
             self._keys[self._keys.index(key)] = new
             self._written[new] = 0
         message = self._next_message
@@ -87,6 +87,12 @@ class Kafka(Workload):
             message,
             lambda body: field_of(body, "offset", int),
         )
+
+
+def _key(number: int) -> str:
+    """Return the key of a log: 10, 101, 20, 201 ... A key and an offset collide if nothing separates them."""
+    prefix = f"{number // 2 + 1}0"
+    return f"{prefix}1" if number % 2 else prefix
 
 
 def _assign(keys: Sequence[str]) -> Request:

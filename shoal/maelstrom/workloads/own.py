@@ -35,7 +35,7 @@ class OwnWorkload(Workload):
         self._requests = requests
         self._history = history
         self.has_last_requests = requests.last is not None
-        self._last: Sequence[Body] | None = None
+        self._last: Sequence[Body] = ()
         self._left: dict[str, Iterator[Body]] = {}
         self._unanswered: dict[str, Body] = {}
 
@@ -45,10 +45,11 @@ class OwnWorkload(Workload):
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
         self._unanswered.pop(client, None)
 
+    def begin_last_requests(self) -> None:
+        assert self._requests.last is not None
+        self._last = self._requests.last(tuple(self._history))
+
     def last_request(self, client: str) -> Request | None:
-        if self._last is None:
-            assert self._requests.last is not None
-            self._last = self._requests.last(tuple(self._history))
         again = [self._unanswered[client]] if client in self._unanswered else []
         body = next(itertools.chain(again, self._left.setdefault(client, iter(self._last))), None)
         if body is None:

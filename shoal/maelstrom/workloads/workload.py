@@ -106,6 +106,9 @@ class Workload:
         """Handle a response, and return the request that the client sends right after it, if any."""
         return None
 
+    def begin_last_requests(self) -> None:
+        """Prepare a round of final reads. A run with a check of progress has several."""
+
     def last_request(self, client: str) -> Request | None:
         """Return the client's next request in the final reads, or None when it is done."""
         return None

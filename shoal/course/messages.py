@@ -1,0 +1,80 @@
+"""Watches the messages of a lab's run, for the checks that clients alone cannot make."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
+
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.values import key_of
+from shoal.judge.verdict import Finding, Verdict
+from shoal.maelstrom.messages import Body, Message, fields_of, is_client
+
+NETWORK = "network"
+"""The client of observed answers, in the history that a rule gets."""
+OBSERVED_MAX = 100_000
+
+
+class ObservedAnswers:
+    """Records each answer to a request of the types in a run's `observe`, also if that answer is lost."""
+
+    def __init__(self, types: Collection[str]) -> None:
+        self._types = types
+        self._requests: dict[tuple[str, str, str], tuple[float, Body] | None] = {}
+        """By sender, receiver and msg_id. None if different requests share these, as after a crash."""
+        self.now: Callable[[], float] = float
+        self.operations: list[Operation] = []
+        self.verdict = Verdict()
+        """Undecided once the limit is reached."""
+
+    def watch(self, event: str, message: Message) -> None:
+        """Note a request or an answer. This is a ``Network.watch`` callback."""
+        if event != "send" or not self._types:
+            return
+        body = message.body
+        if len(self._requests) + len(self.operations) >= OBSERVED_MAX:
+            self.verdict = Verdict(undecided=(f"the run has more than {OBSERVED_MAX:,} messages to observe",))
+        elif "in_reply_to" in body:
+            if request := self._requests.get((message.dest, message.src, repr(body["in_reply_to"]))):
+                self.operations.append(self._operation(*request, message))
+        elif body.get("type") in self._types:
+            key = message.src, message.dest, repr(body.get("msg_id"))
+            first = self._requests.setdefault(key, (self.now(), body))
+            if first is not None and first[1] != body:
+                self._requests[key] = None
+
+    def _operation(self, asked_at: float, request: Body, answer: Message) -> Operation:
+        return Operation(
+            NETWORK,
+            request["type"],
+            argument=fields_of(request) | {"src": answer.dest, "msg_id": request.get("msg_id")},
+            result=fields_of(answer.body),
+            begin=asked_at,
+            end=self.now(),
+            outcome=Outcome.OK,
+            server=answer.src,
+        )
+
+
+class Senders:
+    """Counts the messages of each node, and finds the first violation of a run's `one_sender`."""
+
+    def __init__(self, fields: Mapping[str, str]) -> None:
+        self._fields = fields
+        self._first: dict[str, str] = {}
+        self._begun: float | None = None
+        self.verdict = Verdict()
+        self.sent = Counter[str]()
+        """Message counts by sender, excluding responses to clients."""
+
+    def watch(self, event: str, message: Message) -> None:
+        """Count a sent message, and check `one_sender`. This is a ``Network.watch`` callback."""
+        now = asyncio.get_running_loop().time()
+        self._begun = now if self._begun is None else self._begun
+        self.sent[message.src] += event == "send" and not is_client(message.dest)
+        if event == "send" and (field := self._fields.get(kind := str(message.body.get("type")))):
+            what = f"{kind} with {field} {key_of(message.body.get(field))}"
+            if (first := self._first.setdefault(what, message.src)) != message.src and self.verdict:
+                text = f"{first} and {message.src} have sent {what}"
+                self.verdict = Verdict((Finding("two senders", text, now - self._begun),))

@@ -1,0 +1,83 @@
+"""Chooses what a student reads about a finding: the rule of the text that it breaks, and a hint."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from shoal.course.lab import Condition, Lab, Run
+from shoal.judge.verdict import Finding
+from shoal.maelstrom import steps
+from shoal.maelstrom.questions import SILENT
+from shoal.maelstrom.run import BROKEN, FLOOD
+from shoal.maelstrom.script import step_name
+
+CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
+NO_ANSWER = "A node does not answer a request that it must answer."
+TWO_SENDERS = "two senders"
+
+
+class Reason(NamedTuple):
+    """A rule and a likely cause. Without ``why``, the condition's own texts are shown."""
+
+    why: str = ""
+    hint: str = ""
+
+
+def reason_for(lab: Lab, condition: Condition, finding: Finding) -> Reason:
+    """Return the feedback for a finding in the condition's run."""
+    run = lab.runs[condition.run]
+    if finding.kind in (BROKEN, FLOOD):
+        if finding.kind not in (condition.without or ()):
+            return Reason(CRASHED)
+        return Reason() if condition.why else Reason(CRASHED, condition.hint)
+    if (step := step_of(run, finding)) is not None:
+        return _reason_of_step(lab, condition, step, finding)
+    if condition.why:
+        return Reason()
+    if finding.kind == SILENT:
+        if run.recovery:
+            return Reason(f"Each node must answer again {run.recovery:g} s after the last fault.")
+        return Reason(NO_ANSWER)
+    if finding.kind == TWO_SENDERS:
+        return Reason(lab.promises[TWO_SENDERS], condition.hint)
+    name = finding.subject if finding.subject in lab.promises else run.workload
+    return Reason(lab.promises[name], condition.hint)
+
+
+def _reason_of_step(lab: Lab, condition: Condition, step: steps.Question, finding: Finding) -> Reason:
+    if finding.kind == SILENT and (why := step.silent or lab.silent):
+        is_about_silence = isinstance(step, steps.Ask) and not (step.answer or step.unique)
+        return Reason(why, step.hint if is_about_silence else "")
+    if step.why:
+        return Reason(step.why, step.hint)
+    if condition.why:
+        return Reason(condition.why, step.hint) if step.hint else Reason()
+    if finding.kind == SILENT:
+        return Reason(NO_ANSWER)
+    return Reason(lab.promises[_promise_of(step)], step.hint or condition.hint)
+
+
+def promises_needed(condition: Condition, run: Run) -> list[str]:
+    """Return the keys of `promises` that a condition without `why` can need."""
+    names = [*run.rule_names, *condition.at_most, *condition.at_least]
+    for step in run.script:
+        if isinstance(step, steps.Question) and not (step.why or step.or_end):
+            names.append(_promise_of(step))
+    if run.time_limit and not run.requests:
+        names.append(run.workload)
+    if run.one_sender:
+        names.append(TWO_SENDERS)
+    return list(dict.fromkeys(names))
+
+
+def _promise_of(step: steps.Question) -> str:
+    request_type = str(step.body.get("type"))
+    return f"not {request_type}" if isinstance(step, steps.Ask) and step.fails else request_type
+
+
+def step_of(run: Run, finding: Finding) -> steps.Question | None:
+    """Return the script step that produced a finding, or None."""
+    for number, step in enumerate(run.script, 1):
+        if isinstance(step, steps.Question) and finding.subject == step_name(number):
+            return step
+    return None

@@ -1,0 +1,114 @@
+"""Ends a run after its faults: makes the final reads, checks progress, and judges the history.
+
+A check of progress has up to three rounds of final reads. Each is judged at once, because the requests and
+restarts that follow could repair what it has shown. The part in brackets is for runs with crashes:
+
+    rest, reads --> new requests --> [crash at rest --> rest, reads --> new requests] --> rest, reads
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+
+from shoal.judge.history import History, Operation, Outcome
+from shoal.judge.verdict import Finding
+from shoal.maelstrom.clients import Clients
+from shoal.maelstrom.questions import SILENT
+from shoal.maelstrom.refusals import with_false_refusal
+from shoal.maelstrom.result import Change
+from shoal.maelstrom.settings import Settings
+from shoal.maelstrom.workloads.workload import LAST_READ, Judgement, Workload
+from shoal.node.interfaces import Clock
+
+NEMESIS = "nemesis"
+"""The client of the faults, in the history that a rule gets."""
+CRASHES = frozenset({"crash", "crash-point"})
+
+
+@dataclass(eq=False, repr=False)
+class Ending:
+    """The end of one run. ``_history`` has the workload's requests, and ``_scripted`` the script's."""
+
+    _settings: Settings
+    _workload: Workload
+    _clients: Clients
+    _clock: Clock
+    _history: History
+    _scripted: History
+    _changes: list[Change]
+    _final: range = range(0)
+    """Where the latest round of final reads lies in the history."""
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        """The workload's requests. Only the latest round of final reads counts as final."""
+        return tuple(
+            replace(operation, function="read")
+            if operation.function == LAST_READ and index not in self._final
+            else operation
+            for index, operation in enumerate(self._history)
+        )
+
+    async def after_rest(self, rest_s: float) -> Judgement:
+        """Wait, make a round of final reads, and judge the run so far."""
+        await self._clock.sleep(rest_s)
+        if not self._workload.has_last_requests:
+            return self.judge()
+        first = len(self._history)
+        silent = await self._clients.ask_last(self._workload)
+        self._final = range(first, len(self._history))
+        judgement = self.judge()
+        unanswered = (Finding(SILENT, f"{node} does not answer the last reads", 0.0) for node in silent)
+        return replace(judgement, findings=(*judgement.findings, *unanswered))
+
+    async def with_progress(self, crash: Callable[[], Awaitable[None]]) -> Judgement:
+        """Check that the nodes show all that was confirmed, and take new requests. Raises Failure."""
+        judgement = await self._recover()
+        if not judgement.findings and CRASHES.intersection(self._settings.faults):
+            await crash()
+            judgement = await self._recover()
+        if judgement.findings:
+            return judgement
+        return await self.after_rest(self._settings.recovery_s if self._workload.has_last_requests else 0.0)
+
+    async def _recover(self) -> Judgement:
+        healed_at = self._clock.now()
+        self._changes.append(Change(healed_at, "all faults are over", "heal"))
+        judgement = await self.after_rest(self._settings.recovery_s)
+        if judgement.findings or not (failed := await self._clients.ask_new(self._workload)):
+            return judgement
+        first, last = failed[0], failed[-1]
+        sentence = (
+            f"all faults were over at {healed_at:.2f} s, but {first.server} confirms none of {len(failed)} "
+            f"{first.function} requests between {first.begin:.2f} s and {last.begin:.2f} s"
+        )
+        return replace(judgement, findings=(Finding(SILENT, sentence, last.begin, tuple(failed)),))
+
+    def judge(self) -> Judgement:
+        """Judge the history by the run's rule and by its workload."""
+        operations = self.operations
+        judgement = self._judge(operations)
+        explained = with_false_refusal(judgement, operations, self._clients.error_codes, self._judge)
+        return replace(judgement, findings=explained.findings)
+
+    def _judge(self, operations: Sequence[Operation]) -> Judgement:
+        judgement = self._workload.judge(operations)
+        if self._settings.rule is None:
+            return judgement
+        verdict = self._settings.rule(self._whole_history(operations)) + judgement
+        return replace(judgement, findings=verdict.findings, undecided=verdict.undecided)
+
+    def _whole_history(self, operations: Sequence[Operation]) -> list[Operation]:
+        """Return the requests of the workload and the script, and the faults, by their begins."""
+        whole = list(operations)
+        for index in self._final:
+            whole[index] = replace(whole[index], phase="final")
+        whole += self._scripted
+        for change in self._changes:
+            if change.kind != "note":
+                at = change.at_s
+                whole.append(
+                    Operation(NEMESIS, change.kind, "", change.text, None, at, at, Outcome.OK, change.node)
+                )
+        return sorted(whole, key=lambda operation: operation.begin)

@@ -1,0 +1,88 @@
+"""Chooses the messages that the fault "hold" delays, and for how long.
+
+Independent delays seldom build a telling state, and a retransmission soon hides them. So there are three ways
+to be held:
+
+* A few single messages are held at random.
+* In most runs, one copy of each broadcast is held. Requests stay fast, but each meets another majority.
+  At times, the broadcasts of one type are narrow: at first they reach only one node, or only their sender.
+* A trap holds all messages of one type from one node, or to one node, for a while. That leaves one phase of
+  a protocol half done while the others run at full speed.
+
+A broadcast is a type of message that a node has once sent to several destinations at the same instant.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+from dataclasses import dataclass, field
+
+from shoal.maelstrom.lulls import log_uniform
+
+SINGLE_S_MIN, LONG_S_MIN = 0.005, 0.3
+"""The shortest delays of single messages, and of the others. The longest last until the faults end."""
+TRAP_S_MIN, TRAP_S_MAX = 0.01, 1.0
+TRAP_AT_BROADCAST, TRAP_AT_OTHERS = 0.05, 0.02
+"""The chance that a message sets the next trap."""
+NEW_NARROW_TYPE, NARROW_PART = 0.02, 0.7
+"""The chances that a broadcast draws the narrow type anew, and that one of that type is narrow."""
+BURSTS_MAX = 10_000
+
+
+@dataclass(slots=True)
+class _Burst:
+    """The messages of one type that one node has last sent, at one instant."""
+
+    at: float = -1.0
+    destinations: set[str] = field(default_factory=set)
+    audience: list[str] = field(default_factory=list)
+    """The destinations of the last burst that had several."""
+    left_out: list[str] = field(default_factory=list)
+
+
+class Holds:
+    """The held messages of one run."""
+
+    def __init__(self, rng: random.Random) -> None:
+        self._rng = rng
+        self._thins_broadcasts = rng.random() < 0.85
+        self._single_part = 0.01 if self._thins_broadcasts else rng.choice((0.05, 0.2))
+        self._narrow_type = ""
+        self._bursts: dict[tuple[str, str], _Burst] = {}
+        self._trap = ("", "", "")
+        self._left_at_trap_end_s = math.inf
+
+    def delay_s(self, source: str, destination: str, message_type: str, now: float, left_s: float) -> float:
+        """Return how long a message is held, or 0. The faults end in ``left_s`` seconds."""
+        rng, burst = self._rng, self._burst(source, destination, message_type, now)
+        traps = ("from", source, message_type), ("to", destination, message_type)
+        trap_chance = TRAP_AT_BROADCAST if burst.audience else TRAP_AT_OTHERS
+        if left_s <= self._left_at_trap_end_s and len(burst.destinations) == 1 and rng.random() < trap_chance:
+            (self._trap,) = rng.choices(traps, (3, 1))
+            self._left_at_trap_end_s = left_s - log_uniform(rng, TRAP_S_MIN, TRAP_S_MAX)
+        is_trapped = left_s > self._left_at_trap_end_s and self._trap in traps and source != destination
+        if is_trapped or destination in burst.left_out:
+            return log_uniform(rng, LONG_S_MIN, left_s)
+        if rng.random() < self._single_part:
+            return log_uniform(rng, SINGLE_S_MIN, left_s)
+        return 0.0
+
+    def _burst(self, source: str, destination: str, message_type: str, now: float) -> _Burst:
+        if len(self._bursts) >= BURSTS_MAX:
+            self._bursts.clear()
+        burst = self._bursts.setdefault((source, message_type), _Burst())
+        if burst.at != now:
+            burst.at, burst.destinations = now, set()
+            if self._thins_broadcasts and burst.audience:
+                burst.left_out = [self._rng.choice(burst.audience)]
+                if self._rng.random() < NEW_NARROW_TYPE:
+                    types = [name for (_, name), other in self._bursts.items() if other.audience]
+                    self._narrow_type = self._rng.choice(["", *dict.fromkeys(types)])
+                if message_type == self._narrow_type and self._rng.random() < NARROW_PART:
+                    reached = self._rng.choice(burst.audience) if source in burst.audience else source
+                    burst.left_out = [node for node in burst.audience if node != reached]
+        burst.destinations.add(destination)
+        if len(burst.destinations) > 1:
+            burst.audience = sorted(burst.destinations)
+        return burst

@@ -1,0 +1,116 @@
+"""Stretches moments of a run to any length, from milliseconds to many minutes.
+
+Random faults, clients and held messages follow a schedule clock, while the nodes follow the run's clock.
+During a lull the schedule clock stands still: no fault ends, no client sends, and no held message arrives.
+So one mechanism gives long outages, quiet periods, late messages and late retries, and a run has the same
+number of requests and faults however long it lasts.
+
+Waiting is free on virtual time, but the heartbeats of the nodes are not. So a lull also ends after a fixed
+amount of work. That is counted in timers, not in real time, so the same seed gives the same run.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import random
+from collections.abc import Callable
+
+from shoal.node.interfaces import Clock, Timer
+from shoal.simulator.loop import VirtualLoop
+
+SHORTEST_S, LONG_S, LONGEST_S = 0.01, 10.0, 1200.0
+TIMERS_IN_LULL, TIMERS_IN_RUN = 3000, 4500
+"""The work after which a lull ends. A message and the node's next wait are about two timers."""
+FROZEN_S_MAX = 40.0
+"""The longest lull while a node is frozen. Timers with a fixed rate catch up, and would look like a flood."""
+REAL_S_MAX = 2.0
+"""The longest lull in real time."""
+
+
+def log_uniform(rng: random.Random, low: float, high: float) -> float:
+    """Draw a number up to ``high``, with the same chance for each order of magnitude from ``low`` on."""
+    return low * math.pow(high / low, rng.random()) if high > low else high
+
+
+def lull_s(rng: random.Random) -> float:
+    """Draw the length of a lull. Half are long, because ordinary faults cover the short lengths already."""
+    return log_uniform(rng, rng.choice((SHORTEST_S, LONG_S)), LONGEST_S)
+
+
+class _ScheduledCall:
+    """A Timer of the schedule clock."""
+
+    def __init__(self, when: float, callback: Callable[[], None]) -> None:
+        self.when, self.callback = when, callback
+        self.is_cancelled = False
+
+    def cancel(self) -> None:
+        self.is_cancelled = True
+
+
+class ScheduleClock:
+    """A Clock that follows the run's clock, except during lulls."""
+
+    def __init__(self, inner: Clock) -> None:
+        self._inner = inner
+        self._behind_s = 0.0
+        self._stopped_at: float | None = None
+        self._postponed: list[_ScheduledCall] = []
+        self._timers_left = TIMERS_IN_RUN
+
+    def now(self) -> float:
+        return self._inner.now() - self._behind_s if self._stopped_at is None else self._stopped_at
+
+    def wall(self) -> float:
+        return self._inner.wall()
+
+    async def sleep(self, seconds: float) -> None:
+        is_over = asyncio.Event()
+        self.call_at(self.now() + seconds, is_over.set)
+        await is_over.wait()
+
+    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+        call = _ScheduledCall(when, callback)
+        self._arm(call)
+        return call
+
+    async def stand_still(self, seconds: float, has_frozen_node: Callable[[], bool]) -> float:
+        """Make a lull, and return how many seconds it has lasted. Only one may run at a time."""
+        began, self._stopped_at = self._inner.now(), self.now()
+        loop = asyncio.get_running_loop()
+        if isinstance(loop, VirtualLoop):
+            first_timer, allowed = loop.timers_set, min(TIMERS_IN_LULL, self._timers_left)
+            passed_s = frozen_s = 0.0
+            while passed_s < seconds and frozen_s < FROZEN_S_MAX and loop.timers_set - first_timer < allowed:
+                step_s = min(seconds - passed_s + 1e-6, 0.1 + passed_s / 10, LONG_S)
+                await self._inner.sleep(step_s)
+                passed_s += step_s
+                if has_frozen_node():
+                    frozen_s += step_s
+            self._timers_left -= loop.timers_set - first_timer
+        else:
+            await self._inner.sleep(min(seconds, REAL_S_MAX))
+        self._behind_s, self._stopped_at = self._inner.now() - self._stopped_at, None
+        postponed, self._postponed = self._postponed, []
+        for call in postponed:
+            self._arm(call)
+        return self._inner.now() - began
+
+    def _arm(self, call: _ScheduledCall) -> None:
+        behind_s = self._behind_s
+
+        def fire() -> None:
+            if call.is_cancelled:
+                return
+            if self._stopped_at is not None:
+                self._postponed.append(call)
+            elif self._behind_s != behind_s:
+                self._arm(call)
+            else:
+                call.callback()
+
+        due = call.when + behind_s
+        while due - behind_s < call.when:  # rounding must not wake a task early: it would wait for no time
+            due = math.nextafter(due, math.inf)
+        self._inner.call_at(due, fire)
