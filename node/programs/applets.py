@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from . import system, text, web
 from .ip import conntrack, ip
+from .net_tools import ifconfig, route
 from .netcat import netcat
 from .ping import ping, traceroute
 from .resolve import getent, nslookup
@@ -23,7 +24,7 @@ PROGRAMS.update(
         "docker-entrypoint.sh": system.entrypoint, "busybox": system.entrypoint, "hello": system.hello,
         "cat": text.cat, "echo": text.echo, "grep": text.grep, "head": text.head, "ls": text.ls,
         "mkdir": text.make_directory, "rm": text.remove, "tail": text.tail, "touch": text.touch,
-        "wc": text.count,
+        "wc": text.count, "tee": text.tee, "ifconfig": ifconfig, "route": route,
         "date": system.date, "env": system.env, "hostname": system.hostname, "id": system.identity,
         "ps": system.ps, "sleep": system.sleep, "timeout": system.timeout, "whoami": system.whoami,
         "true": system.true, ":": system.true, "false": system.false, "test": system.test, "[": system.test,

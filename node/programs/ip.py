@@ -1,4 +1,4 @@
-"""ip: shows the interfaces, routes and neighbours of a container, and changes its routes.
+"""ip: shows the interfaces, routes and neighbours of a container, and changes the first two.
 
 conntrack: lists and deletes the connections in a host's NAT table.
 """
@@ -6,6 +6,7 @@ conntrack: lists and deletes the connections in a host's NAT table.
 from __future__ import annotations
 
 import itertools
+import os
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -15,31 +16,74 @@ from ..stack.inspect import InterfaceView, NeighborView, RouteView
 from ..stack.translation.flow import Flow
 from ..wire import ipv4
 from . import routes
-from .options import Refusal
+from .interfaces import change_address, set_link
+from .options import Refusal, WrongUsage
 from .process import Process
 
 PROTOCOLS = {"icmp": ipv4.PROTOCOL_ICMP, "tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
-_OBJECTS = ("address", "link", "route", "neighbour")
+NETLINK_CODE = 2
+"""The exit code after an error of the kernel. After a wrong command line, it is 1."""
+_SHOW = ("list", "show", "lst")
+_ACTIONS = {
+    "address": ("add", "delete", *_SHOW),
+    "route": (*routes.ACTIONS, *_SHOW),
+    "link": ("set", *_SHOW),
+    "neighbour": _SHOW,
+}
+"""For each object. An abbreviation stands for the first object or action that it fits."""
+_UNSUPPORTED = """
+add addrlabel afstats change chg delete flush fou get help ila ioam l2tp macsec maddress monitor mptcp mroute
+mrule netconf netns nexthop ntable property replace restore rule save showdump sr stats tcp_metrics test token
+tunnel tuntap vrf xfrm xstats
+"""
+"""The other objects and actions of BusyBox or iproute2."""
 _LIFETIME = "       valid_lft forever preferred_lft forever\n"
 
 
 async def ip(process: Process) -> int:
-    """ip [-4|-6] [-br] { addr | link | route | neigh } [show [dev] INTERFACE]; routes.py has the rest"""
-    words = list(process.arguments[1:])
-    options = list(itertools.takewhile(("-br", "-4", "-6").__contains__, words))
-    del words[: len(options)]
-    is_brief, version = "-br" in options, 6 if "-6" in options else 4 if "-4" in options else 0
-    wanted = words.pop(0).replace("neighbor", "neighbour") if words else "nothing"
-    kind = next((name for name in _OBJECTS if name.startswith(wanted)), "")
-    if not kind:
-        raise Refusal(wanted)
-    if kind == "route" and words and words[0]:
-        for action in routes.ACTIONS:
-            if action.startswith(words[0]):
-                return routes.act(process, action, words[1:], version)
-    for word in ("show", "dev"):
-        if words[:1] == [word]:
-            del words[0]
+    """ip [-4 | -6 | -f FAMILY] [-br] { address | link | route | neighbour } [ACTION ...]"""
+    words, version, is_brief = list(process.arguments[1:]), 0, False
+    while words and words[0].startswith("-"):
+        match words:
+            case ["-4", *rest] | ["-f" | "-family", "inet", *rest]:
+                version = 4
+            case ["-6", *rest] | ["-f" | "-family", "inet6", *rest]:
+                version = 6
+            case ["-br" | "-brief", *rest]:
+                is_brief = True
+            case _:
+                raise Refusal(words[0])
+        words = rest
+    if not words:
+        raise WrongUsage(routes.INCOMPLETE)
+    kind = _expanded(words.pop(0).replace("neighbor", "neighbour"), tuple(_ACTIONS))
+    has_action = words and words[0] not in ("dev", *process.sandbox.stack.interfaces)
+    action = _expanded(words.pop(0), _ACTIONS[kind]) if has_action else "show"
+    if action in _SHOW:
+        return _show(process, kind, words[1:] if words[:1] == ["dev"] else words, version, is_brief=is_brief)
+    try:
+        if kind == "route":
+            routes.act(process, action, words, version)
+        elif kind == "address":
+            change_address(process, action, words, version)
+        else:
+            set_link(process, words)
+    except OSError as error:
+        return process.fail(f"ip: RTNETLINK answers: {os.strerror(error.errno or 0)}", NETLINK_CODE)
+    return 0
+
+
+def _expanded(word: str, keywords: Sequence[str]) -> str:
+    """Return the object or action that a word abbreviates. Raises Refusal."""
+    if keyword := routes.keyword_of(word, keywords):
+        return keyword
+    if routes.keyword_of(word, _UNSUPPORTED.split()):
+        raise Refusal(word)
+    raise WrongUsage(f"invalid argument '{word}' to 'ip'")
+
+
+def _show(process: Process, kind: str, words: list[str], version: int, *, is_brief: bool) -> int:
+    """List the objects of a kind; ``words`` can name an interface. Raises Refusal."""
     view = process.sandbox.inspect()
     bridges = process.sandbox.bridges
     interfaces = [*view.interfaces, *_veths(view.interfaces, bridges)]
@@ -115,13 +159,13 @@ def _brief(one: InterfaceView) -> str:
 def _route(route: RouteView) -> str:
     to = route.destination.removesuffix("/32" if route.version == 4 else "/128")
     via = f" via {route.gateway}" if route.gateway else ""
-    protocol = " proto kernel" if route.protocol == "kernel" else ""
+    protocol = "" if route.protocol == "boot" else f" proto {route.protocol}"
     if route.version == 6:
-        metric = 256 if protocol else 1024
-        return f"{to}{via} dev {route.interface}{protocol} metric {metric} pref medium\n"
+        return f"{to}{via} dev {route.interface}{protocol} metric {route.metric} pref medium\n"
     scope = f" scope {route.scope}" if route.scope == "link" else ""
     source = f" src {route.source}" if route.source else ""
-    return f"{to}{via} dev {route.interface}{protocol}{scope}{source} \n"
+    metric = f" metric {route.metric}" if route.metric else ""
+    return f"{to}{via} dev {route.interface}{protocol}{scope}{source}{metric} \n"
 
 
 def _neighbor(neighbor: NeighborView) -> str:

@@ -34,6 +34,14 @@ class MissingArgument(Refusal):
         return f"{program}: an argument is missing: docs/simulation.md shows what this small {program} knows"
 
 
+class WrongUsage(Refusal):
+    """The real program refuses this command line, too; the exception's text is its message."""
+
+    def fail(self, process: Process, program: str) -> int:
+        """Print the error and return the exit code."""
+        return process.fail(f"{program}: {self}")
+
+
 @dataclass(frozen=True, slots=True)
 class Options:
     """A parsed command line: options in ``given``, positional arguments in ``words``."""

@@ -101,6 +101,14 @@ class Userland:
         self.processes[pid] = entry
         return entry
 
+    def report_missing(self, command: str, directory: str) -> None:
+        """Report a command that has no stub. If it is a file, a real kernel may execute it."""
+        path = posixpath.normpath(posixpath.join(directory, command))
+        if "/" in command and self.files.read(path) is not None:
+            self.report_gap("the kernel", f"how to execute {path}")
+        else:
+            self.report_gap(command, "")
+
     def user_of(self, entry: ProcessEntry) -> str:
         """The name of a process's user, or its number if it has no name."""
         return name_of(entry.user.uid, self.files.text("/etc/passwd"))

@@ -1,122 +1,185 @@
-"""`ip route add`, `change`, `replace`, `del` and `get`, with the errors of BusyBox and Linux."""
+"""Changes a container's routes, for `ip route` and `route`, with the errors of BusyBox and Linux."""
 
 from __future__ import annotations
 
 import errno
-import os
+import re
 from collections.abc import Sequence
-from dataclasses import dataclass
-from ipaddress import ip_interface
+from dataclasses import dataclass, replace
+from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
 from ..model.address import format_ip, is_link_local, parse_ip
 from ..stack.errors import os_error
 from ..stack.interface import LOOPBACK, is_loopback
 from ..stack.routes import Route
 from ..stack.stack import Stack
-from .options import Refusal
+from .options import Refusal, WrongUsage, whole
 from .process import Process
 
-ACTIONS = ("add", "change", "replace", "delete", "get")
-NETLINK_CODE = 2
-"""The exit code after an error of the kernel. After a wrong command line, it is 1."""
-
-
-class WrongWord(Exception):
-    """The command line is wrong; the text is the message of BusyBox."""
+ACTIONS = ("add", "append", "change", "chg", "delete", "get", "prepend", "replace")
+METRIC_MAX = 2**32 - 1
+INCOMPLETE = 'command line is not complete, try "help"'
+_KEYWORDS = ("src", "via", "scope", "protocol", "table", "dev", "to", "metric", "onlink")
+_UNSUPPORTED = """
+advmss anycast as blackhole broadcast congctl cwnd dsfield encap expires features from hoplimit inet inet6
+initcwnd initrwnd local mtu multicast nat nexthop nhid oif preference priority prohibit quickack realms
+reordering rto_min rttvar ssthresh throw tos unicast unreachable vrf weight window
+"""
+"""The other keywords of a route in BusyBox or iproute2."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Request:
+class Request:
     """A route as the command line gives it."""
 
-    network: bytes
-    prefix: int
-    has_host_bits: bool
+    target: IPv4Interface | IPv6Interface
     gateway: bytes | None
     interface: str
+    metric: int = 0
+    source: bytes | None = None
+    protocol: str = "boot"
+
+    @property
+    def network(self) -> tuple[bytes, int]:
+        """The target's address without its host bits, and the length of its prefix."""
+        return self.target.network.network_address.packed, self.target.network.prefixlen
 
 
-def act(process: Process, action: str, words: Sequence[str], version: int) -> int:
-    """Perform one of ACTIONS; ``version`` is 4 or 6 if an option names it, else 0. Raises Refusal."""
+def keyword_of(word: str, keywords: Sequence[str]) -> str:
+    """Return the first keyword that a word abbreviates, or ""."""
+    return next((keyword for keyword in keywords if word and keyword.startswith(word)), "")
+
+
+def check_changeable(process: Process, usage: str) -> None:
+    """Raise OSError EPERM unless the process may change its network, and Refusal if that is a host's."""
+    if not process.is_network_admin:
+        raise os_error(errno.EPERM)
+    if process.sandbox.stack.forwarding:
+        raise Refusal(f"{usage} in the network of a host")
+
+
+def act(process: Process, action: str, words: Sequence[str], version: int) -> None:
+    """Perform one of ACTIONS; ``version`` is that of an option -4 or -6, else 0. Raises OSError, Refusal."""
     stack = process.sandbox.stack
     if not words:
-        return process.fail('ip: command line is not complete, try "help"')
-    try:
-        if action == "get":
-            if len(words) > 1:
-                raise Refusal(f"route get {' '.join(words)}")
-            process.stdout.write(_route_to(stack, _address(words[0], version)))
-            return 0
-        request = _parse(stack, words, version)
-        if not process.is_network_admin:
-            raise os_error(errno.EPERM)
-        if stack.forwarding:
-            raise Refusal(f"route {action} in the network of a host")
-        if request.has_host_bits and len(request.network) == 4:
-            raise os_error(errno.EINVAL)
-        if action == "delete":
-            _delete(stack, request)
+        raise WrongUsage(INCOMPLETE)
+    if action == "get":
+        if list(words[:-1]) not in ([], ["to"]):
+            raise Refusal(f"route get {' '.join(words)}")
+        process.stdout.write(_route_to(stack, parse_address(words[-1], version)))
+        return
+    check_changeable(process, f"route {action}")
+    change(stack, "change" if action == "chg" else action, _parse(stack, words, version))
+
+
+def change(stack: Stack, action: str, request: Request) -> None:
+    """Add, append, prepend, change, replace or delete a route. Raises OSError, Refusal."""
+    if request.gateway is not None and not any(request.gateway):
+        request = replace(request, gateway=None)
+    if request.interface == LOOPBACK or (request.gateway is not None and is_loopback(request.gateway)):
+        raise Refusal("a route through lo")
+    if request.target.version == 4 and request.target.ip != request.target.network.network_address:
+        raise os_error(errno.EINVAL)
+    if action == "delete":
+        _delete(stack, request)
+    else:
+        _add(stack, request, action)
+
+
+def _values(words: Sequence[str]) -> dict[str, str]:
+    """Return the value of each keyword of a route. Its prefix is that of "to". Raises Refusal."""
+    given, rest = dict[str, str](), list(words)
+    while rest:
+        word = rest.pop(0)
+        keyword = keyword_of(word, _KEYWORDS)
+        if keyword == "onlink":
+            given[keyword] = ""
+        elif keyword:
+            if not rest:
+                raise WrongUsage(INCOMPLETE)
+            given[keyword] = rest.pop(0)
+        elif keyword_of(word, _UNSUPPORTED.split()) or given.get("via") in ("inet", "inet6"):
+            raise Refusal(f"the route {' '.join(words)}")
+        elif "to" in given:
+            raise WrongUsage(f'either "to" is duplicate, or "{word}" is garbage')
         else:
-            _add(stack, request, action)
-    except WrongWord as error:
-        return process.fail(f"ip: {error}")
-    except OSError as error:
-        return process.fail(f"ip: RTNETLINK answers: {os.strerror(error.errno or 0)}", NETLINK_CODE)
-    return 0
+            given["to"] = word
+    return given
 
 
-def _parse(stack: Stack, words: Sequence[str], version: int) -> _Request:
-    """Parse "PREFIX [via ADDRESS] [dev INTERFACE]". Raises Refusal, WrongWord."""
-    target, *rest = words[1:] if words[0] == "to" and len(words) > 1 else words
-    if not set(rest[::2]) <= {"via", "dev"} or target in ("via", "dev"):
+def _parse(stack: Stack, words: Sequence[str], version: int) -> Request:
+    """Parse "PREFIX [via ADDRESS] [dev INTERFACE] [metric NUMBER] ...", in any order. Raises Refusal."""
+    given = _values(words)
+    supported = {
+        "table": ("main", "254"),
+        "protocol": ("boot", "static"),
+        "scope": ("global",) if "via" in given else ("link",),
+    }
+    if "to" not in given or any(given.get(key, values[0]) not in values for key, values in supported.items()):
         raise Refusal(f"the route {' '.join(words)}")
-    if len(rest) % 2:
-        raise WrongWord('command line is not complete, try "help"')
-    given = dict(zip(rest[::2], rest[1::2], strict=True))
-    if target == "default":
-        target = "::/0" if version == 6 or (not version and ":" in given.get("via", "")) else "0.0.0.0/0"
-    try:
-        parsed = ip_interface(target)
-    except ValueError:
-        parsed = None
-    if parsed is None or version not in (0, parsed.version):
-        raise WrongWord(f'an inet prefix is expected rather than "{target.partition("/")[0]}"')
-    gateway = _address(given["via"], parsed.version) if "via" in given else None
+    if given["to"] == "default" and ":" in given.get("via", ""):
+        version = version or 6
+    target = parse_prefix(given["to"], version)
+    gateway, source = (
+        parse_address(given[key], target.version) if key in given else None for key in ("via", "src")
+    )
     interface = given.get("dev", "")
     if "dev" in given and interface not in stack.interfaces:
-        raise WrongWord(f"can't find device '{interface}'")
-    if interface == LOOPBACK or (gateway is not None and is_loopback(gateway)):
-        raise Refusal("a route through lo")
-    network = parsed.network.network_address.packed
-    gateway = gateway if gateway and any(gateway) else None
-    return _Request(network, parsed.network.prefixlen, network != parsed.packed, gateway, interface)
+        raise WrongUsage(f"can't find device '{interface}'")
+    if "onlink" in given and not (gateway and interface and stack.routes.link_of(gateway, interface)):
+        raise Refusal("onlink for a gateway that is no neighbour")
+    metric = whole(given.get("metric", "0"), METRIC_MAX, "metric")
+    return Request(target, gateway, interface, metric, source, given.get("protocol", "boot"))
 
 
-def _address(text: str, version: int) -> bytes:
-    """Parse an address of an IP version, or with 0 of either. Raises WrongWord."""
+def parse_prefix(text: str, version: int) -> IPv4Interface | IPv6Interface:
+    """Parse "default", "10.1.0.0/16", "10.1/16" or "10.1.0.0/255.255.0.0". Raises WrongUsage."""
+    if text in ("default", "all", "any"):
+        return ip_interface("::/0" if version == 6 else "0.0.0.0/0")
+    address, slash, mask = text.partition("/")
+    is_short = re.fullmatch(r"\d+(\.\d+){0,2}", address)
+    padded = ".".join([*address.split("."), "0", "0", "0"][:4]) if is_short else address
+    try:
+        parsed = ip_interface(padded + slash + mask)
+    except ValueError:
+        parsed = None
+    # Python also takes an inverted mask, and a zone.
+    is_valid = parsed and "%" not in text and ("." not in mask or mask == str(parsed.netmask))
+    if parsed is None or not is_valid or version not in (0, parsed.version):
+        raise WrongUsage(f'an inet prefix is expected rather than "{address}"')
+    return parsed
+
+
+def parse_address(text: str, version: int) -> bytes:
+    """Parse an address of an IP version, or with 0 of either. Raises WrongUsage."""
     try:
         address = parse_ip(text)
     except ValueError:
         address = b""
     if not address or version not in (0, 4 if len(address) == 4 else 6):
-        raise WrongWord(f'an inet address is expected rather than "{text}"')
+        raise WrongUsage(f'an inet address is expected rather than "{text}"')
     return address
 
 
-def _add(stack: Stack, request: _Request, action: str) -> None:
-    """Add a route, or put it in the place of the one to the same network. Raises OSError."""
-    route = Route(request.network, request.prefix, request.gateway, _interface_of(stack, request))
-    present = stack.routes.to_network(request.network, request.prefix)
-    if present and action == "add":
+def _add(stack: Stack, request: Request, action: str) -> None:
+    """Add a route, or put it in the place of the first with its network and metric. Raises OSError."""
+    if request.source is not None and not stack.own.hold(request.source):
+        raise os_error(errno.EINVAL)
+    interface = _interface_of(stack, request)
+    route = Route(
+        *request.network, request.gateway, interface, request.source, request.protocol, request.metric
+    )
+    present = [old for old in stack.routes.to_network(*request.network) if old.priority == route.priority]
+    if (present and action == "add") or route in present[1:]:
         raise os_error(errno.EEXIST)
     if not present and action == "change":
         raise os_error(errno.ENOENT)
-    for old in tuple(present):
-        stack.routes.delete(old)
-    stack.routes.insert(route)
+    if present and action in ("change", "replace"):
+        stack.routes.delete(present[0])
+    stack.routes.insert(route, is_first=action != "append")
 
 
-def _interface_of(stack: Stack, request: _Request) -> str:
+def _interface_of(stack: Stack, request: Request) -> str:
     """Return the interface of a new route. Its gateway must be a neighbour there. Raises OSError."""
     gateway = request.gateway
     if gateway is None:
@@ -133,10 +196,16 @@ def _interface_of(stack: Stack, request: _Request) -> str:
     return interface
 
 
-def _delete(stack: Stack, request: _Request) -> None:
+def _delete(stack: Stack, request: Request) -> None:
     """Delete the first route that has all that the request names. Raises OSError ESRCH."""
-    for route in stack.routes.to_network(request.network, request.prefix):
-        if request.gateway in (None, route.gateway) and request.interface in ("", route.interface):
+    for route in stack.routes.to_network(*request.network):
+        if (
+            request.gateway in (None, route.gateway)
+            and request.interface in ("", route.interface)
+            and request.metric in (0, route.priority)
+            and request.source in (None, route.source)
+            and request.protocol in ("boot", route.protocol)
+        ):
             stack.routes.delete(route)
             return
     raise os_error(errno.ESRCH)

@@ -178,7 +178,7 @@ class SimulatedTask:
         if not files.is_directory(directory):
             reason = cannot_enter(directory, exists=files.read(directory) is not None)
         elif refusal := _refusal(spec.command[0], files, self.userland.programs):
-            self.userland.report_gap(spec.command[0], "")
+            self.userland.report_missing(spec.command[0], directory)
             reason, exists = f'exec: "{spec.command[0]}": {refusal}', refusal.exists
         if reason:
             raise NotExecutable(

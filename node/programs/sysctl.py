@@ -10,26 +10,31 @@ import re
 
 from ..stack.errors import os_error
 from ..stack.stack import Stack
-from .options import Refusal, read
+from .options import MissingArgument, Refusal, WrongUsage, read
 from .process import Process
 
-FORWARDING = {"net.ipv4.ip_forward": 4, "net.ipv6.conf.all.forwarding": 6}
+FORWARDING = {"net.ipv4.ip_forward": 4, "net.ipv4.conf.all.forwarding": 4, "net.ipv6.conf.all.forwarding": 6}
 """The IP version of each sysctl."""
 FILES = {f"/proc/sys/{name.replace('.', '/')}": name for name in FORWARDING}
 
 
 async def sysctl(process: Process) -> int:
-    """sysctl [-n] [-q] [-w] NAME[=VALUE] ..."""
-    options, stack = read(process, "nqw", least=1), process.sandbox.stack
-    for word in options.words:
+    """sysctl [-n] [-q] { [-w] NAME[=VALUE] ... | -p [FILE] }"""
+    options, stack = read(process, "nqwp"), process.sandbox.stack
+    if not options.words and "-p" not in options:
+        raise MissingArgument
+    for word in _settings_in(process, options.words) if "-p" in options else options.words:
         given, is_set, value = word.partition("=")
-        if (name := given.replace("/", ".")) not in FORWARDING or ("-w" in options and not is_set):
-            raise Refusal(word)
+        if not (name := given.replace("/", ".")) or ("-w" in options and not is_set):
+            raise WrongUsage(f"error: '{word}' must be of the form name=value")
         if is_set:
             try:
                 check_writable(process)
             except OSError as error:
                 return process.fail(f"sysctl: error setting key '{name}': {error.strerror}")
+        if name not in FORWARDING:
+            raise Refusal(word)
+        if is_set:
             try:
                 set_value(stack, name, value)
             except OSError as error:
@@ -38,6 +43,16 @@ async def sysctl(process: Process) -> int:
             label = "" if "-n" in options else f"{name} = "
             process.stdout.write(f"{label}{value_of(stack, name)}\n")
     return 0
+
+
+def _settings_in(process: Process, names: tuple[str, ...]) -> list[str]:
+    """Return each NAME=VALUE of configuration files. Raises OSError."""
+    lines: list[str] = []
+    for name in names or ("/etc/sysctl.conf",):
+        if (content := read_file(process, name)) is None:
+            raise OSError(f"can't open '{name}': No such file or directory")
+        lines += content.decode(errors="replace").splitlines()
+    return [setting for line in lines if (setting := re.sub(r"[#;].*|\s", "", line))]
 
 
 def value_of(stack: Stack, name: str) -> int:
@@ -67,4 +82,13 @@ def read_file(process: Process, name: str) -> bytes | None:
     """Return the bytes of a file of the container, which may be a sysctl; None if it does not exist."""
     if (path := process.path(name)) in FILES:
         return f"{value_of(process.sandbox.stack, FILES[path])}\n".encode()
-    return process.userland.files.read(path)
+    content = process.userland.files.read(path)
+    if content is None:
+        report_kernel_file(process, path)
+    return content
+
+
+def report_kernel_file(process: Process, path: str) -> None:
+    """Report a missing file as a gap if a real kernel may offer it."""
+    if path.startswith(("/proc/", "/sys/")):
+        process.userland.report_gap("the kernel", path)

@@ -10,7 +10,7 @@ from ..model.ids import short
 from ..model.times import parse_duration
 from ..runtime import users
 from ..runtime.signals import SIGTERM
-from .options import Refusal, read, whole
+from .options import Refusal, WrongUsage, read, whole
 from .process import Process
 from .removed import advice
 from .table import look_up, perform
@@ -44,11 +44,13 @@ async def timeout(process: Process) -> int:
 
 def _seconds(duration: str) -> float:
     """Parse "1.5", "2m" or "infinity". Raises Refusal."""
-    if duration in ("inf", "infinity"):
+    if duration.lower() in ("inf", "infinity"):
         return SLEEP_MAX_S
     with contextlib.suppress(ValueError):
         if (seconds := parse_duration(duration, ("", "s", "m", "h", "d"))) >= 0:
             return min(seconds, SLEEP_MAX_S)
+    if duration.isalpha():
+        raise WrongUsage(f"invalid number '{duration}'")
     raise Refusal(f"the duration {duration}")
 
 

@@ -25,7 +25,7 @@ def look_up(name: str, process: Process) -> Program | None:
     """Return the program that a process wants to start. Report it if there is no such stub."""
     program = find(name, process.userland.programs)
     if program is None:
-        process.userland.report_gap(name, "")
+        process.userland.report_missing(name, process.working_directory)
     return program
 
 

@@ -1,4 +1,4 @@
-"""Small programs for files and text: cat, echo, grep, head, ls, mkdir, rm, tail, touch and wc."""
+"""Small programs for files and text: cat, echo, grep, head, ls, mkdir, rm, tail, tee, touch and wc."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from ..model.pattern import BadPattern, compiled
 from .files import NoSpace
 from .options import Refusal, read
 from .process import Process
+from .shell.expansion import open_writer
 from .sysctl import read_file
 
 ZEROS = bytes(65_536)
@@ -163,6 +164,17 @@ async def tail(process: Process) -> int:
         raise Refusal(" ".join(process.arguments[1:]))
     while True:
         await process.clock.sleep(86_400)
+
+
+async def tee(process: Process) -> int:
+    """tee [-a] [FILE ...]"""
+    options = read(process, "a")
+    files = [open_writer(process, name, is_added="-a" in options) for name in options.words]
+    async for data in _chunks(process, ()):
+        for output in (process.stdout, *files):
+            output.write(data)
+        await process.stdout.drain()
+    return 0
 
 
 async def touch(process: Process) -> int:

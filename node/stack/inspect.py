@@ -66,6 +66,7 @@ class RouteView:
     source: str
     version: int = 4
     """Of IP: 4 or 6."""
+    metric: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,4 +147,5 @@ def _route(route: Route) -> RouteView:
         scope="link" if route.gateway is None else "global",
         source="" if route.source is None else format_ip(route.source),
         version=4 if len(route.destination) == 4 else 6,
+        metric=route.priority,
     )

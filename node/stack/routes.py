@@ -25,6 +25,15 @@ class Route:
     """The preferred source address; None lets the interface choose."""
     protocol: str = "boot"
     """The route's origin: "kernel" for a connected route, "boot" for one that a user added."""
+    metric: int = 0
+    """Of the routes to one network, that with the lowest is in use. 0 is the default of the IP version."""
+
+    @property
+    def priority(self) -> int:
+        """The metric, with Linux's defaults for IPv6."""
+        if self.metric or len(self.destination) == 4:
+            return self.metric
+        return 256 if self.protocol == "kernel" else 1024
 
 
 class RouteTable:
@@ -74,14 +83,16 @@ class RouteTable:
                 return rows[0]
         return None
 
-    def insert(self, route: Route) -> None:
-        """Add a route after others to the same destination. Raises OSError EEXIST or ENOSPC."""
+    def insert(self, route: Route, *, is_first: bool = False) -> None:
+        """Add a route after or before those with its network and metric. Raises OSError EEXIST or ENOSPC."""
         if route in self.to_network(route.destination, route.prefix):
             raise os_error(errno.EEXIST)
         if self._count >= ROUTES_MAX:
             raise os_error(errno.ENOSPC)
         table = self._by_prefix.setdefault((len(route.destination), route.prefix), {})
-        table.setdefault(int.from_bytes(route.destination, "big"), []).append(route)
+        rows = table.setdefault(int.from_bytes(route.destination, "big"), [])
+        rows.insert(0 if is_first else len(rows), route)
+        rows.sort(key=lambda row: row.priority)
         self._by_interface.setdefault(route.interface, []).append(route)
         self._count += 1
         self._order()

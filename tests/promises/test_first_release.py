@@ -43,7 +43,7 @@ def test_a_removed_program_is_refused_with_what_to_use(swarm, name):
         assert (outcome.code, advice in outcome.text) == (127, True)
 
 
-@pytest.mark.parametrize("name", ["local", "return", "set", "shift", "trap", "unset"])
+@pytest.mark.parametrize("name", ["local", "return", "shift", "trap", "unset"])
 def test_so_is_a_removed_command_of_the_shell(swarm, name):
     assert f"has no {name} any more: use " in swarm.containers["box"].execute("sh", "-c", name).text
 

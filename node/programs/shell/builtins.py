@@ -58,6 +58,16 @@ async def _export(shell: ShellState, process: Process) -> int:
     return 0
 
 
+async def _set(shell: ShellState, process: Process) -> int:
+    """set -e, or set +e"""
+    words = process.arguments[1:]
+    if words not in (("-e",), ("+e",), ("-o", "errexit")):
+        usage = " ".join(process.arguments)
+        return Refusal(usage).fail(process, shell.name)
+    shell.exits_on_error = words != ("+e",)
+    return 0
+
+
 async def _wait(shell: ShellState, process: Process) -> int:
     """Wait for all background jobs."""
     read(process, most=0)
@@ -69,15 +79,14 @@ async def _wait(shell: ShellState, process: Process) -> int:
 async def _exec(shell: ShellState, process: Process) -> int:
     """Replace the shell by another program, keeping its PID and signal handlers."""
     words = process.arguments[1:]
-    program = look_up(words[0], process) if words else None
-    if program is None and words and (instead := advice(words[0])):
-        raise Exit(process.fail(f"exec: {words[0]}: not found{instead}", 127))
-    if program is None:
+    if not words or words[0].startswith("-"):
         raise Refusal(" ".join(process.arguments[:2]))
+    if (program := look_up(words[0], process)) is None:
+        raise Exit(process.fail(f"exec: {words[0]}: not found{advice(words[0])}", 127))
     raise Exit(await perform(program, process.with_arguments(words)))
 
 
 BUILTINS: Mapping[str, Callable[[ShellState, Process], Awaitable[int]]] = {
     "cd": _cd, "pwd": _pwd, "exit": _exit, "break": _break, "continue": _break, "read": _read,
-    "export": _export, "wait": _wait, "exec": _exec,
+    "export": _export, "wait": _wait, "exec": _exec, "set": _set,
 }  # fmt: skip

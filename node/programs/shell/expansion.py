@@ -64,7 +64,7 @@ def redirected(shell: ShellState, redirections: tuple[Redirection, ...], process
             if one.operator == "<":
                 process = replace(process, stdin=reader(process, names[0]))
                 continue
-            writer = _writer(process, names[0], is_added=one.operator == ">>")
+            writer = open_writer(process, names[0], is_added=one.operator == ">>")
         assert isinstance(writer, Writer), "the grammar leads only output to output"
         is_error = one.stream == 2
         process = replace(process, stderr=writer) if is_error else replace(process, stdout=writer)
@@ -82,18 +82,21 @@ def reader(process: Process, name: str) -> Pipe:
     return pipe
 
 
-def _writer(process: Process, name: str, *, is_added: bool) -> Writer:
+def open_writer(process: Process, name: str, *, is_added: bool) -> Writer:
+    """Open a file or a sysctl for writing. Raises OSError."""
     files, path = process.userland.files, process.path(name)
     if path == "/dev/null":
         return Writer(lambda data: None)
-    if path in sysctl.FILES:
+    if path.startswith("/proc/sys/"):
         try:
             sysctl.check_writable(process)
         except OSError as error:
             raise OSError(f"can't create {name}: {error.strerror}") from None
+    if path in sysctl.FILES:
         stack, key = process.sandbox.stack, sysctl.FILES[path]
         return Writer(lambda data: sysctl.set_value(stack, key, data.decode(errors="replace")))
     if files.is_directory(path) or not files.is_directory(posixpath.dirname(path)):
+        sysctl.report_kernel_file(process, path)
         raise OSError(f"can't create {name}: nonexistent directory, or a directory itself")
     files.write(path, (files.read(path) or b"") if is_added else b"")
     return Writer(lambda data: files.write(path, (files.read(path) or b"") + data))

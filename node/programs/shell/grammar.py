@@ -2,7 +2,7 @@
 
 commands  pipeline { && | || | ; | & | newline  pipeline } ...
 pipeline  [ ! ] command { "|" command } ...
-command   WORD ...  |  if  |  while  |  for
+command   WORD ...  |  if  |  while  |  until  |  for
           each followed by < > >> 2>&1 ...
 """
 
@@ -17,7 +17,7 @@ from .words import ShellSyntaxError, Token, Unfinished, Word, tokens
 DEPTH_MAX = 30
 """How deeply commands may be nested."""
 TEXT_LENGTH_MAX = 262_144
-_REFUSED = ("case", "elif", "function", "select", "until", "time", "[[", "(", "{")
+_REFUSED = ("case", "elif", "function", "select", "time", "[[", "(", "{")
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +143,7 @@ class _Parser:
     def _command(self) -> Command:
         if self._peek() in _REFUSED:
             raise Refusal(self._peek())
-        kind = self._take("if", "while", "for")
+        kind = self._take("if", "while", "until", "for")
         name, words = "", []
         match kind:
             case "":
@@ -152,7 +152,7 @@ class _Parser:
                 parts = [self.commands("then"), self.commands("else", "fi")]
                 if self._ended_by == "else":
                     parts.append(self.commands("fi"))
-            case "while":
+            case "while" | "until":
                 parts = [self.commands("do"), self.commands("done")]
             case _:
                 name = self._peek()

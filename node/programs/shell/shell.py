@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import re
+from collections.abc import Awaitable
 from dataclasses import replace
 
 from ...runtime.signals import SIGINT
 from ...tasks import report_bug
 from ..files import NoSpace
-from ..options import REAL_ONES, REFUSED_CODE, Refusal, read
+from ..options import REAL_ONES, REFUSED_CODE, MissingArgument, Refusal, read
 from ..process import Handlers, LimitReached, Process
 from ..removed import advice
 from ..streams import BrokenPipe, Pipe, Writer
@@ -79,7 +80,7 @@ class Shell(ShellState):
 
     async def run(self, commands: Commands, process: Process) -> int:
         """Run pipelines in order, honouring && and ||; return the last exit code."""
-        for pipeline in commands:
+        for following, pipeline in enumerate(commands, 1):
             if pipeline.condition and (pipeline.condition == "&&") != (self.status == 0):
                 continue
             if pipeline.is_background:
@@ -88,8 +89,13 @@ class Shell(ShellState):
                 self.background[:] = [work for work in self.background if not work.done()]
                 self.background.append(self.process.fork(self._job, (alone,), silent))
                 self.status = 0
+            elif pipeline.is_negated or (following < len(commands) and commands[following].condition):
+                self.status = await _tested(self, self._pipeline(pipeline, process))
             else:
                 self.status = await self._pipeline(pipeline, process)
+                is_compound = len(pipeline.commands) == 1 and isinstance(pipeline.commands[0], Compound)
+                if self.status and self.exits_on_error and not self.tests and not is_compound:
+                    raise Exit(self.status)
         return self.status
 
     async def _pipeline(self, pipeline: Pipeline, process: Process) -> int:
@@ -162,11 +168,11 @@ class Shell(ShellState):
         match command.kind:
             case "if":
                 condition, *bodies = parts
-                chosen = bodies[:1] if await self.run(condition, process) == 0 else bodies[1:]
+                chosen = bodies[:1] if await _tested(self, self.run(condition, process)) == 0 else bodies[1:]
                 return await self.run(chosen[0], process) if chosen else 0
-            case "while":
+            case "while" | "until":
                 status = 0
-                while await self.run(parts[0], process) == 0:
+                while (await _tested(self, self.run(parts[0], process)) == 0) == (command.kind == "while"):
                     if not await self._iteration(parts[1], process):
                         break
                     status = self.status
@@ -228,16 +234,28 @@ class Shell(ShellState):
             userland.leave(entry)
 
 
+async def _tested(running: Shell, condition: Awaitable[int]) -> int:
+    """Return the exit code of a condition, whose failure does not end the shell."""
+    running.tests += 1
+    try:
+        return await condition
+    finally:
+        running.tests -= 1
+
+
 async def shell(process: Process) -> int:
-    """sh [-c TEXT | FILE] [ARGUMENT ...]: without a text or a file, it reads commands from its input."""
-    options = read(process, "c:", until_word=True)
+    """sh [-e] [-c TEXT | FILE] [ARGUMENT ...]: without a text or a file, it runs its input."""
+    options = read(process, "ce", until_word=True)
     running = Shell(process)
+    running.exits_on_error = "-e" in options
     if process.tty:
         process.signals.on(SIGINT, running.interrupt)
     try:
         if "-c" in options:
-            running.name, running.arguments = (*options.words, running.name)[0], options.words[1:]
-            return await running.text(options.given["-c"])
+            if not options.words:
+                raise MissingArgument
+            running.name, running.arguments = (*options.words, running.name)[1], options.words[2:]
+            return await running.text(options.words[0])
         if options.words:
             content = process.userland.files.read(process.path(options.words[0]))
             if content is None:

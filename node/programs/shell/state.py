@@ -40,6 +40,10 @@ class ShellState:
         self.arguments: tuple[str, ...] = above.arguments if above else ()
         self.status: int = above.status if above else 0
         """The last exit code."""
+        self.exits_on_error: bool = above.exits_on_error if above else False
+        """The option -e."""
+        self.tests: int = above.tests if above else 0
+        """How many conditions enclose the running command. In a condition, -e has no effect."""
         self.background: list[asyncio.Task[int]] = above.background if above else []
 
     def set(self, name: str, value: str) -> None:

@@ -132,7 +132,7 @@ def test_ip_route_answers_as_on_linux():
         inside = await two_subnets(world)
         for words, answer in ANSWERS:
             assert await inside("router", f"ip route {words}") == f"{answer}\n", words
-        for words in ("10.1.0.0/16 dev lo", "10.1.0.0/16 dev eth0 metric 5", "blackhole 10.1.0.0/16"):
+        for words in ("10.1.0.0/16 dev lo", "10.1.0.0/16 dev eth0 table 5", "blackhole 10.1.0.0/16"):
             assert "is not known to this stub of ip" in await inside("router", f"ip route add {words}")
 
     play(scenario, nodes=1, swarm=False)

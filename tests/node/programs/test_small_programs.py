@@ -152,7 +152,7 @@ def test_ip_shows_the_sandbox() -> None:
         assert (await shown("getent", "hosts", "localhost")).split() == ["127.0.0.1", "localhost"]
         neighbors = await shown("sh", "-c", "ping -c1 172.18.0.1 > /dev/null; ip neigh")
         assert re.fullmatch(r"172\.18\.0\.1 dev eth0 lladdr [0-9a-f:]{17} REACHABLE \n", neighbors)
-        for change in (("link", "set", "eth0", "down"), ("route", "flush", "all")):
+        for change in (("link", "add", "type", "dummy"), ("route", "flush", "all")):
             assert REAL_ONES in await shown("ip", *change)
 
     play(scenario, nodes=1, swarm=False)

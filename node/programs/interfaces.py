@@ -1,0 +1,68 @@
+"""Changes the addresses and the MTU of a container's interfaces, for ip and ifconfig."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Sequence
+
+from ..stack.errors import os_error
+from ..stack.interface import LOOPBACK, Interface, InterfaceAddress
+from ..wire import ipv6
+from .options import Refusal, WrongUsage, whole
+from .process import Process
+from .routes import INCOMPLETE, check_changeable, keyword_of, parse_prefix
+
+MTU_MIN_BYTES = 576
+
+
+def change_address(process: Process, action: str, words: Sequence[str], version: int) -> None:
+    """ip address { add | delete } PREFIX dev INTERFACE. Raises OSError, Refusal."""
+    check_changeable(process, f"address {action}")
+    match words:
+        case [prefix, "dev", name] | ["dev", name, prefix]:
+            address, interface = parse_prefix(prefix, version), _interface(process, name)
+        case [] | [_]:
+            raise WrongUsage('need "dev IFACE"')
+        case _:
+            raise Refusal(f"address {action} {' '.join(words)}")
+    if name == LOOPBACK:
+        raise Refusal(f"address {action} for lo")
+    if action == "add":
+        interface.add_address(str(address))
+    elif InterfaceAddress(address.packed, address.network.prefixlen) in interface.addresses:
+        interface.remove_address(str(address))
+    elif "/" in prefix:
+        raise os_error(errno.EADDRNOTAVAIL)
+    else:
+        raise Refusal("address delete without the length of the prefix")
+
+
+def set_link(process: Process, words: Sequence[str]) -> None:
+    """ip link set [dev] INTERFACE [up] [mtu BYTES]. Raises OSError, Refusal."""
+    check_changeable(process, "link set")
+    names, mtu, rest = list[str](), "", iter(words)
+    for word in rest:
+        if word == "mtu":
+            if not (mtu := next(rest, "")):
+                raise WrongUsage(INCOMPLETE)
+        elif not keyword_of(word, ("up", "dev")):  # an interface is always up
+            names.append(word)
+    if len(names) != 1:
+        raise Refusal(f"link set {' '.join(words)}")
+    interface = _interface(process, names[0])
+    if mtu:
+        lower_mtu(interface, mtu)
+
+
+def lower_mtu(interface: Interface, text: str) -> None:
+    """Set an MTU that is no larger than the present one, and that IP can use. Raises Refusal."""
+    mtu = whole(text, interface.mtu, "mtu")
+    if mtu < (ipv6.MTU_MIN_BYTES if interface.link_local else MTU_MIN_BYTES):
+        raise Refusal(f"mtu {text}")
+    interface.mtu = mtu
+
+
+def _interface(process: Process, name: str) -> Interface:
+    if (interface := process.sandbox.stack.interfaces.get(name)) is None:
+        raise WrongUsage(f"can't find device '{name}'")
+    return interface
