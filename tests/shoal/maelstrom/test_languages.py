@@ -225,12 +225,21 @@ def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Pa
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize(("main", "library"), [("utf-8-sig", "utf-16"), ("utf-8", "cp1252")])
+def test_java_is_read_as_editors_save_it(tmp_path: Path, main: str, library: str) -> None:
+    source = "class Main { public static void main(String[] words) { throw new Error(Author.NAME); } }"
+    (tmp_path / "Main.java").write_text(source, main)
+    (tmp_path / "Author.java").write_text('class Author { static String NAME = "Jürgen"; }', library)
+    with compiler_for("Main.java"):
+        (finding,) = run("echo", str(tmp_path / "Main.java"), nodes=1).mistakes
+    assert "Jürgen" in finding.sentence
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("program", "source", "encoding"),
     [
-        ("Main.java", "Main.java", "utf-8-sig"),
-        ("Main.java", "Main.java", "cp1252"),
-        ("Main.java", "Node.java", "utf-16"),
+        ("Main.java", "Node.java", "cp437"),
         ("main.rs", "main.rs", "utf-16"),
     ],
 )

@@ -8,13 +8,15 @@ import re
 import shutil
 import tempfile
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from shoal.maelstrom.programs.choice import Choice
 from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.compiled.builder import Builder, BuildError
-from shoal.node.text import NotText, check_utf8
+from shoal.maelstrom.programs.jails import readable_folder
+from shoal.maelstrom.programs.launcher import NoStart
+from shoal.node.text import NotText, check_utf8, decode_text
 
 SOURCE_BYTES_MAX = 16 << 20
 """The encoding of a larger file is not checked."""
@@ -25,6 +27,10 @@ COMPILERS: Mapping[str, Callable[[Builder, Path], Choice]] = {
 }
 
 
+class WrongEncoding(BuildError):
+    """A source file is not in the encoding that its compiler reads."""
+
+
 def build(program: Path, *, in_jail: bool, place: Path | None = None) -> Choice:
     """Build a program into the empty folder ``place``; by default, into one that lasts until exit.
 
@@ -33,6 +39,28 @@ def build(program: Path, *, in_jail: bool, place: Path | None = None) -> Choice:
     if place is None:
         place = Path(tempfile.mkdtemp(prefix="shoal-built-"))
         atexit.register(shutil.rmtree, place, ignore_errors=True)
+    try:
+        return _compile(program, place, in_jail=in_jail)
+    except WrongEncoding as error:
+        if program.suffix != ".java":  # Go and Rust define their source as UTF-8
+            raise
+        with tempfile.TemporaryDirectory(prefix="shoal-source-") as folder:
+            try:
+                copy = _copy_in_utf8(program.absolute(), Path(folder, "app"))
+            except (NoStart, OSError):
+                raise error from None
+            return _compile(copy, place, in_jail=in_jail)
+
+
+def _copy_in_utf8(program: Path, folder: Path) -> Path:
+    """Copy a program's folder with its sources converted, and return the program there. Raises NoStart."""
+    for source in readable_folder(program, folder, trusts=False).rglob(f"*{program.suffix}"):
+        with suppress(NotText):  # the build names that file if it needs it
+            source.write_text(decode_text(source.read_bytes()), "utf-8")
+    return (folder / program.name).resolve(strict=True)
+
+
+def _compile(program: Path, place: Path, *, in_jail: bool) -> Choice:
     with closing(Builder(program, in_jail=in_jail)) as builder:
         try:
             return COMPILERS[program.suffix](builder, place)
@@ -42,7 +70,7 @@ def build(program: Path, *, in_jail: bool, place: Path | None = None) -> Choice:
 
 
 def _check_encodings(program: Path, errors: str) -> None:
-    """Raise BuildError for a source in the wrong encoding, which compilers report as stray characters."""
+    """Raise WrongEncoding for a source that is not UTF-8, which compilers report as stray characters."""
     folder = program.parent.resolve()
     named = re.findall(rf"[\w./-]+{re.escape(program.suffix)}\b", errors)
     for name in dict.fromkeys((program.name, *named)):
@@ -55,6 +83,6 @@ def _check_encodings(program: Path, errors: str) -> None:
             ):
                 check_utf8(source.read_bytes(), allows_bom=program.suffix != ".java")
         except NotText as error:
-            raise BuildError(f"{Path(name)}: {error}") from None
+            raise WrongEncoding(f"{Path(name)}: {error}") from None
         except OSError:  # the compiler's own message stands
             continue
