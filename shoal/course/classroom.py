@@ -27,6 +27,7 @@ from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.students import STUDENT, is_same_name, seed_of, student_file
 from shoal.course.submissions import Work, read_work
+from shoal.course.values import canonical
 from shoal.process_pool import processors_for
 
 GRADE = "grade.json"
@@ -169,7 +170,7 @@ class Classroom:
             again = "" if grade.digest else " The next run tries again."
             yield from (f"{grade.student}: {reason}{again}" for reason in grade.verdict.undecided)
             yield from (f"{grade.student}: {remark}" for remark in grade.remarks)
-            wrong = {(key, answer.casefold()) for key, answer in grade.answers.items()} - right[grade.seed]
+            wrong = {(key, canonical(answer)) for key, answer in grade.answers.items()} - right[grade.seed]
             other = max(grades, key=lambda other: len(wrong & right[other.seed]))
             if len(copied := sorted(key for key, _ in wrong & right[other.seed])) >= COPIED_FACTS_MIN:
                 yield f"{grade.student}: the answers for {', '.join(copied)} are those of {other.student}."
@@ -178,4 +179,4 @@ class Classroom:
                     yield f"{grade.student}: {other.student} has the same seed, so the same answers fit."
 
     def _facts(self, seed: int) -> set[tuple[str, str]]:
-        return {(fact, answer.casefold()) for fact, answer in self.file.lab(seed).answers.items()}
+        return {(fact, canonical(answer)) for fact, answer in self.file.lab(seed).answers.items()}

@@ -21,8 +21,10 @@ from shoal.scenario.play.sequence import do_steps
 from shoal.scenario.schema.model import Scenario, duration_of
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
+from shoal.simulator.stub_gaps import REMEDY
 
 VALUE_CHARACTERS_MAX = 200
+LAB_REMEDY = "Use another command, or start the lab with --live to check this one."
 
 
 def initial_state_of(lab: Lab, seed: int) -> InitialState:
@@ -37,13 +39,28 @@ def initial_state_of(lab: Lab, seed: int) -> InitialState:
 async def examine(condition: Condition, testbed: Testbed) -> Outcome:
     """Evaluate a condition on a cluster, and heal the faults that its steps injected.
 
-    A crash in a node is a bug in Shoal, not the student's, so it leaves the condition undecided.
+    A crash in a node is a bug in Shoal, not the student's, so it leaves the condition undecided. So does
+    a failure after a command that the simulator lacks. A condition that holds without that command passes.
     """
     verdict = await _decide(condition, testbed)
     crashes = testbed.take_crashes()
     bugs = (one.sentence for one in (*verdict.findings, *crashes.findings) if one.kind == "crash")
-    reasons = (*bugs, *crashes.undecided)
-    return Outcome(Verdict(undecided=reasons) if reasons else verdict)
+    gaps = tuple(testbed.troubles()) if testbed.world == "simulated" else ()
+    if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
+        return Outcome(Verdict(undecided=reasons))
+    return _despite(gaps, condition, verdict) if gaps else Outcome(verdict)
+
+
+def _despite(gaps: tuple[str, ...], condition: Condition, verdict: Verdict) -> Outcome:
+    """Return the outcome of a condition in a simulation that has lacked something."""
+    excuse = f"{gaps[0]}. So this does not count: "  # a Run has excused its own findings
+    seen = [finding.sentence for finding in verdict.findings]
+    seen += [reason.removeprefix(excuse) for reason in verdict.undecided if reason not in gaps]
+    if not seen:
+        return Outcome(Verdict())
+    lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)
+    reason = f"{lacks}. {LAB_REMEDY}\nSo this does not count: {condition.why} ({seen[0]})"
+    return Outcome(Verdict(undecided=(reason,)), hint=condition.hint)
 
 
 async def _decide(condition: Condition, testbed: Testbed) -> Verdict:

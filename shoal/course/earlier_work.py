@@ -5,6 +5,7 @@ from __future__ import annotations
 from shoal.course.load import LabFile
 from shoal.course.students import ANSWERS, STUDENT, pairs_of
 from shoal.course.submissions import Work
+from shoal.course.values import is_same
 from shoal.node.text import decode_text
 from shoal.stored_formats import MARK
 
@@ -27,6 +28,6 @@ def migrated(work: Work, file: LabFile, seed: int) -> Work:
         answers = f"{fact}: {right[fact]}\n{decode_text(work.files[ANSWERS], strict=False)}"
         remark = f'{before}, which did not ask for "{fact}". That answer counts as right.'
         return Work(work.files | {ANSWERS: answers.encode()}, (*work.remarks, remark))
-    if (fact := CHANGED.get(file.name, "")) in right and given.get(fact) != right[fact]:
+    if (fact := CHANGED.get(file.name, "")) in right and not is_same(given.get(fact, ""), right[fact]):
         return Work(work.files, (*work.remarks, f'{before}, which had another question for "{fact}".'))
     return work

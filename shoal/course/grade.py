@@ -10,6 +10,7 @@ import msgspec
 
 from shoal.course.lab import Check, Condition, Lab
 from shoal.course.students import ANSWERS
+from shoal.course.values import contains, is_same
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.visible import visible
 
@@ -160,7 +161,9 @@ def _mark(check: Check, answers: Mapping[str, str], examine: Examine) -> Mark:
             return msgspec.structs.replace(failed, why=condition.why, condition=number, hint=condition.hint)
         if verdict.undecided and not mark.undecided:
             seen = _cut(verdict.undecided[0])
-            mark = Mark(check.name, check.points, "not checked", UNDECIDED, seen, replay, undecided=True)
+            mark = Mark(
+                check.name, check.points, "not checked", UNDECIDED, seen, replay, undecided=True, hint=hint
+            )
     return mark
 
 
@@ -176,12 +179,12 @@ def _fact(condition: Condition, answer: str) -> Outcome:
 
 
 def fits(condition: Condition, value: object) -> bool:
-    """Return whether a value satisfies the condition's `is`, `is_not` and `contains`, ignoring case."""
-    text = shown(value).casefold()
+    """Return whether a value satisfies the condition's `is`, `is_not` and `contains`, in any spelling."""
+    text = shown(value)
     return (
-        (condition.equals is None or text == shown(condition.equals).casefold())
-        and (condition.is_not is None or text != shown(condition.is_not).casefold())
-        and condition.contains.casefold() in text
+        (condition.equals is None or is_same(text, shown(condition.equals)))
+        and (condition.is_not is None or not is_same(text, shown(condition.is_not)))
+        and contains(text, condition.contains)
     )
 
 

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
-from shoal.course.grade import Grade, Mark
+from shoal.course.grade import HINT, Grade, Mark
 from shoal.report.markup import Content, Markup, document, section, tag
 
 MISTAKES_MAX = 10
@@ -31,6 +31,7 @@ def student_page(grade: Grade) -> str:
             ),
             tag("p", mark.why) if mark.why else None,
             tag("pre", mark.seen, style="white-space: pre-wrap") if mark.seen else None,
+            tag("p", tag("em", HINT), " ", mark.hint) if mark.hint else None,
             tag("p", "Look at it: ", tag("code", "shoal ", mark.replay)) if mark.replay else None,
             id=f"check-{number}",
         )
@@ -87,7 +88,12 @@ def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
 
 def _row(link: str, grade: Grade) -> Markup:
     cells = [
-        tag("td", tag("a", mark.points, href=f"{link}#check-{number}"), title=mark.why, style=_color(mark))
+        tag(
+            "td",
+            tag("a", "?" if mark.undecided else mark.points, href=f"{link}#check-{number}"),
+            title=mark.why,
+            style=_color(mark),
+        )
         for number, mark in enumerate(grade.marks, 1)
     ]
     student = tag("td", tag("a", grade.student, href=link))

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Any
+
 from shoal.judge.verdict import Verdict
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.mount import MountPoint
 from shoal.node.programs.removed import INSTEAD, SHELL_INSTEAD
+from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime import catalogue
 
 REASONS_MAX = 10
@@ -21,6 +26,7 @@ dnsdomainname dos2unix dpkg dpkg-deb du dumpkmap dumpleases ed egrep envsubst ev
 fallocate fatattr fdisk fgrep find findfs flock fold free freeramdisk fsfreeze fstrim fsync ftpget ftpput
 fuser getopt getopts getty groups gunzip gzip halt hash hexdump hostid httpd hwclock i2cdetect i2cdump
 i2cget i2cset i2ctransfer ifdown ifup init insmod install ionice iostat ipcalc ipneigh jobs killall klogd
+ipaddr iplink iproute iprule iptunnel
 last ldd less let link linux32 linux64 linuxrc ln loadfont loadkmap logger login logname logread losetup
 lsmod lsof lsscsi lzcat lzma lzop md5sum mdev microcom mim mkdosfs mke2fs mkfifo mknod mkpasswd mkswap
 mktemp modinfo modprobe more mount mt mv nameif nice nl nohup nologin nproc nsenter nuke od openssl openvt
@@ -37,6 +43,9 @@ IN_SMALL_IMAGES = frozenset({*_COMMON.split(), *INSTEAD, *SHELL_INSTEAD})
 
 Any other command is missing in the real image, too. Scenarios use that to make a program fail.
 """
+BUSYBOX_IMAGES = ("alpine", "busybox")
+NOT_IN_BUSYBOX = ("apt", "apt-get", "curl", "dash", "dig", "host", "iperf3", "perl", "ss", "tcpdump")
+"""Those of IN_SMALL_IMAGES that BUSYBOX_IMAGES lack, both the built-in ones and the originals."""
 
 
 class StubGaps:
@@ -48,17 +57,38 @@ class StubGaps:
 
     def add(self, container: ContainerRecord, program: str, usage: str) -> None:
         """Record that a stub has refused a ``usage`` or, without one, that a program has no stub."""
-        is_large = catalogue.image_of(container).name in LARGE_IMAGES
+        image, name = catalogue.image_of(container).name, program.rpartition("/")[2]
+        is_absent = image in BUSYBOX_IMAGES and name in NOT_IN_BUSYBOX
         if usage:
             gap = f"the simulator's stub of {program[:NAME_MAX]} does not know {usage[:NAME_MAX]}"
-        elif is_large or program.rpartition("/")[2] in IN_SMALL_IMAGES:
+        elif image in LARGE_IMAGES or (name in IN_SMALL_IMAGES and not is_absent):
             gap = f"the simulator has no stub of {program[:NAME_MAX]}"
         else:
             return
+        self.keep(f"{gap}, which {container.name} has used")
+
+    def keep(self, gap: str) -> None:
+        """Record a sentence that says what the simulator lacks."""
         if len(self.reasons) < REASONS_MAX:
-            self.reasons[f"{gap}, which {container.name} has used: {REMEDY}"] = None
+            self.reasons[f"{gap}: {REMEDY}"] = None
 
     def take(self) -> Verdict:
         """Return the reasons that are new since the last call."""
         new, self._taken = tuple(self.reasons)[self._taken :], len(self.reasons)
         return Verdict(undecided=new)
+
+
+class OnlyStubs(SimulatedRuntime):
+    """The runtime of a host that may run no user's program, as in a lab. It reports what it lacks."""
+
+    def __init__(self, gaps: StubGaps, *arguments: Any) -> None:
+        """``arguments`` are those of SimulatedRuntime."""
+        super().__init__(*arguments)
+        self._gaps = gaps
+        self.report_gap = gaps.add
+
+    async def unavailable_reason(self, image: catalogue.Image, mounts: Sequence[MountPoint]) -> str:
+        if reason := await super().unavailable_reason(image, mounts):
+            what = "bind mounts" if image.is_simulated else f"stub of the image {image.name[:NAME_MAX]}"
+            self._gaps.keep(f"the simulator has no {what}")
+        return reason

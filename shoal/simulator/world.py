@@ -27,7 +27,6 @@ from shoal.node.api.http import Request, Response
 from shoal.node.config import Neighbor, NodeConfig
 from shoal.node.dependencies import Dependencies, Interceptors
 from shoal.node.interfaces import NoOutside, NoPlugins, Outside, Plugins
-from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.tasks import bug_fields
 from shoal.scenario.worlds.exchanges import OWN, SWARM, Exchange
 from shoal.simulator.event_log import WORLD, EventLog
@@ -38,7 +37,7 @@ from shoal.simulator.latencies import Timing
 from shoal.simulator.loop import NodeClock, VirtualClock, VirtualLoop
 from shoal.simulator.shared_views import SharedViews
 from shoal.simulator.store import DelayedStore
-from shoal.simulator.stub_gaps import StubGaps
+from shoal.simulator.stub_gaps import OnlyStubs, StubGaps
 from shoal.simulator.swarm_stores import GIVEN, AllStores, SimulatedStores
 from shoal.simulator.task_owner import TaskOwner, new_owner, owner_of
 from shoal.simulator.transport import SimulatedUnderlay, Transport
@@ -249,7 +248,7 @@ class World:
             plugins=self.plugins,
             key_rng=self.new_rng(name, f"{name}/{host.starts}/keys"),
             swarm_stores=stores,
-            new_simulated_runtime=with_python if host.has_python else SimulatedRuntime,
+            new_simulated_runtime=with_python if host.has_python else partial(OnlyStubs, self.stub_gaps),
             interceptors=self._interceptors(name),
         )
 

@@ -1,0 +1,65 @@
+"""Compares answers by value: an address, a network, a MAC address or a name has many spellings."""
+
+from __future__ import annotations
+
+import re
+from ipaddress import ip_interface
+
+_EDGE = "\0"
+"""Encloses each address in a canonical text, so that no address is a substring of another."""
+_IPV4 = r"\d{1,3}(?:\.\d{1,3}){3}"
+_MAC = r"(?:[0-9a-f]{1,2}[:-]){5}[0-9a-f]{1,2}|(?:[0-9a-f]{4}\.){2}[0-9a-f]{4}"
+_IPV6 = rf"(?:[0-9a-f]{{0,4}}:){{2,8}}(?:{_IPV4}|[0-9a-f]{{1,4}}|(?<=::))"
+_ADDRESS = re.compile(
+    rf"(?<![\w.])(?:(?P<mac>{_MAC})(?!:[0-9a-f:])"
+    rf"|(?P<ip>{_IPV4}|{_IPV6})(?: ?/ ?(?P<mask>{_IPV4}|\d{{1,3}}))?)(?!\w|\.\d)",
+    re.ASCII,
+)
+
+
+def canonical(text: str) -> str:
+    """Return a form of a text that does not depend on case, nor on how its addresses are spelt."""
+    return _ADDRESS.sub(_canonical_address, text.casefold())
+
+
+def is_same(given: str, wanted: str) -> bool:
+    """Return whether a text is the wanted value.
+
+    A name may end with the dot of DNS, or begin with the slash of `docker inspect`. An IPv6 address may have
+    the brackets of a URL.
+    """
+    spellings = {given}
+    if found := re.fullmatch(r"/?(\w[\w.-]*?)\.?|\[([0-9a-fA-F]*:[0-9a-fA-F:.]+)\]", given):
+        spellings.add(found[1] or found[2])
+    return canonical(wanted) in map(canonical, spellings)
+
+
+def contains(text: str, part: str) -> bool:
+    """Return whether a text has a part. An address in the part matches only that whole address.
+
+    A part that ends with "::" also stands for the beginning of an address, as "10.0." does.
+    """
+    is_fragment = _EDGE not in canonical(part) or part.endswith("::")
+    return (is_fragment and part.casefold() in text.casefold()) or canonical(part) in canonical(text)
+
+
+def mentions(text: str, value: str) -> bool:
+    """Return whether a text has a value by itself, and not within a word, a number or an address."""
+    wanted, searched = canonical(value), canonical(text)
+    if _EDGE in wanted:
+        return wanted in searched
+    outside = " ".join(searched.split(_EDGE)[::2])
+    return re.search(rf"(?<!\w)(?<!\w[.-]){re.escape(wanted)}(?![.-]?\w)", outside) is not None
+
+
+def _canonical_address(found: re.Match[str]) -> str:
+    if mac := found["mac"]:
+        digits = "".join(group.zfill(2) for group in re.split("[:.-]", mac))
+        return f"{_EDGE}{bytes.fromhex(digits).hex(':')}{_EDGE}"
+    written = f"{found['ip']}/{found['mask']}" if found["mask"] else found["ip"]
+    try:
+        address = ip_interface(re.sub(r"\b0+(?=\d)", "", written))
+    except ValueError:
+        return found[0]
+    length = f"/{_EDGE}{address.network.prefixlen}{_EDGE}" if found["mask"] else ""
+    return f"{_EDGE}{address.ip}{_EDGE}{length}"
