@@ -24,21 +24,29 @@ facts:
   gateway: Which address does its gateway have?
   address: Which address does <<box>> have? Write it without /24.
   annex: Which driver does the network annex have?
+readable: [driver, scope, subnet, gateway, address, annex]
 checks:
   - name: The driver
     points: 1
     conditions:
-      - {why: This is not the driver of <<net>>. Look at docker network ls., fact: driver, is: bridge}
-      - {why: "This is not the scope of <<net>>: does one host know it, or the whole swarm?", fact: scope, is: local}
-      - {why: This is not the driver of annex. It differs from student to student., fact: annex, is: <<driver>>}
+      - {why: This is not the driver of <<net>>., hint: Look at docker network ls., fact: driver, is: bridge}
+      - {why: This is not the scope of <<net>>., hint: "Does one host know it, or the whole swarm?", fact: scope, is: local}
+      - {why: This is not the driver of annex., hint: It differs from student to student., fact: annex, is: <<driver>>}
   - name: The network
     points: 1
     conditions:
-      - why: Subnet and gateway are swapped. The subnet is a range of addresses, and the gateway is one of them.
+      - why: This is the gateway of <<net>>, not its subnet.
+        hint: Perhaps the two are swapped. The subnet is a range of addresses, and the gateway is one of them.
         fact: subnet
         is_not: 10.<<second>>.<<third>>.<<gateway>>
-      - {why: This is not the subnet of <<net>>. Each student has another one., fact: subnet, is: 10.<<second>>.<<third>>.0/24}
-      - {why: This is not the gateway of <<net>>. It need not end with 1., fact: gateway, is: 10.<<second>>.<<third>>.<<gateway>>}
+      - why: This is not the subnet of <<net>>.
+        hint: Each student has another one.
+        fact: subnet
+        is: 10.<<second>>.<<third>>.0/24
+      - why: This is not the gateway of <<net>>.
+        hint: It need not end with 1.
+        fact: gateway
+        is: 10.<<second>>.<<third>>.<<gateway>>
   - name: The endpoint
     points: 1
     conditions:
@@ -46,9 +54,11 @@ checks:
   - name: A sandbox without a network
     points: 1
     conditions:
-      - why: No container <<alone>> runs. A container ends with its program, so give it one that stays.
+      - why: No container <<alone>> runs.
+        hint: A container ends with its program, so give it one that stays.
         inspect: {container: <<alone>>, field: State.Running}
         is: true
-      - why: <<alone>> is in a network. Without published ports it can still reach others.
-        inspect: {container: <<alone>>, field: HostConfig.NetworkMode}
-        is: none
+      - why: <<alone>> must have no interface but lo.
+        hint: A container that only lacks published ports can still reach others.
+        steps:
+          - {do: exec, container: <<alone>>, command: [sh, -c, '! ip addr | grep "scope global"']}

@@ -27,21 +27,25 @@ checks:
       - {why: No container <<left>> runs., inspect: {container: <<left>>, field: State.Running}, is: true}
       - {why: No container <<middle>> runs., inspect: {container: <<middle>>, field: State.Running}, is: true}
       - {why: No container <<right>> runs., inspect: {container: <<right>>, field: State.Running}, is: true}
-      - why: <<left>> is in the default bridge. That network knows no names, and every new container can reach it.
-        inspect: {container: <<left>>, field: NetworkSettings.Networks.bridge.IPAddress}
-        is: ""
-      - why: <<right>> publishes a port. That opens it to all machines; <<middle>> needs an endpoint in its network instead.
+      - why: <<right>> publishes a port, which the task forbids.
+        hint: A published port is open to all machines. An endpoint of <<middle>> in <<back>> is enough.
         inspect: {container: <<right>>, field: HostConfig.PortBindings}
         is: ""
-      - why: <<middle>> does not reach both others by name. It needs an endpoint in the network of each.
+      - why: <<middle>> does not reach both others by name.
+        hint: It needs an endpoint in the network of each. The default bridge knows no names.
         steps:
+          - {do: expect, from: <<middle>>, resolves: <<left>>}
+          - {do: expect, from: <<middle>>, resolves: <<right>>}
           - {do: expect, from: <<middle>>, to: <<left>>, reachable: true}
           - {do: expect, from: <<middle>>, to: <<right>>, reachable: true}
   - name: The ends are apart
     points: 1
-    needs: [The middle reaches both]
+    after: [The middle reaches both]
     conditions:
-      - why: <<left>> and <<right>> reach each other. They must not share a network.
+      - {why: No container <<left>> runs., inspect: {container: <<left>>, field: State.Running}, is: true}
+      - {why: No container <<right>> runs., inspect: {container: <<right>>, field: State.Running}, is: true}
+      - why: <<left>> and <<right>> must not reach each other.
+        hint: They must not share a network.
         steps:
           - {do: expect, from: <<left>>, to: <<right>>, reachable: false}
           - {do: expect, from: <<right>>, to: <<left>>, reachable: false}
@@ -53,12 +57,15 @@ checks:
         is_not: ""
   - name: Addresses may change
     points: 1
-    needs: [The middle reaches both]
+    after: [The middle reaches both]
     conditions:
-      - why: <<middle>> has fixed addresses in its /etc/hosts. They are wrong when the containers start in another order.
+      - {why: No container <<middle>> runs., inspect: {container: <<middle>>, field: State.Running}, is: true}
+      - why: <<middle>> must run without --add-host.
+        hint: Such fixed addresses are wrong when the containers start in another order.
         inspect: {container: <<middle>>, field: HostConfig.ExtraHosts}
         is: ""
-      - why: The containers do not find each other after they have started again in another order.
+      - why: <<middle>> must find <<left>> by name after both have started again in another order.
+        hint: A container with --rm is gone when it stops.
         steps:
           - {do: stop, container: <<left>>}
           - {do: stop, container: <<middle>>}

@@ -22,31 +22,32 @@ checks:
       - why: No container <<web>> runs on node-1.
         inspect: {container: <<web>>, on: node-1, field: State.Running}
         is: true
-      - why: The ports are the wrong way round. The port of the host comes first.
-        inspect: {container: <<web>>, field: HostConfig.PortBindings.<<port>>/tcp}
-        is: ""
-      - why: The port is published on 127.0.0.1 only, which no other machine reaches.
-        inspect: {container: <<web>>, field: HostConfig.PortBindings.80/tcp.0.HostIp}
-        is_not: 127.0.0.1
       - why: node-2 gets no page from port <<port>> of node-1.
+        hint: The ports may be the wrong way round; that of the host comes first. No other machine reaches a port on 127.0.0.1 only.
         steps:
           - {do: run, name: check-visitor, container: {on: node-2, network: host}}
           - {do: expect, from: check-visitor, fetches: "192.168.65.2:<<port>>", within: 3s}
   - name: The way out
     points: 1
     conditions:
-      - {only: node-1, why: &source mirror sees another address. That of a container means nothing outside its host., fact: source, is: 192.168.65.2}
-      - {only: node-3, why: *source, fact: source, is: 192.168.65.4}
+      - only: node-1
+        why: &source mirror sees another address.
+        hint: &source-hint That of a container means nothing outside its host.
+        fact: source
+        is: 192.168.65.2
+      - {only: node-3, why: *source, hint: *source-hint, fact: source, is: 192.168.65.4}
   - name: The network of the host
     points: 1
     conditions:
       - why: node-1 has no container <<direct>> in the network host.
         inspect: {container: <<direct>>, on: node-1, field: HostConfig.NetworkMode}
         is: host
-      - why: -p does nothing together with --network host. The program opens the port of the host by itself.
+      - why: <<direct>> must run without -p.
+        hint: That option does nothing together with --network host. The program opens the port of the host by itself.
         inspect: {container: <<direct>>, field: HostConfig.PortBindings}
         is: ""
-      - why: <<direct>> has ended. Did another container have port 80 before it?
+      - why: <<direct>> does not run.
+        hint: Did another container have port 80 before it?
         inspect: {container: <<direct>>, field: State.Running}
         is: true
       - why: node-2 gets no page from port 80 of node-1.
@@ -56,4 +57,7 @@ checks:
   - name: Two servers, one port
     points: 1
     conditions:
-      - {why: "That one does not run. Try it, and look at docker ps -a.", fact: survivor, is: <<direct>>}
+      - why: This is not the container that still runs.
+        hint: Try it. docker ps -a shows which one does not run.
+        fact: survivor
+        is: <<direct>>

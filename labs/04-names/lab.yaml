@@ -20,36 +20,40 @@ cluster:
 facts:
   name_server: Which address does the name server of a container in <<net>> have?
   archive: Which address does it give for the name archive?
+readable: [archive]
 checks:
   - name: The name server
     points: 1
     conditions:
-      - {why: This is not the name server. Look at /etc/resolv.conf in a container., fact: name_server, is: 127.0.0.11}
-      - {why: This is not the address of archive. Ask with nslookup in a container in <<net>>., fact: archive, is: 10.<<octet>>.0.<<host>>}
+      - {why: This is not the name server., hint: Look at /etc/resolv.conf in a container., fact: name_server, is: 127.0.0.11}
+      - why: This is not the address of archive.
+        hint: Ask with nslookup in a container in <<net>>.
+        fact: archive
+        is: 10.<<octet>>.0.<<host>>
   - name: One name for two servers
     points: 2
     conditions:
       - {why: No container <<one>> runs., inspect: {container: <<one>>, field: State.Running}, is: true}
       - {why: No container <<two>> runs., inspect: {container: <<two>>, field: State.Running}, is: true}
-      - why: Nobody in <<net>> has the name <<alias>>. An alias works only in the network for which it is given.
+      - why: The name <<alias>> must resolve in <<net>>.
+        hint: An alias works only in the network for which it is given.
         steps:
           - {do: run, name: check-asker, container: {on: node-1, network: <<net>>}}
           - {do: expect, from: check-asker, resolves: <<alias>>}
-      - why: <<alias>> does not stand for both servers. Each of them needs the alias, and no other network.
+      - why: <<alias>> must stand for the addresses of both servers, and for no other.
+        hint: Each of them needs the alias, and no other network.
         steps:
           - {do: expect, from: check-asker, resolves: <<alias>>, addresses: [<<one>>, <<two>>]}
   - name: The client outlives a server
     points: 2
-    needs: [One name for two servers]
+    after: [One name for two servers]
     conditions:
       - why: <<client>> does not write the page to /page again and again.
         steps:
           - &forget {do: exec, container: <<client>>, command: [rm, -f, /page]}
           - &fetched {do: exec, container: <<client>>, command: [grep, Server, /page], within: 8s}
-      - why: --add-host fixes one address for a name. The client then never asks the name server.
-        inspect: {container: <<client>>, field: HostConfig.ExtraHosts}
-        is: ""
-      - why: <<client>> gets no page while one server is down. It must ask for the name each time, and keep no address.
+      - why: <<client>> must go on getting the page while either server is killed and started again.
+        hint: It must ask for the name each time, and keep no address. With --add-host, it never asks the name server. A server with --rm cannot start again.
         steps:
           - {do: kill, container: <<one>>, for: 1m}
           - *forget
@@ -58,7 +62,8 @@ checks:
           - {do: kill, container: <<two>>, for: 1m}
           - *forget
           - *fetched
-      - why: <<client>> writes a page while both servers are down. It must get the page from them.
+      - why: <<client>> must keep running, and write no page while both servers are down.
+        hint: It must get the page from them.
         steps:
           - {do: kill, container: <<one>>, for: 1m}
           - {do: kill, container: <<two>>, for: 1m}

@@ -22,16 +22,18 @@ facts:
   vni: Which VNI do the packets of the network trial have?
   port: To which UDP port does the tunnel send them?
   mtu: How many bytes can a packet between <<near>> and <<far>> have, with all headers? It is a multiple of 20.
+readable: [vni]
 checks:
   - name: The tunnel
     points: 1
     conditions:
-      - {why: This is not the VNI of trial. Each student has another one., fact: vni, is: <<vni>>}
+      - {why: This is not the VNI of trial., hint: Each student has another one., fact: vni, is: <<vni>>}
       - {why: This is not the port of VXLAN., fact: port, is: 4789}
   - name: One network on two hosts
     points: 3
     conditions:
-      - why: The swarm has no overlay <<net>>. Two bridges with the same name would still be two networks.
+      - why: <<net>> on <<near>> must be an overlay.
+        hint: Two bridges with the same name would still be two networks.
         inspect: {network: <<net>>, on: <<near>>, field: Driver}
         is: overlay
       - why: <<net>> is not attachable, so only services can use it.
@@ -39,24 +41,32 @@ checks:
         is: true
       - {why: <<client>> does not run on <<near>>., inspect: {container: <<client>>, on: <<near>>, field: State.Running}, is: true}
       - {why: <<server>> does not run on <<far>>., inspect: {container: <<server>>, on: <<far>>, field: State.Running}, is: true}
-      - why: <<server>> publishes a port. That is a detour over the LAN, and an overlay needs none.
+      - why: <<server>> publishes a port, which the task forbids.
+        hint: That is a detour over the LAN, and an overlay needs none.
         inspect: {container: <<server>>, field: HostConfig.PortBindings}
         is: ""
       - why: <<client>> is not in <<net>>.
         inspect: {container: <<client>>, field: NetworkSettings.Networks.<<net>>.IPAddress}
         is_not: ""
-      - why: <<client>> gets no page from <<server>>. Both must be in <<net>>.
+      - why: <<client>> gets no page from <<server>>.
+        hint: Both must be in <<net>>.
         steps:
           - {do: expect, from: <<client>>, fetches: <<server>>, within: 3s}
   - name: The MTU of the path
     points: 1
     conditions:
-      - {why: "This is not the MTU of the path. Count the headers of the ping and of the tunnel, too.", fact: mtu, is: <<mtu>>}
+      - why: This is not the MTU of the path.
+        hint: "Count the headers of the ping and of the tunnel, too."
+        fact: mtu
+        is: <<mtu>>
   - name: Large packets arrive
     points: 1
-    needs: [One network on two hosts]
+    after: [One network on two hosts]
     conditions:
-      - why: Large packets vanish between the hosts. The network must know the MTU of the path.
+      - {why: <<client>> does not run on <<near>>., inspect: {container: <<client>>, on: <<near>>, field: State.Running}, is: true}
+      - {why: <<server>> does not run on <<far>>., inspect: {container: <<server>>, on: <<far>>, field: State.Running}, is: true}
+      - why: A ping of 3000 bytes from <<client>> to <<server>> must get its answer.
+        hint: The network must know the MTU of the path.
         steps:
           - {do: mtu, mtu: <<mtu>>, on: [<<far>>], for: 1m}
           - {do: exec, container: <<client>>, command: [ping, -c, "1", -W, "1", -s, "3000", <<server>>]}

@@ -23,34 +23,37 @@ checks:
           - {do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 20s}
   - name: A container reaches the service
     points: 1
-    needs: [The replicas run]
+    after: [The replicas run]
     conditions:
-      - why: No container <<client>> runs in <<net>>. An overlay must be attachable for that.
+      - why: No container <<client>> runs in <<net>>.
+        hint: An overlay must be attachable for that.
         inspect: {container: <<client>>, field: NetworkSettings.Networks.<<net>>.IPAddress}
         is_not: ""
-      - why: <<client>> does not reach <<service>>. A service has a virtual address only in the networks that it joins.
+      - why: <<client>> gets no page from <<service>>.
+        hint: A service has a virtual address only in the networks that it joins.
         steps:
           - {do: expect, from: <<client>>, fetches: <<service>>, within: 3s}
   - name: Each host has the port
     points: 1
-    needs: [The replicas run]
+    after: [The replicas run]
     conditions:
-      - why: With dnsrr, a service has no virtual address. So the routing mesh cannot lead to it.
-        inspect: {service: <<service>>, field: Spec.EndpointSpec.Mode}
-        is: vip
       - why: Port <<port>> does not answer on each host.
+        hint: It needs -p. With dnsrr, a service has no virtual address, so the routing mesh cannot lead to it.
         steps:
           - {do: run, name: check-visitor, container: {on: node-1}}
           - {do: expect, from: check-visitor, fetches: "192.168.65.3:<<port>>", within: 3s}
           - {do: expect, from: check-visitor, fetches: "192.168.65.4:<<port>>", within: 3s}
   - name: An update loses nothing
     points: 1
+    after: [The replicas run]
     needs: [A container reaches the service]
     conditions:
-      - why: An update stops all tasks at the same time. Then nobody answers.
+      - why: An update must not replace all tasks at once, as --update-parallelism 0 does.
+        hint: By default, it then stops all tasks at the same time, and nobody answers.
         inspect: {service: <<service>>, field: Spec.UpdateConfig.Parallelism}
         is_not: 0
-      - why: <<client>> gets no answers during an update, or the update does not end within a minute.
+      - why: An update must end within a minute, and <<client>> may lose at most two requests in it.
+        hint: If an update stops all tasks at the same time, nobody answers.
         traffic:
           - {from: <<client>>, to: <<service>>, kind: fetch, every: 500ms, may_lose: 2}
         steps:
@@ -58,12 +61,13 @@ checks:
           - {do: expect, service: <<service>>, update: completed, converged: true, within: 60s}
   - name: A host can leave
     points: 1
-    needs: [The replicas run]
+    after: [The replicas run]
     conditions:
-      - why: The tasks are bound to some hosts. If these leave, the service has no place.
+      - why: <<service>> must have tasks on all three hosts.
+        hint: Tasks that are bound to some hosts have no place if these leave.
         steps:
           - {do: expect, service: <<service>>, on: [node-1, node-2, node-3]}
-      - why: The tasks of <<drained>> do not start elsewhere when it is drained.
+      - why: All tasks must run again within 30 s after <<drained>> is drained.
         steps:
           - {do: update-node, node: <<drained>>, availability: drain}
-          - {at: 2s, do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 30s}
+          - {at: 2s, do: expect, service: <<service>>, converged: true, within: 30s}

@@ -22,36 +22,43 @@ checks:
     points: 2
     conditions:
       - {why: node-1 has no network <<net>> with the driver macvlan., inspect: {network: <<net>>, on: node-1, field: Driver}, is: macvlan}
-      - {why: node-2 has no macvlan network <<net>>. Each host needs its own., inspect: {network: <<net>>, on: node-2, field: Driver}, is: macvlan}
+      - why: node-2 has no macvlan network <<net>>.
+        hint: Each host needs its own.
+        inspect: {network: <<net>>, on: node-2, field: Driver}
+        is: macvlan
       - {why: <<one>> does not run on node-1., inspect: {container: <<one>>, on: node-1, field: State.Running}, is: true}
       - {why: <<two>> does not run on node-2., inspect: {container: <<two>>, on: node-2, field: State.Running}, is: true}
-      - why: A container does not reach the printer. Frames stay in their VLAN, even if the subnet is the same.
+      - why: A container does not reach the printer.
+        hint: Frames stay in their VLAN, even if the subnet is the same.
         steps:
           - {do: expect, from: <<one>>, to: 192.168.<<octet>>.250, reachable: true, within: 3s}
           - {do: expect, from: <<two>>, to: 192.168.<<octet>>.250, reachable: true, within: 3s}
   - name: No address is given twice
     points: 2
-    needs: [Both are in the VLAN]
+    after: [Both are in the VLAN]
     conditions:
       - why: The check cannot start one more container in <<net>> on each host.
         steps:
           - {do: run, name: check-next-1, container: {on: node-1, network: <<net>>}}
           - {do: run, name: check-next-2, container: {on: node-2, network: <<net>>}}
-      - why: Both hosts give out the same addresses. Each needs a range of its own.
+      - why: An address is in use twice.
+        hint: Each host needs a range of its own.
         invariants: [given-once]
-      - why: &whole One host gives out the whole subnet. Later, it reaches the addresses of the other.
+      - why: &whole <<net>> needs an --ip-range on each host, so that no later container gets an address twice.
+        hint: &whole-hint Without one, a host gives out the whole subnet.
         inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}
         is_not: ""
-      - {why: *whole, inspect: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}, is_not: ""}
-      - why: The two ranges overlap. Later, both hosts give out the same address.
+      - {why: *whole, hint: *whole-hint, inspect: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}, is_not: ""}
+      - why: The two ranges overlap, so both hosts can give out the same address.
         inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}
         apart_from: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}
   - name: The own host
     points: 1
     conditions:
       - only: node-1
-        why: &own Try it again. The frame leaves through the cable, and a switch sends nothing back the way it came.
+        why: &own This is not the address of the host that it cannot reach.
+        hint: &own-hint The frame leaves through the cable, and a switch sends nothing back the way it came.
         fact: own_host
         is: 192.168.65.2
-      - {only: node-2, why: *own, fact: own_host, is: 192.168.65.3}
-      - {only: node-3, why: *own, fact: own_host, is: 192.168.65.4}
+      - {only: node-2, why: *own, hint: *own-hint, fact: own_host, is: 192.168.65.3}
+      - {only: node-3, why: *own, hint: *own-hint, fact: own_host, is: 192.168.65.4}

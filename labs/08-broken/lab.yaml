@@ -38,33 +38,41 @@ cluster:
 facts:
   cause: What is the cause? Write one word of the table in README.md.
   evidence: What shows it? The table says what to write for your cause.
+readable: [evidence]
 checks:
   - name: The cause
     points: 2
     conditions:
-      - {why: "This is not the cause. Which observation would be different if it were?", fact: cause, is: <<cause>>}
+      - {why: This is not the cause., hint: "Which observation would be different if it were?", fact: cause, is: <<cause>>}
   - name: The evidence
     points: 2
-    needs: [The cause]
+    after: [The cause]
     conditions:
-      - {only: firewall, why: &unproven This evidence does not fit your swarm. Measure it there., fact: evidence, is: <<culprit>>}
-      - {only: mtu, why: *unproven, fact: evidence, is: <<mtu>>}
-      - {only: label, why: *unproven, fact: evidence, is: node.labels.<<label>>}
-      - {only: addresses, why: *unproven, fact: evidence, is: 10.<<octet>>.0.0/29}
+      - only: firewall
+        why: &unproven This evidence does not fit your swarm.
+        hint: &unproven-hint Measure it there.
+        fact: evidence
+        is: <<culprit>>
+      - {only: mtu, why: *unproven, hint: *unproven-hint, fact: evidence, is: <<mtu>>}
+      - {only: label, why: *unproven, hint: *unproven-hint, fact: evidence, is: node.labels.<<label>>}
+      - {only: addresses, why: *unproven, hint: *unproven-hint, fact: evidence, is: 10.<<octet>>.0.0/29}
   - name: It is repaired
     points: 3
     conditions:
-      - why: <<service>> must keep its three replicas. With fewer, you hide the symptom, and the cause stays.
+      - why: <<service>> must keep its three replicas.
+        hint: With fewer, you hide the symptom, and the cause stays.
         inspect: {service: <<service>>, field: Spec.Mode.Replicated.Replicas}
         is: 3
-      - why: <<service>> has other constraints now. Its owner has chosen them, so repair what is around it.
+      - why: <<service>> must keep its constraints.
+        hint: Its owner has chosen them, so repair what is around it.
         only: label
         inspect: {service: <<service>>, field: Spec.TaskTemplate.Placement.Constraints}
         is: '["node.labels.<<label>>==fast"]'
-      - why: <<client>> has a fixed address for a name. It must ask the service.
+      - why: <<client>> must ask the service by its name, without --add-host.
         inspect: {container: <<client>>, field: HostConfig.ExtraHosts}
         is: ""
-      - why: <<service>> does not answer three large requests with three tasks. Remove the cause; a restart does not.
+      - why: <<service>> must have three running tasks, and answer each large request of <<client>>.
+        hint: A repair must remove the cause; a restart does not.
         steps:
           - {only: firewall, do: partition, on: [<<culprit>>], planes: [data], for: 5m}
           - {only: mtu, do: mtu, mtu: <<mtu>>, for: 5m}
@@ -81,6 +89,7 @@ checks:
     points: 1
     needs: [It is repaired]
     conditions:
-      - why: <<bystander>> was stopped or replaced, and its orders are lost. It had nothing to do with the problem.
+      - why: <<bystander>> must keep running, with its file /tmp/orders.
+        hint: Was it stopped or replaced? It had nothing to do with the problem.
         steps:
           - {do: exec, container: <<bystander>>, command: [cat, /tmp/orders]}

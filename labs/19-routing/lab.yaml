@@ -29,79 +29,94 @@ checks:
     points: 1
     conditions:
       - {why: No container with the name router runs., inspect: {container: router, field: State.Running}, is: true}
-      - why: &legs router needs an address in each of the three networks, and each must end in .<<hop>>.
+      - why: &legs Docker must give router an address in each of the three networks that ends in .<<hop>>.
         inspect: {container: router, field: NetworkSettings.Networks.<<office>>.IPAddress}
         is: 10.<<site>>.16.<<hop>>
       - {why: *legs, inspect: {container: router, field: NetworkSettings.Networks.<<store>>.IPAddress}, is: 10.<<site>>.17.<<hop>>}
       - {why: *legs, inspect: {container: router, field: NetworkSettings.Networks.<<rack>>.IPAddress}, is: 10.<<site>>.<<third>>.<<hop>>}
-      - why: router drops all packets that are not for itself. Turn on forwarding.
+      - why: net.ipv4.ip_forward must be 1 in router.
+        hint: Turn on forwarding with --sysctl.
         steps:
           - {do: exec, container: router, command: [sysctl, -n, net.ipv4.ip_forward], prints_exactly: "1"}
   - name: All three reach each other
     points: 3
-    needs: [The router]
+    after: [The router]
     conditions:
-      - why: <<one>> does not run. If its command begins with ip route add, docker logs <<one>> may say why.
+      - why: <<one>> does not run.
+        hint: If its command begins with ip route add, docker logs <<one>> may say why.
         inspect: {container: <<one>>, field: State.Running}
         is: true
-      - why: <<two>> does not run. If its command begins with ip route add, docker logs <<two>> may say why.
+      - why: <<two>> does not run.
+        hint: If its command begins with ip route add, docker logs <<two>> may say why.
         inspect: {container: <<two>>, field: State.Running}
         is: true
-      - why: <<one>> does not have the address of the table.
+      - why: Docker has not given <<one>> the address of the table in <<office>>.
         inspect: {container: <<one>>, field: NetworkSettings.Networks.<<office>>.IPAddress}
         is: 10.<<site>>.16.10
-      - why: <<two>> does not have the address of the table.
+      - why: Docker has not given <<two>> the address of the table in <<store>>.
         inspect: {container: <<two>>, field: NetworkSettings.Networks.<<store>>.IPAddress}
         is: 10.<<site>>.17.10
-      - why: <<server>> was stopped or replaced, and its orders are lost. Another container can change its routes.
+      - why: <<server>> must keep running, with its file /tmp/orders.
+        hint: If it is replaced, its orders are lost. Another container can change its routes.
         steps:
           - {do: exec, container: <<server>>, command: [cat, /tmp/orders]}
-      - why: <<one>> does not send its packets for both other subnets to the router's address in its own subnet.
-        steps:
+      - why: <<one>> does not send its packets for both other subnets to 10.<<site>>.16.<<hop>>.
+        hint: The next hop is the router's address in the container's own subnet. To add a route needs NET_ADMIN.
+        steps: &routes-of-one
           - {do: exec, container: <<one>>, command: [ip, route, get, 10.<<site>>.17.10], prints: "via 10.<<site>>.16.<<hop>> ", within: 3s}
           - {do: exec, container: <<one>>, command: [ip, route, get, 10.<<site>>.<<third>>.10], prints: "via 10.<<site>>.16.<<hop>> ", within: 3s}
-      - why: <<two>> does not send its packets for both other subnets to the router's address in its own subnet.
-        steps:
+      - why: <<two>> does not send its packets for both other subnets to 10.<<site>>.17.<<hop>>.
+        hint: The next hop is the router's address in the container's own subnet. To add a route needs NET_ADMIN.
+        steps: &routes-of-two
           - {do: exec, container: <<two>>, command: [ip, route, get, 10.<<site>>.16.10], prints: "via 10.<<site>>.17.<<hop>> ", within: 3s}
           - {do: exec, container: <<two>>, command: [ip, route, get, 10.<<site>>.<<third>>.10], prints: "via 10.<<site>>.17.<<hop>> ", within: 3s}
-      - why: The replies of <<server>> do not go to the router. It needs a route back to both other subnets.
+      - why: Some replies of <<server>> do not go to the router at 10.<<site>>.<<third>>.<<hop>>.
+        hint: It needs a route back to both other subnets.
         steps:
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.16.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.17.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
-      - why: The routes of the three are right, but a packet does not arrive. Follow it with shoal trace.
-        steps: &reach
+      - why: <<one>> must reach <<two>>, and both must get the page of <<server>>.
+        hint: Follow a packet with shoal trace.
+        steps:
           - {do: expect, from: <<one>>, to: 10.<<site>>.17.10, reachable: true, within: 5s}
           - {do: expect, from: <<one>>, fetches: 10.<<site>>.<<third>>.10, within: 5s}
           - {do: expect, from: <<two>>, fetches: 10.<<site>>.<<third>>.10, within: 5s}
   - name: The rest goes to the host
     points: 1
-    needs: [All three reach each other]
+    after: [All three reach each other]
     conditions:
-      - why: A container has lost its default route to the host. Keep it, and add a longer prefix beside it.
+      - why: <<one>>, <<two>> and <<server>> must send packets for addresses outside 10.0.0.0/8 to the host.
+        hint: Keep the default route, and add a longer prefix beside it.
         steps:
           - {do: exec, container: <<one>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.16.1 "}
           - {do: exec, container: <<two>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.17.1 "}
           - {do: exec, container: <<server>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.<<third>>.1 "}
   - name: The routes outlive a restart
     points: 1
-    needs: [All three reach each other]
+    after: [All three reach each other]
     conditions:
-      - why: The check cannot kill and start <<one>> and <<two>>. A container with --rm is gone when it ends.
+      - why: The check cannot kill and start <<one>> and <<two>>.
+        hint: A container with --rm is gone when it ends.
         steps:
           - {do: kill, container: <<one>>}
           - {do: start, container: <<one>>}
           - {do: kill, container: <<two>>}
           - {do: start, container: <<two>>}
-      - why: After a restart of <<one>> and <<two>>, a route is gone. Each must add it in its own command.
-        steps: *reach
+      - why: After a restart, <<one>> must have its routes through the router.
+        hint: A container must add them in its own command.
+        steps: *routes-of-one
+      - why: After a restart, <<two>> must have its routes through the router.
+        hint: A container must add them in its own command.
+        steps: *routes-of-two
   - name: Prefix and TTL
     points: 1
     conditions:
       - only: 18
-        why: &summary This is not the longest prefix that covers all three. Count the bits that their addresses share, and set the rest to 0.
+        why: &summary This is not the longest prefix that covers all three.
+        hint: &summary-hint Count the bits that their addresses share, and set the rest to 0.
         fact: summary
         is: 10.<<site>>.16.0/22
-      - {only: 21, why: *summary, fact: summary, is: 10.<<site>>.16.0/21}
-      - {only: 26, why: *summary, fact: summary, is: 10.<<site>>.16.0/20}
-      - {only: 40, why: *summary, fact: summary, is: 10.<<site>>.0.0/18}
-      - {why: "This is not the TTL of the reply. It begins with 64, and each router subtracts 1.", fact: ttl, is: 63}
+      - {only: 21, why: *summary, hint: *summary-hint, fact: summary, is: 10.<<site>>.16.0/21}
+      - {only: 26, why: *summary, hint: *summary-hint, fact: summary, is: 10.<<site>>.16.0/20}
+      - {only: 40, why: *summary, hint: *summary-hint, fact: summary, is: 10.<<site>>.0.0/18}
+      - {why: This is not the TTL of the reply., hint: "It begins with 64, and each router subtracts 1.", fact: ttl, is: 63}

@@ -12,10 +12,10 @@ cluster:                            # what is there at first, as in a scenario f
   nodes: 1
   networks:
     office: {driver: bridge, subnet: 10.<<octet>>.0.0/24}
-  containers:
-    visitor: {on: node-1, network: office}
+  containers: {visitor: {on: node-1, network: office}}
 facts:                              # the questions of answers.yaml
   subnet: Which subnet does the network office have?
+readable: [subnet]                  # the answers that docker ps, inspect or logs may show
 checks:
   - name: The server runs
     points: 1
@@ -27,7 +27,8 @@ checks:
     points: 2
     needs: [The server runs]
     conditions:
-      - why: The visitor does not reach <<server>>. Both must be in the same network.
+      - why: The visitor gets no page from <<server>>.
+        hint: Both must be in the same network.
         steps:
           - {do: expect, from: visitor, fetches: <<server>>, within: 3s}
   - name: The subnet

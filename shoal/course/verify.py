@@ -1,4 +1,4 @@
-"""Tests a lab: its solution gets all points, and each planted mistake loses exactly its own."""
+"""Tests a lab: its solution gets all points, each planted mistake loses its own, and no answer leaks."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from shoal.course.archives import is_ignored
 from shoal.course.grade import Grade, fits
 from shoal.course.grading import Job, grade
 from shoal.course.lab import Lab, LabError
+from shoal.course.leaks import leaks
 from shoal.course.load import load, read_text
 from shoal.course.students import ANSWERS
 from shoal.course.submissions import with_library
@@ -78,6 +79,7 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
     ]
     if not only_solution:
         problems += _unproven_fields(load(folder).lab(seed), grades.values())
+        problems += leaks(load(folder), seed)
     return [f"{folder.name}, seed {seed}, {problem}" for problem in problems]
 
 
@@ -89,7 +91,12 @@ def untested_checks(folder: Path) -> list[str]:
 
 def _unproven_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
     """Yield an error for each `inspect` field that could be misspelt: Docker omits many empty fields."""
-    given = {(mark.name, mark.why) for found in grades for mark in found.marks}
+    given = {
+        (check.name, check.conditions[mark.condition - 1].why)
+        for found in grades
+        for check, mark in zip(lab.checks, found.marks, strict=True)
+        if mark.condition
+    }
     for check in lab.checks:
         for one in check.conditions:
             is_proven = (check.name, one.why) in given

@@ -1,0 +1,118 @@
+"""Finds the answers of a lab that `docker ps`, `inspect`, `top` or `logs` gives away.
+
+Every cluster shows words and numbers that equal an answer by chance, such as the addresses of all hosts. So a
+field gives an answer away only if it lacks that value for a student who has another answer. An answer that
+all students share is searched only in what the lab itself has written.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import closing
+from functools import cache, partial
+from typing import Any, NamedTuple
+
+from shoal.cluster.simulated.driver import Driver
+from shoal.course.cluster_checks import initial_state_of
+from shoal.course.load import LabFile
+from shoal.course.values import mentions
+from shoal.simulator.testbed import SimulatedTestbed
+
+LOOKS_S = (0.0, 1.3, 2.9, 30.0)
+"""When the cluster is read. The intervals differ, so that `docker top` meets each part of a loop."""
+LOG_LINES = 10_000
+OTHER_SEEDS = 20
+"""How many seeds are tried for a student with another answer."""
+SHARED_CHARACTERS_MIN = 3
+"""A shorter answer that all students share, such as 1, is in many a command."""
+WRITTEN = frozenset({"Args", "Cmd", "Command", "Entrypoint", "Env", "Labels", "Options", "Processes", "log"})
+"""The fields whose text comes from a lab and its programs."""
+COUNTERS = frozenset({"Pid", "Index"})
+_TIME = re.compile(r"(\d{4}-\d\d-\d\dT|\d\d/\w{3}/\d{4}:)\d\d:\d\d:[\d.]+")
+
+
+class Shown(NamedTuple):
+    """A text in the output of a docker command."""
+
+    command: str
+    path: tuple[str, ...]
+    """The keys that lead to it."""
+    text: str
+
+
+def leaks(file: LabFile, seed: int) -> Iterator[str]:
+    """Yield a message for each fact that the lab's initial cluster shows, unless it is `readable`."""
+    lab, shown_for = file.lab(seed), cache(partial(_shown, file))
+    for fact, answer in lab.answers.items():
+        if lab.cluster is None or fact in lab.readable or not answer:
+            continue
+        if not (places := [place for place in shown_for(seed) if mentions(place.text, answer)]):
+            continue
+        seeds = range(seed + 1, seed + 1 + OTHER_SEEDS)
+        if other := next((other for other in seeds if file.lab(other).answers[fact] != answer), None):
+            anyway = {place.path[-1] for place in shown_for(other) if mentions(place.text, answer)}
+            places = [place for place in places if place.path[-1] not in anyway]
+        elif len(answer) >= SHARED_CHARACTERS_MIN:
+            places = [place for place in places if WRITTEN.intersection(place.path)]
+        else:
+            continue
+        if places:
+            command, path, _ = places[0]
+            yield (
+                f'"{command}" shows the answer for "{fact}", {answer}, in {".".join(path)}: '
+                f'hide it, or add {fact} to "readable" if the task is to read it there'
+            )
+
+
+def _shown(file: LabFile, seed: int) -> list[Shown]:
+    initial = initial_state_of(file.lab(seed), seed)
+    with closing(Driver(initial, (), lambda *_: None, is_script=True)) as driver:
+        return driver.simulation.run(_read_cluster(driver.simulation.testbed))
+
+
+async def _read_cluster(testbed: SimulatedTestbed) -> list[Shown]:
+    found, begin = list[Shown](), testbed.now()
+    for after_s in LOOKS_S:
+        await testbed.sleep_until(begin + after_s)
+        for node in testbed.nodes():
+            for command, output in (await _outputs(testbed, node)).items():
+                found += _texts(command, (), output)
+    return list(dict.fromkeys(found))
+
+
+async def _outputs(testbed: SimulatedTestbed, node: str) -> dict[str, object]:
+    """Return the output of each command on a host. `docker ps` shows a part of `docker inspect`."""
+
+    async def get(path: str) -> Any:
+        outcome = await testbed.request(node, "GET", path)
+        return json.loads(outcome.text) if outcome.code == 200 else {}  # a student gets that error, too
+
+    outputs: dict[str, object] = {}
+    for container in await get("/containers/json?all=1"):
+        name, path = container["Names"][0].removeprefix("/"), f"/containers/{container['Id']}"
+        processes = (await get(f"{path}/top")).get("Processes") or ()
+        outputs[f"docker inspect {name}"] = await get(f"{path}/json")
+        outputs[f"docker top {name}"] = {"Processes": [columns[-1] for columns in processes]}
+        outputs[f"docker logs {name}"] = {"log": (await testbed.clients.logs(node, name, LOG_LINES)).text}
+    for network in await get("/networks"):
+        outputs[f"docker network inspect {network['Name']}"] = await get(f"/networks/{network['Id']}")
+    for kind in ("service", "node", "volume"):
+        outputs[f"docker {kind} inspect"] = await get(f"/{kind}s")
+    return {**outputs, "docker service ps": await get("/tasks")}
+
+
+def _texts(command: str, path: tuple[str, ...], value: object) -> Iterator[Shown]:
+    """Yield the keys and values of a JSON document, without times and counters."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            if path and not key[:1].isupper():  # a name or a port, not a field of Docker's
+                yield Shown(command, path, key)
+            if key not in COUNTERS:
+                yield from _texts(command, (*path, key), inner)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from _texts(command, path, inner)
+    elif value is not None:
+        yield Shown(command, path, _TIME.sub("", str(value)))
