@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -23,6 +24,8 @@ ON_THE_WAY_S = 0.2
 """A message sent within this time before the end of a run counts as in flight, not as lost."""
 LATE_S = 0.25
 """A message that takes longer gets the time of its arrival."""
+REACTION_S = 0.005
+"""What a node sends within this time after a message has reached it may be caused by that message."""
 CLIENTS = "clients"
 
 
@@ -61,11 +64,8 @@ class Diagram:
         self.until_s = until_s if until_s is not None else (finding and finding.at) or math.inf
         end = evidence.end if evidence else self.until_s
         self._named = set(evidence.named if evidence else ())
-        self._repeats: dict[tuple[str, str, str, bytes], list[float]] = {}
-        """The times at which a node has sent the same message to the same node."""
-        for one in self._messages:
-            if one.at <= end and one.copies is None and one not in self._requests:
-                self._repeats.setdefault(_sameness(one), []).append(one.at)
+        self._untold = {message: series for series in self._retries(end) for message in series}
+        """For each message, all attempts to send it, until a line has counted them."""
         items: list[Item] = [*self._faults, *sorted([*self._messages, *logs], key=lambda one: one.number)]
         lines = self._merged(self._in_order([one for one in items if time_of(one) <= end]))
         shown = set(range(len(lines))[-LINES_SHOWN:])
@@ -76,7 +76,10 @@ class Diagram:
         self.count = len(lines)
         """The number of lines, with those that are not drawn."""
         drawn = sorted(shown.union(order[:LINES_DRAWN]))
-        self.lines = [self._line(lines[at], is_shown=at in shown) for at in drawn]
+        excerpt = {
+            at: self._line(lines[at], is_shown=True) for at in sorted(shown)
+        }  # it counts retries first
+        self.lines = [excerpt.get(at) or self._line(lines[at], is_shown=False) for at in drawn]
         self.notes = (
             [] if self._is_fate_known else ["In containers, Shoal does not see which messages arrive."]
         )
@@ -162,8 +165,12 @@ class Diagram:
         if lost := [one for one in (first, *others) if one.target and not self._has_arrived(one)]:
             some = f" to {', '.join(one.target for one in lost)}" if len(lost) <= len(others) else ""
             remarks.insert(0, self._loss(first) + some)
-            if len(times := self._repeats.get(_sameness(lost[0]), [])) > 1:
-                remarks.append(f"sent {len(times):,} times until {times[-1]:.2f} s")
+            remarks.append(self._count_retries(lost))
+        if others:  # in a terminal, the arrows alone could be those of a relay
+            targets = ", ".join(message.target for message in (first, *others))
+            remarks.append(f"{first.source} to each of {targets}")
+        elif first.target == first.source:
+            remarks.append("to itself")
         return Line(
             at=first.at,
             text=text,
@@ -175,6 +182,55 @@ class Diagram:
             remark="; ".join(filter(None, remarks)),
             is_shown=is_shown,
         )
+
+    def _retries(self, end: float) -> Iterator[list[Entry]]:
+        """Yield each series of attempts to send one message: from its loss until it arrives, or a crash.
+
+        Equal messages can belong to separate requests. So a series needs one msg_id, or a timer as its cause.
+        """
+        arrivals: dict[str, list[float]] = {}
+        for message in sorted(self._messages, key=lambda message: message.arrived_at or 0.0):
+            if message.arrived_at is not None:
+                arrivals.setdefault(message.target, []).append(message.arrived_at)
+
+        def is_reaction(message: Entry) -> bool:
+            times = arrivals.get(message.source, [])
+            return bisect.bisect_left(times, message.at - REACTION_S) < bisect.bisect_right(times, message.at)
+
+        for first, *later in self._equal_messages(end):
+            has_one_id = first.msg_id is not None and all(again.msg_id == first.msg_id for again in later)
+            if later and (has_one_id or not any(map(is_reaction, later))):
+                yield [first, *later]
+
+    def _equal_messages(self, end: float) -> Iterator[list[Entry]]:
+        """Group the equal messages that one process sends to one target. Each that arrives ends its group."""
+        starts: dict[str, list[float]] = {}
+        for change in self._faults:
+            if change.kind == "start":
+                starts.setdefault(change.node, []).append(change.at_s)
+        groups: dict[object, list[Entry]] = {}
+        for message in self._messages:
+            if message.at <= end and message.copies is None and message not in self._requests:
+                life = bisect.bisect_right(starts.get(message.source, []), message.at)
+                key = message.source, life, message.target, message.type, message.content, message.in_reply_to
+                groups.setdefault(key, []).append(message)
+                if self._has_arrived(message):
+                    yield groups.pop(key)
+        yield from groups.values()
+
+    def _count_retries(self, lost: Sequence[Entry]) -> str:
+        """Say how often the lost messages of a line were sent, unless another line has said it."""
+        targets: dict[str, list[str]] = {}
+        for message in lost:
+            if series := self._untold.get(message):
+                count = f"{len(series):,} times from {series[0].at:.2f} to {series[-1].at:.2f} s"
+                targets.setdefault(count, []).append(message.target)
+                for attempt in series:
+                    del self._untold[attempt]
+        if not targets:
+            return ""
+        count, names = next(iter(targets.items()))
+        return f"sent {count}" if len(names) == len(lost) else f"sent to {', '.join(names)} {count}"
 
     def _remark(self, one: Entry) -> str:
         if one.copies is not None:
@@ -215,10 +271,6 @@ def _chosen(lines: Sequence[Sequence[Item]], groups: Sequence[tuple[int, list[li
         for queue in queues:
             take(queue, 1)
     return shown
-
-
-def _sameness(message: Entry) -> tuple[str, str, str, bytes]:
-    return message.source, message.target, message.type, message.content
 
 
 def _lane(name: str) -> str:

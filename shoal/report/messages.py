@@ -100,6 +100,8 @@ def _lanes(names: list[str], event: Row, width: int) -> str:
         begin, heads = places[event.source], {}
         for target, arrived in ((event.target, event.arrived), *event.others):
             end = places[target]
+            if end == begin and event.others:  # this head would seem to end the arrow of another target
+                continue
             step = 1 if end > begin else -1
             for place in range(begin + step, end, step):
                 line[place] = "-"

@@ -2,6 +2,7 @@
 import { html, nothing } from "./vendor/lit-html.js";
 
 const FEW_LANES = 14; // so many fit without scrolling sideways
+const ARROW_GAP_PX = 7, FAN_PX = 18; // between two arrows of one message, and at most between its first and its last
 
 const targetsOf = (line) => (line.target ? [[line.target, line.arrived], ...line.others] : []);
 
@@ -9,14 +10,16 @@ function kindOf({ source, target }) {
   return !source ? "change" : !target ? "log" : [source, target].includes("clients") ? "request" : "between";
 }
 
+// Each target has its own arrow from the sender, one below the other: arrows on one line would look like a relay.
+// A message to the sender itself has only the dot.
 function arrows(line, lanes) {
-  const from = lanes.indexOf(line.source), length = ([name]) => Math.abs(lanes.indexOf(name) - from);
-  const arrow = ([name, arrived]) => {
-    const to = lanes.indexOf(name);
-    return html`<i class="way ${to < from ? "left" : ""} ${arrived ? "" : "missed"}" style="--from: ${Math.min(from, to)}; --to: ${Math.max(from, to)}"></i>`;
-  };
+  const from = lanes.indexOf(line.source), targets = targetsOf(line).map(([name, arrived]) => ({ to: lanes.indexOf(name), arrived }));
+  const sides = [targets.filter(({ to }) => to < from).sort((first, second) => second.to - first.to), targets.filter(({ to }) => to > from).sort((first, second) => first.to - second.to)];
+  const gaps = Math.max(1, ...sides.map((side) => side.length)) - 1, gap = Math.min(ARROW_GAP_PX, FAN_PX / Math.max(1, gaps));
+  const arrow = ({ to, arrived }, place) =>
+    html`<i class="way ${to < from ? "left" : ""} ${arrived ? "" : "missed"}" style="--from: ${Math.min(from, to)}; --to: ${Math.max(from, to)}; --down: ${place * gap}px"></i>`;
   const label = line.target ? `${line.source} to ${targetsOf(line).map(([name]) => name).join(", ")}` : line.source;
-  return html`<span role="img" aria-label=${label}>${targetsOf(line).sort((one, other) => length(other) - length(one)).map(arrow)}<i class="dot" style="--from: ${from}"></i></span>`;
+  return html`<span class="fan" role="img" aria-label=${label} style="--spread: ${gaps * gap}px">${sides.map((side) => side.map(arrow))}<i class="dot" style="--from: ${from}"></i></span>`;
 }
 
 function row(line, lanes, isAfterGap) {

@@ -1,0 +1,40 @@
+"""The diagram counts only true retries, and names the sender of a message to several nodes."""
+
+from __future__ import annotations
+
+import re
+
+from shoal.judge.verdict import Verdict
+from shoal.maelstrom.diagram import Diagram
+from shoal.maelstrom.result import Change, Result
+from shoal.maelstrom.settings import Settings
+from shoal.maelstrom.transcript import Entry, Played
+from shoal.maelstrom.workloads.workload import Options
+
+
+def message(at: float, source: str = "n1", target: str = "n3", *, arrives: bool = False) -> Entry:
+    number = int(at * 1000)
+    return Entry(number, at, source, b"{}", target, "get", number, arrived_at=at if arrives else None)
+
+
+def drawn(*messages: Entry, faults: tuple[Change, ...] = ()) -> str:
+    played = Played(Result(title="", seed=0, clock="virtual", verdict=Verdict(), figures={}, faults=faults))
+    for entry in messages:
+        played.transcript.of_nodes.add(entry)
+    return "\n".join(Diagram(Settings("echo", Options(("n1", "n2", "n3"), 1)), played).text())
+
+
+def test_retries_are_counted_once_and_not_across_a_crash() -> None:
+    faults = Change(3.2, "n1 crashes", "crash", "n1"), Change(3.5, "n1 starts again", "start", "n1")
+    text = drawn(*map(message, (1, 2, 3, 4)), message(5, arrives=True), message(6), faults=faults)
+    assert re.findall("sent (.*) s", text) == ["3 times from 1.00 to 3.00", "2 times from 4.00 to 5.00"]
+
+
+def test_equal_messages_for_separate_requests_are_no_retries() -> None:
+    assert "times" not in drawn(message(1), message(2, "c1", "n1", arrives=True), message(2.001))
+
+
+def test_a_message_to_several_nodes_names_its_sender() -> None:
+    text = drawn(message(1, target="n1", arrives=True), message(1, target="n2", arrives=True), message(1))
+    assert "n1 to each of n1, n2, n3" in text
+    assert "<" not in text
