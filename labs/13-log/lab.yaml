@@ -75,7 +75,7 @@ runs:
     recovery: 10s
     tries: 4
     sizes: [{rate: 60, clients: 45}]
-  slow-commits:
+  slow-store:
     services: true
     workload: kafka
     rule: commits_stay
@@ -84,7 +84,7 @@ runs:
     clients: 15
     nemesis: [hold, pause-point, latency, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 2
+    tries: 5
   commit:
     services: true
     script:
@@ -147,7 +147,7 @@ checks:
       - {run: commits-together, hint: Another node can write between your read and your write.}
       - {run: commit-that-loses, hint: A cas that fails has written nothing.}
       - {run: commit-two-keys, hint: A commit of one key changes or forgets the others.}
-      - {run: slow-commits, without: [broken rule]}
+      - {run: slow-store, without: [broken rule]}
   - name: No holes
     points: 1
     after: [One order for all]
@@ -159,5 +159,6 @@ checks:
     points: 1
     after: [No holes]
     conditions:
-      - {run: busy, without: [two messages, doubled message, backwards, invented value, no answer]}
-      - {run: adversary, without: [two messages, doubled message, backwards, invented value, no answer]}
+      - {run: busy, without: &disorder [two messages, doubled message, backwards, invented value, no answer]}
+      - {run: adversary, without: *disorder}
+      - {run: slow-store, without: *disorder}

@@ -742,6 +742,7 @@ runs:
         answer: {type: error, code: 11}
         fails: true
         background: true
+        why: Error 11 promises that nothing has happened. A node that cannot know says nothing.
         hint: An old leader answers error 11 for a request that is in its log. It cannot know that nothing has happened.
       - *heard
       - *cut

@@ -1,6 +1,6 @@
 """The requests and the rules of the random runs.
 
-Most keys get each value once, so a lost write shows. In every third key, a few values recur.
+Half of the keys get each value once, so a lost write shows. In the others, two values recur.
 """
 
 from dataclasses import replace
@@ -21,7 +21,10 @@ def request(rng, history):
     ]
     known = [value for value in written if value is not None][-2:]
     kind = rng.choice(("read", "read", "write", "cas" if known else "write"))
-    value = rng.randrange(3) if key % 3 == 2 else len(history)
+    value = len(history)
+    if key % 2:
+        value = rng.randrange(2)
+        known = [1 - value]
     if kind == "cas":
         return {"type": kind, "key": key, "from": rng.choice(known), "to": value}
     return {"type": kind, "key": key} | ({"value": value} if kind == "write" else {})

@@ -13,7 +13,7 @@ promises:
   withdraw: *once
   balance: *once
   exactly_once: *once
-  same_answer: A request that comes again gets the answer of the first time, also if that was an error (step 2).
+  same_answer: &same A request that comes again gets the answer of the first time, also if that was an error (step 2).
   answered: A request that comes again gets an answer (step 2).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
@@ -30,8 +30,8 @@ runs:
   again:
     nodes: 1
     script:
-      - &carol {do: ask, client: carol, body: {type: deposit, amount: <<amount>>00, msg_id: <<id>>}, answer: *first}
-      - *carol
+      - &carol {do: ask, client: carol, body: &deposit {type: deposit, amount: <<amount>>00, msg_id: <<id>>}, answer: *first}
+      - &carol-again {do: ask, client: carol, body: *deposit, answer: *first, why: *same, hint: "The node does a request again, or answers it with today's balance."}
       - *unchanged
   two-clients:
     nodes: 1
@@ -40,13 +40,13 @@ runs:
       - &chris {do: ask, client: chris, body: {type: deposit, amount: <<more>>, msg_id: <<id>>}, answer: *both}
   same-answer:
     nodes: 1
-    script: [*carol, *chris, *carol]
+    script: [*carol, *chris, *carol-again]
   same-error:
     nodes: 1
     script:
-      - &too-much {do: ask, client: chris, body: {type: withdraw, amount: <<more>>, msg_id: <<id>>}, answer: *refused}
+      - &too-much {do: ask, client: chris, body: &withdraw {type: withdraw, amount: <<more>>, msg_id: <<id>>}, answer: *refused}
       - *carol
-      - *too-much
+      - &too-much-again {do: ask, client: chris, body: *withdraw, answer: *refused, why: *same, hint: "An error is an answer too, and must be kept and saved."}
       - *unchanged
   retries:
     nodes: 1
@@ -66,7 +66,7 @@ runs:
     script: [*carol, &kill {do: kill}, &start {do: start}, *unchanged, *carol, *unchanged]
   error-and-crash:
     nodes: 1
-    script: [*too-much, *kill, *start, *carol, *too-much]
+    script: [*too-much, *kill, *start, *carol, *too-much-again]
   adversary:
     nodes: 1
     requests: request
@@ -91,8 +91,8 @@ checks:
     conditions:
       - {run: again, hint: A request that comes again happens again.}
       - {run: two-clients, hint: A request is taken for that of another client. Each client counts its msg_id for itself.}
-      - {run: same-answer, hint: A request that comes again gets today's balance.}
-      - {run: same-error, hint: "An error is an answer too, and must be kept."}
+      - {run: same-answer}
+      - {run: same-error}
   - name: A late copy
     points: 1
     after: [A request comes again]
@@ -103,5 +103,5 @@ checks:
     after: [A late copy]
     conditions:
       - {run: crash, hint: "The table of answers does not outlive a crash, as the balance does."}
-      - {run: error-and-crash, hint: An error is not saved.}
+      - {run: error-and-crash}
       - {run: adversary, hint: "A node answers before it saves, or saves in two steps."}

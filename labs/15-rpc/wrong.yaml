@@ -5,7 +5,7 @@ an overdraft:
 no table:
   replace: [['message["msg_id"] > number', "True"]]
   loses: [A request comes again]
-  says: comes again happens again
+  says: does a request again
 one table for all clients:
   replace: [['message["src"]', '"all"']]
   loses: [The account]

@@ -65,6 +65,7 @@ runs:
     clients: 45
     nemesis: [hold]
     tries: 8
+    sizes: [{}, {}, {nodes: 5, rate: 15}]
   half-done:
     requests: request
     last_requests: read_all

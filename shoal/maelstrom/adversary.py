@@ -35,6 +35,7 @@ CLIENT_LOSS, CLIENT_COPIES = 0.2, 0.2
 SLOW_RETRIES = 0.1
 """With "hold" and "retry": the fraction of the requests that may be repeated as late as the faults end."""
 SIGNATURES_MAX = 10_000
+SAMPLE_SIZE, SAMPLES_MAX = 2, 200
 SAVED = "has saved a file"
 LASTING_KINDS = {
     "latency": f"a message can take up to {DELAY_S_MAX:g} s longer",
@@ -53,6 +54,32 @@ class Strike:
     node: str
     what: str
     """It completes "right after NODE ..."."""
+
+
+class OldMessages:
+    """Keeps a uniform sample of each type of message on each link (Vitter's reservoir sampling)."""
+
+    def __init__(self, rng: random.Random) -> None:
+        self._rng = rng
+        self._counts = Counter[tuple[str, str, str]]()
+        self._samples: dict[tuple[str, str, str], list[Message]] = {}
+
+    def offer(self, source: str, message: Message) -> None:
+        """Give a message its chance to be kept."""
+        key = source, message.dest, str(message.body.get("type"))
+        if key not in self._samples and len(self._samples) >= SAMPLES_MAX:
+            return
+        self._counts[key] += 1
+        sample = self._samples.setdefault(key, [])
+        if len(sample) < SAMPLE_SIZE:
+            sample.append(message)
+        elif (place := self._rng.randrange(self._counts[key])) < SAMPLE_SIZE:
+            sample[place] = message
+
+    def shuffled(self) -> list[tuple[Message, str]]:
+        """Return all kept messages with their senders, in a random order."""
+        kept = [(message, key[0]) for key, sample in self._samples.items() for message in sample]
+        return self._rng.sample(kept, len(kept))
 
 
 @dataclass(eq=False, repr=False)
@@ -76,6 +103,8 @@ class Adversary:
         """Those that were killed at a point. Clients avoid them: requests would only wait there."""
         self.disturbs: Callable[[str], None] = lambda kind: None
         """Called with the kind of fault for each message that it delays, loses or copies."""
+        self.old_messages = OldMessages(self._rng("old messages"))
+        """What arrives once more at rest. Only a run with lulls announces that copies can be so late."""
         self._retrying: set[str] = set()
         self._rngs = {kind: self._rng(kind) for kind in self._kinds}
         self._slow_part, self._late_part = (
@@ -103,7 +132,7 @@ class Adversary:
         """How long messages are still disturbed."""
         return max(0.0, self.until_s - self.schedule.now())
 
-    def patience(self, client: str, timeout_s: float) -> tuple[float, float]:
+    def client_timeouts(self, client: str, timeout_s: float) -> tuple[float, float]:
         """Return after how many seconds a client gives a request up, and after how many it repeats it.
 
         The messages of a client that repeats are disturbed from then on.
@@ -135,13 +164,14 @@ class Adversary:
             most_s = DELAY_S_MAX * rng.random() if rng.random() < self._slow_part else 3 * delay_s
             delay_s += rng.uniform(0, min(most_s, DELAY_S_MAX, self.left_s))
         arrival = Arrival(delay_s)
-        message_type = str(message.body.get("type"))
-        if self._holds and (
-            held_s := self._holds.delay_s(source, message.dest, message_type, self._now(), self.left_s)
-        ):
+        if self._holds and (held_s := self._holds.delay_s(source, message, self._now(), self.left_s)):
             self.disturbs("hold")
             arrival = Arrival(delay_s + held_s, self.schedule)
-        return self._with_copy(arrival, "late-copy", self._late_part) if is_between_nodes else (arrival,)
+        if not is_between_nodes:
+            return (arrival,)
+        if "late-copy" in self._kinds and "lull" in self._kinds:
+            self.old_messages.offer(source, message)
+        return self._with_copy(arrival, "late-copy", self._late_part)
 
     def _hits(self, kind: str, chance: float) -> bool:
         """Draw whether a lasting fault hits a message, and count it if so."""

@@ -164,7 +164,7 @@ class Clients:
 
     async def _ask_once(self, seat: Seat, request: Request) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
-        timeout_s, resend_s = self._adversary.patience(seat.client.name, request.timeout_s)
+        timeout_s, resend_s = self._adversary.client_timeouts(seat.client.name, request.timeout_s)
         index = len(self._history)
         call = self._history.begin(
             seat.client.name, request.function, request.key, request.argument, server=seat.node

@@ -1,9 +1,9 @@
 """Ends a run after its faults: makes the final reads, checks progress, and judges the history.
 
 A check of progress has up to three rounds of final reads. Each is judged at once, because the requests and
-restarts that follow could repair what it has shown. The part in brackets is for runs with crashes:
+restarts that follow could repair what it has shown. The part in brackets needs crashes or late copies:
 
-    rest, reads --> new requests --> [crash at rest --> rest, reads --> new requests] --> rest, reads
+    rest, reads --> new requests --> [faults at rest --> rest, reads --> new requests] --> rest, reads
 """
 
 from __future__ import annotations
@@ -23,7 +23,6 @@ from shoal.node.interfaces import Clock
 
 NEMESIS = "nemesis"
 """The client of the faults, in the history that a rule gets."""
-CRASHES = frozenset({"crash", "crash-point"})
 
 
 @dataclass(eq=False, repr=False)
@@ -62,11 +61,13 @@ class Ending:
         unanswered = (Finding(SILENT, f"{node} does not answer the last reads", 0.0) for node in silent)
         return replace(judgement, findings=(*judgement.findings, *unanswered))
 
-    async def with_progress(self, crash: Callable[[], Awaitable[None]]) -> Judgement:
-        """Check that the nodes show all that was confirmed, and take new requests. Raises Failure."""
+    async def with_progress(self, disturb: Callable[[], Awaitable[bool]]) -> Judgement:
+        """Check that the nodes show all that was confirmed, and take new requests. Raises Failure.
+
+        ``disturb`` makes the faults at rest, and returns whether there were any.
+        """
         judgement = await self._recover()
-        if not judgement.findings and CRASHES.intersection(self._settings.faults):
-            await crash()
+        if not judgement.findings and await disturb():
             judgement = await self._recover()
         if judgement.findings:
             return judgement

@@ -4,8 +4,8 @@ Independent delays seldom build a telling state, and a retransmission soon hides
 to be held:
 
 * A few single messages are held at random.
-* In most runs, one copy of each broadcast is held. Requests stay fast, but each meets another majority.
-  At times, the broadcasts of one type are narrow: at first they reach only one node, or only their sender.
+* In most runs, each broadcast reaches only a bare majority at first. Requests stay fast, but each meets
+  other nodes. At times, the broadcasts of one type are narrow: they fall one node short of a majority.
 * A trap holds all messages of one type from one node, or to one node, for a while. That leaves one phase of
   a protocol half done while the others run at full speed.
 
@@ -19,6 +19,7 @@ import random
 from dataclasses import dataclass, field
 
 from shoal.maelstrom.lulls import log_uniform
+from shoal.maelstrom.messages import Message
 
 SINGLE_S_MIN, LONG_S_MIN = 0.005, 0.3
 """The shortest delays of single messages, and of the others. The longest last until the faults end."""
@@ -27,7 +28,9 @@ TRAP_AT_BROADCAST, TRAP_AT_OTHERS = 0.05, 0.02
 """The chance that a message sets the next trap."""
 NEW_NARROW_TYPE, NARROW_PART = 0.02, 0.7
 """The chances that a broadcast draws the narrow type anew, and that one of that type is narrow."""
-BURSTS_MAX = 10_000
+FEW_SINGLES = 0.01
+"""The part of single messages that is held beside broadcasts. More would keep most requests waiting."""
+BURSTS_MAX, TYPE_CHARACTERS = 10_000, 200
 
 
 @dataclass(slots=True)
@@ -47,14 +50,15 @@ class Holds:
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
         self._thins_broadcasts = rng.random() < 0.85
-        self._single_part = 0.01 if self._thins_broadcasts else rng.choice((0.05, 0.2))
+        self._single_part = rng.choice((0.05, 0.2))
         self._narrow_type = ""
         self._bursts: dict[tuple[str, str], _Burst] = {}
         self._trap = ("", "", "")
         self._left_at_trap_end_s = math.inf
 
-    def delay_s(self, source: str, destination: str, message_type: str, now: float, left_s: float) -> float:
+    def delay_s(self, source: str, message: Message, now: float, left_s: float) -> float:
         """Return how long a message is held, or 0. The faults end in ``left_s`` seconds."""
+        destination, message_type = message.dest, _type_of(message)
         rng, burst = self._rng, self._burst(source, destination, message_type, now)
         traps = ("from", source, message_type), ("to", destination, message_type)
         trap_chance = TRAP_AT_BROADCAST if burst.audience else TRAP_AT_OTHERS
@@ -75,14 +79,24 @@ class Holds:
         if burst.at != now:
             burst.at, burst.destinations = now, set()
             if self._thins_broadcasts and burst.audience:
-                burst.left_out = [self._rng.choice(burst.audience)]
-                if self._rng.random() < NEW_NARROW_TYPE:
-                    types = [name for (_, name), other in self._bursts.items() if other.audience]
-                    self._narrow_type = self._rng.choice(["", *dict.fromkeys(types)])
-                if message_type == self._narrow_type and self._rng.random() < NARROW_PART:
-                    reached = self._rng.choice(burst.audience) if source in burst.audience else source
-                    burst.left_out = [node for node in burst.audience if node != reached]
+                self._single_part = FEW_SINGLES
+                burst.left_out = self._left_out(message_type, burst.audience)
         burst.destinations.add(destination)
         if len(burst.destinations) > 1:
             burst.audience = sorted(burst.destinations)
         return burst
+
+    def _left_out(self, message_type: str, audience: list[str]) -> list[str]:
+        """Draw the destinations whose copies of a broadcast are held."""
+        rng, minority = self._rng, len(audience) // 2
+        if rng.random() < NEW_NARROW_TYPE:
+            types = [name for (_, name), burst in self._bursts.items() if burst.audience]
+            self._narrow_type = rng.choice(["", *dict.fromkeys(types)])
+        is_narrow = message_type == self._narrow_type and rng.random() < NARROW_PART
+        return rng.sample(audience, minority + 1 if is_narrow else minority)
+
+
+def _type_of(message: Message) -> str:
+    """Return a message's type with the names of its fields, which tell apart phases that share a type."""
+    names = sorted(name for name, value in message.body.items() if value is not None)
+    return f"{message.body.get('type')} {names}"[:TYPE_CHARACTERS]

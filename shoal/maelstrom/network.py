@@ -143,10 +143,15 @@ class Network:
 
     async def repeat(self, senders: Collection[str]) -> None:
         """Redeliver the kept messages of these senders, newest first."""
-        for message, source in reversed(tuple(self._kept)):
-            if source in senders:
-                await self._clock.sleep(SHORTEST_S)
-                self._deliver(message, source)
+        await self.redeliver(
+            [(message, source) for message, source in reversed(self._kept) if source in senders]
+        )
+
+    async def redeliver(self, messages: Sequence[tuple[Message, str]]) -> None:
+        """Deliver messages once more, one after the other. Each comes with its real sender."""
+        for message, source in messages:
+            await self._clock.sleep(SHORTEST_S)
+            self._deliver(message, source)
 
     def knows(self, name: str) -> bool:
         """Return whether this is the name of a node, a service or a client, even a departed one."""

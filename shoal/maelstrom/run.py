@@ -215,17 +215,19 @@ class Run:
                 )
                 for _ in range(2)
             )
-            apply = partial(nemesis.apply, schedule=self._schedule)
             parts = (
                 self._clients.ask(workload, settings.rate, until, self._scope),
-                *(apply(self._effects.follow(kind, faults.draw(kind))) for kind in settings.faults),
+                *(
+                    nemesis.apply(self._effects.follow(kind, faults.draw(kind)), self._schedule)
+                    for kind in settings.faults
+                ),
                 script.play(settings.script),
             )
             await asyncio.gather(*(self._scope.start(self._run_part(part), "part") for part in parts))
             if self._failure.done():
                 return Judgement()
             if settings.recovery_s:
-                return await self._ending.with_progress(lambda: apply(faults.crash_at_rest(REST_S)))
+                return await self._ending.with_progress(partial(self._disturb_at_rest, nemesis, faults))
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
                 return await self._ending.after_rest(REST_S)
             if settings.must_be_touched and self._effects.awaits_requests:
@@ -236,6 +238,16 @@ class Run:
             self._fail(str(failure))
             return Judgement()
         return self._ending.judge()
+
+    async def _disturb_at_rest(self, nemesis: Script, faults: RandomFaults) -> bool:
+        """Crash nodes and repeat old messages, if the run has such faults. Return whether it has."""
+        has_crashes = not {"crash", "crash-point"}.isdisjoint(self._settings.faults)
+        if has_crashes:
+            await nemesis.apply(faults.crash_at_rest(REST_S), self._schedule)
+        if old_messages := self._adversary.old_messages.shuffled():
+            self._changes.append(Change(self._clock.now(), "some old messages arrive once more"))
+            await self._network.redeliver(old_messages)
+        return has_crashes or bool(old_messages)
 
     def _start_of(self, root: Path, node: str, number: int) -> Start:
         halts = any(isinstance(step, Halt) for step in self._settings.script)
