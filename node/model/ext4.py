@@ -54,7 +54,13 @@ class ChangedFile(NamedTuple):
             return {}
         blocks = overwritten_blocks(self.synced, self.sizes, self.read)
         blocks.pop(cut_block(self.synced, self.sizes), None)
-        return blocks
+        return {at: block for at, block in blocks.items() if not self._is_appended(at)}
+
+    def _is_appended(self, at: int) -> bool:
+        """Return whether an append has allocated the block at this offset. No size comes before its data."""
+        if at < self.sizes.lowest:
+            return False
+        return any(max(start, at) < min(end, at + BLOCK_BYTES) for start, end in self.sizes.steps)
 
     def zero_tail(self) -> Version | None:
         """Return the file with zeros in place of the appends to its last block, if ext4 can leave that.

@@ -41,6 +41,8 @@ def play(script: str, watched: folder.Folder, clock_ns: list[int]) -> None:
                 watched.create(root, name, stat.S_IFREG | 0o600, (-1, -1), b"")
             case b"write":
                 watched.write(file, os.fstat(watched.inodes.fd(file)).st_size, rest[0])
+            case b"put":
+                watched.write(file, int(rest[0]), rest[1])
             case b"sync":
                 watched.sync(file)
             case b"empty":
@@ -79,6 +81,15 @@ def test_ext4_has_its_outcomes_and_all_others_are_marked(tmp_path: Path, monkeyp
     assert outcomes(script, "ext4", tmp_path, monkeypatch) == {(files, False) for files in possible}
     for files, needs_strict_model in outcomes(script, "strict", tmp_path, monkeypatch):
         assert needs_strict_model == (files not in possible), files
+
+
+def test_a_padded_file_is_never_longer_than_its_stored_header(tmp_path: Path, monkeypatch) -> None:
+    """ZooKeeper begins each log in this way."""
+    script = "create a, write a head, put a 20000 z, put a 4 er, wait 5"
+    left = {files.replace("\0", "") for files, _ in outcomes(script, "ext4", tmp_path, monkeypatch)}
+    assert left == {"a=", "a=head", "a=headerz"}
+    strict = outcomes(script, "strict", tmp_path, monkeypatch)
+    assert {is_marked for files, is_marked in strict if files.startswith("a=\0")} == {True}
 
 
 def test_the_names_are_those_of_one_moment_since_the_last_sync(tmp_path: Path, monkeypatch) -> None:
