@@ -34,7 +34,7 @@ runs:
     nodes: 12
     script:
       - {do: ask, body: *generate, unique: id}
-      - {do: ask, body: *generate, unique: id, times: 20, hint: "The parts of an id run into each other, as n1 + 11 and n11 + 1 do."}
+      - {do: ask, body: *generate, unique: id, times: 20, hint: "Too few random bits, or parts of an id that run into each other, as n1 + 11 and n11 + 1 do."}
   many:
     script:
       - &many {do: ask, body: *generate, unique: id, times: <<many>>}

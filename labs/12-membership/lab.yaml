@@ -78,8 +78,8 @@ runs:
     nemesis: [crash, crash-point, pause-point, clock-skew, lull]
     nemesis_interval: 4s
     recovery: 25s
-    tries: 3
-    sizes: [{nodes: 3}, {nodes: 2}]
+    tries: 2
+    sizes: [{nodes: 6}]
   skew: {nodes: 5, nemesis: [clock-skew], script: [*all, *stay, *kill, *missed]}
   sixteen:
     nodes: 16

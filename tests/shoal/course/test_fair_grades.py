@@ -1,154 +1,122 @@
-"""A command lab takes any spelling, blames nobody for a missing stub, and hides its answers."""
+"""The random runs of the labs find mistakes of scale and of progress, and name the rule that is broken."""
 
-from __future__ import annotations
-
-import shutil
-from pathlib import Path
+import re
 
 import pytest
+from msgspec.structs import replace
 
-from shoal.cli.grades import print_grade
-from shoal.course import formats, pages
-from shoal.course.classroom import Classroom
-from shoal.course.exports import Submission
-from shoal.course.grade import HINT, Grade, Mark, fits
-from shoal.course.grading import Job, grade
-from shoal.course.lab import Condition
-from shoal.course.leaks import leaks
-from shoal.course.load import LABS, LabFile, find, load
-from shoal.course.verify import WrongAnswer, answer_of, verify
-
-ROUTE = "ip route add 10.<<site>>.0.0/16 via"
+from shoal.course.grade import marks
+from shoal.course.lab import LabError
+from shoal.course.load import LABS, LabFile, built_in, find, load
+from shoal.course.program_checks import ProgramChecks, tried
+from shoal.course.student_program import choice_of, limits_here
+from shoal.course.submissions import write_files
+from shoal.course.verify import WrongAnswer, answer_of, wrong_answers
 
 
-def graded(lab: str, *changes: tuple[str, str]) -> Grade:
-    files = answer_of(find(lab), 0, WrongAnswer(replace=changes, loses=(), says=""))
-    return grade(Job(load(find(lab)), "Ada", (0,), files, trusts=True))
+def mark_in(run, lab_name, changes, tmp_path):
+    """Grade a changed solution by the conditions of one run."""
+    folder = find(lab_name)
+    wrong = wrong_answers(folder).get(str(changes)) or WrongAnswer(replace=changes, loses=(), says="")
+    tmp_path.mkdir(exist_ok=True)
+    write_files(answer_of(folder, 0, wrong), tmp_path / "app")
+    lab = load(folder).lab(0)
+    conditions = tuple(condition for condition in lab.conditions() if condition.run == run)
+    lab = replace(lab, checks=(replace(lab.checks[0], conditions=conditions),))
+    checks = ProgramChecks({0: lab}, choice_of(tmp_path / "app/main.py"), limits_here())
+    return next(marks(lab, {}, checks.examine))
+
+
+MISTAKES = {
+    "a long outage": ("18", "long-cuts", "a prepared node gives up", "No two answers may differ"),
+    "a crash at rest": ("11", "crashes", "a state is confirmed but not saved", "the exact sum"),
+    "a late retry": ("15", "retries", "answers expire", "exactly once|answer of the first time"),
+    "each kind of request again": ("15", "retries", "a balance is read anew", "'s balance with msg_id"),
+    "a name that is a prefix": (
+        "13",
+        "slow-store",
+        [('f"log/{key}"', 'f"log/{key[:2]}"')],
+        "no client has sent it there",
+    ),
+    "a value that recurs": (
+        "17",
+        "slow-messages",
+        [("NOTHING)[0]:", 'NOTHING)[0] and message["copy"][1] != copies.get(message["key"], NOTHING)[1]:')],
+        "Clients see one copy",
+    ),
+    "a false refusal": (
+        "17",
+        "slow-messages",
+        [("    def found", "    node.after(1, lambda: node.refuse(message, 11))\n\n    def found")],
+        "'s write of .* with error 11",
+    ),
+    "two votes": (
+        "14",
+        "elections",
+        [('role, leader = "follower", message["src"]', 'globals().update(role="follower", vote=None)')],
+        r"Each node has one vote(?s:.*)in term \d+, n\d votes for n\d at .*, and for n\d",
+    ),
+    "confirmed messages stay hidden": ("13", "adversary", [("[offset:]", "[offset:2]")], "end without it"),
+    "no new writes after a restart": (
+        "11",
+        "crashes",
+        [
+            ("sums = load", 'is_stuck = load("sums", {})\nsums = load'),
+            ("    delta =", "    if is_stuck: return\n    delta ="),
+        ],
+        "must answer again 10 s after the last fault(?s:.*)confirms none of 3 add requests",
+    ),
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", MISTAKES)
+def test_a_run_without_a_script_finds_the_mistake(name, tmp_path):
+    lab, run, changes, reason = MISTAKES[name]
+    assert not load(find(lab)).lab(0).runs[run].script
+    mark = mark_in(run, lab, changes, tmp_path)
+    assert mark.state == "failed"
+    assert re.search(reason, mark.reason())
+
+
+def test_the_rule_is_that_of_the_failed_request_and_costs_no_other_run(tmp_path):
+    second_veto = [('states.get(message["txn"], "aborted") != "aborted"', 'message["txn"] in states')]
+    mark = mark_in("veto", "18", second_veto, tmp_path / "first")
+    assert (mark.why.startswith("A node takes a veto"), mark.hint) == (True, "")
+    assert mark_in("kept-veto", "18", second_veto, tmp_path / "second").state == "passed"
+
+
+def test_a_guess_is_marked_as_a_hint(tmp_path):
+    rule, seen, hint, _ = mark_in("crash", "9", "a counter that begins anew", tmp_path).reason().splitlines()
+    assert rule == "No id may come twice (step 2)."
+    assert seen.startswith("Seen: ")
+    assert hint.startswith("Hint (a common cause, which may not be yours): ")
+
+
+@pytest.mark.parametrize("folder", built_in()[8:18], ids=lambda folder: folder.name)
+def test_each_lab_checks_progress_after_long_faults_that_its_text_announces(folder):
+    lab = load(folder).lab(0)
+    runs = [lab.runs[condition.run] for condition in lab.conditions()]
+    assert any(run.recovery and "lull" in run.nemesis for run in runs)
+    assert re.search(r"many\sminutes", (folder / "text.md").read_text())
+
+
+def test_tries_take_the_sizes_in_turn():
+    run = load(find("9")).lab(0).runs["adversary"]
+    assert [tried(run, 0, number)[0].nodes for number in range(1, 5)] == [3, 1, 2, 3]
 
 
 @pytest.mark.parametrize(
-    ("wanted", "same", "other"),
+    ("right", "wrong", "error"),
     [
-        ("fd00:1:a::/64", "FD00:0001:000A:0:0:0:0:0/64", "fd00:1:a::/63"),
-        ("ff02::1:ff10:20", "[ff02:0::1:ff10:0020]", "ff02::1:ff10:2000"),
-        ("1:2:3:4:5:6:7:8", "0001:2:3:4:5:6:7:08", "1:2:3:4:5:6:7:9"),
-        ("10.1.0.0/22", "10.001.0.0/255.255.252.0", "10.1.0.1/22"),
-        ("02:42:0a:00:00:01", "2-42-A-0-0-1", "02:42:0a:00:00:10"),
-        ("02:42:0a:00:00:01", "0242.0a00.0001", "0242.0a00.0002"),
-        ("shop", "/Shop", "shop2"),
-        ("tasks.shop", "tasks.shop.", "tasks"),
+        ("  all_agree: *agree\n", "", 'add "why" here, or "all_agree" to the lab\'s promises'),
+        ("tries: 6", "sizes: [{nodes: 5}]", "raise tries to 2"),
+        ("    script:", "    recovery: 1s\n    script:", "recovery needs a time_limit, and no script"),
+        ("    script:", "    observe: [offer]\n    script:", "observe needs a rule"),
+        ("runs:", "readable: [port]\nruns:", 'there is no fact "port"'),
     ],
 )
-def test_values_are_compared_in_any_spelling(wanted: str, same: str, other: str) -> None:
-    assert [fits(Condition(equals=wanted), given) for given in (same, other)] == [True, False]
-    assert [fits(Condition(is_not=wanted), given) for given in (same, other)] == [False, True]
-
-
-@pytest.mark.parametrize(
-    ("part", "has", "lacks"),
-    [
-        ("10.0.0.1", ["db:10.0.0.1"], "10.0.0.12 110.0.0.1"),
-        ("10.0.0.1", "10.0.0.1/24", "10.0.0.100/24"),
-        ("10.0.0.0/2", "10.0.0.0/192.0.0.0", "10.0.0.0/24"),
-        ("fd00::1", ["web:fd00:0::0001"], "fd00::1:2"),
-        ("10.0.", "10.0.3.4", "10.1.3.4"),
-        ("fd00::", "fd00::7", "fd01::7"),
-    ],
-)
-def test_contains_takes_whole_addresses(part: str, has: object, lacks: object) -> None:
-    assert [fits(Condition(contains=part), given) for given in (has, lacks)] == [True, False]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("lab", "old", "new"),
-    [
-        (
-            "1",
-            "--network none alpine sleep infinity",
-            "alpine sleep 1d; docker network disconnect bridge <<alone>>",
-        ),
-        ("3", "-p <<port>>:80", "-p 127.0.0.1:81:80 -p <<port>>:80"),
-        ("3", "80 nginx", "80 nginx; docker run -d --restart always alpine false; docker run alpine netstat"),
-        ("4", "done'", "done'; docker run -d --restart always alpine sh -c 'sleep 2; exit 1'"),
-        ("19", ROUTE, "route add -net 10.<<site>>.0.0 netmask 255.255.0.0 gw"),
-        ("20", ":1:a::/64", ":0001:000A::/64"),
-    ],
-)
-def test_an_unusual_right_answer_keeps_its_points(lab: str, old: str, new: str, docker_cli: str) -> None:
-    assert [mark.reason() for mark in graded(lab, (old, new)).marks if not mark.points] == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("lab", "old", "new", "named"),
-    [
-        ("19", ROUTE, f"nice {ROUTE}", "no stub of nice"),
-        ("4", "wget -qO", "wget -U me -qO", "wget does not know -U"),
-        ("1", "alpine", "python", "no stub of the image python"),
-    ],
-)
-def test_the_teacher_sees_what_the_simulator_lacks(
-    lab: str, old: str, new: str, named: str, tmp_path: Path, docker_cli: str
-) -> None:
-    found = graded(lab, (old, new))
-    assert (found.verdict.word, found.marks[0].state) == ("undecided", "passed")
-    Classroom(load(find(lab)), tmp_path).sum_up({"Ada": found}, {"Ada": Submission("Ada", {})})
-    page = (tmp_path / "index.html").read_text()
-    assert named in page
-    assert ">?</a>" in page
-    assert "--guest" not in page
-
-
-@pytest.mark.slow
-def test_a_mistake_costs_only_the_check_that_it_breaks(docker_cli: str) -> None:
-    found = graded("19", ("16.0/23 via", "16.0/23 gw"))
-    assert [(mark.name, mark.state) for mark in found.marks if not mark.points] == [
-        ("All three reach each other", "failed")
-    ]
-
-
-def test_each_front_end_marks_the_hint(capsys: pytest.CaptureFixture[str]) -> None:
-    mark = Mark("A check", 1, "failed", "A rule.", hint="A guess.")
-    found = Grade(lab="Mine", student="Ada", seed=0, marks=(mark,))
-    print_grade(found, as_json=False)
-    written = [write(found) for write in (pages.student_page, formats.junit, formats.gradescope)]
-    for text in (capsys.readouterr().out, *written):
-        assert f"{HINT} A guess." in text.replace("</em>", "")
-    assert '"hint": "A guess."' in formats.as_json(found)
-
-
-SECRET = """
-title: Mine
-vary: {pin: 100000-999999}
-cluster:
-  nodes: 1
-  containers:
-    box: {on: node-1, command: [sh, -c, "sleep 2; read pin </pin; COMMAND; sleep 1d"]}
-  timeline: [{do: exec, container: box, command: [sh, -c, "echo <<pin>> >/pin"]}]
-facts: {pin: The PIN}
-checks: [{name: PIN, points: 1, conditions: [{why: Another., fact: pin, is: <<pin>>}]}]
-"""
-
-
-@pytest.mark.parametrize("pin", ["<<pin>>", "4711"])
-@pytest.mark.parametrize(
-    ("command", "shown_by"),
-    [
-        ("true <<pin>>", ["docker inspect box"]),
-        ("echo pin=$pin", ["docker logs box"]),
-        ("sleep $pin", ["docker top box"]),
-        ("echo 1$pin", []),
-    ],
-)
-def test_an_answer_that_docker_shows_is_found(pin: str, command: str, shown_by: list[str]) -> None:
-    file = LabFile("mine", SECRET.replace("COMMAND", command).replace("<<pin>>", pin))
-    assert [problem.split('"')[1] for problem in leaks(file, 0)] == shown_by
-
-
-@pytest.mark.slow
-def test_verify_refuses_a_shown_answer_that_is_not_readable(tmp_path: Path, docker_cli: str) -> None:
-    mine = shutil.copytree(LABS / "template", tmp_path / "mine")
-    (mine / "lab.yaml").write_text(load(mine).text.replace("readable: [subnet]", ""))
-    (problem,) = verify(mine, 0)
-    assert '"docker network inspect office" shows the answer for "subnet"' in problem
+def test_a_mistake_in_these_keys_is_told(right, wrong, error):
+    file = load(LABS / "template-program")
+    with pytest.raises(LabError, match=re.escape(error)):
+        LabFile("mine", file.text.replace(right, wrong), file.rules).lab(0)

@@ -37,20 +37,21 @@ def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> 
     wrong, lab = MISTAKES[name], load(RAFT).lab(0)
     (check,) = (check for check in lab.checks if check.name in wrong.loses)
     conditions = [
-        one for one in check.conditions if wrong.says in f"{one.why} {lab.runs[one.run]} {lab.silent}"
+        one for one in check.conditions if wrong.says in f"{one.hint} {lab.runs[one.run]} {lab.silent}"
     ]
     lab = replace(lab, checks=(replace(check, needs=(), conditions=tuple(conditions)),))
     write_files(answer_of(RAFT, 0, wrong), tmp_path / "app")
     checks = ProgramChecks({0: lab}, choice_of(tmp_path / "app" / "main.py"), limits_here())
     (mark,) = marks(lab, {}, checks.examine)
-    assert wrong.says in mark.why
+    assert wrong.says in mark.reason()
 
 
 def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
     """Three nodes cannot build the cases of the others: see notes.md."""
     lab, sizes = load(RAFT).lab(0), dict[str, set[int]]()
     for one in lab.conditions():
-        sizes.setdefault(one.run.partition("-of-")[0], set()).add(lab.runs[one.run].nodes)
+        run = lab.runs[one.run]
+        sizes.setdefault(one.run.partition("-of-")[0], set()).update(size.nodes for size in (run, *run.sizes))
     assert {name: found for name, found in sizes.items() if found != {3, 5}} == {
         **{name: {3} for name in ("retry", "last-words", "last-copy", "older-request", "replaced-entries")},
         **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
