@@ -75,6 +75,17 @@ runs:
     script: [*commits, &kill {do: kill}, &start {do: start}, *everywhere]
   kept-veto:
     script: [*vetoes, *kill, *start, *aborts]
+  crash-points:
+    # On a good network, more transactions get as far as their commit.
+    requests: request
+    last_requests: ask_all
+    rule: [known_states, atomic, stays_final, settles]
+    time_limit: 6s
+    rate: 10
+    clients: 24
+    nemesis: [crash-point]
+    nemesis_interval: 0.15s
+    tries: 3
   adversary:
     requests: request
     last_requests: ask_all
@@ -85,7 +96,7 @@ runs:
     clients: 24
     nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 5
+    tries: 4
 checks:
   - name: All or none
     points: 2
@@ -107,4 +118,5 @@ checks:
     conditions:
       - {run: crash, hint: A decision is not saved.}
       - {run: kept-veto, hint: A veto is not saved.}
-      - {run: adversary, hint: A node gives a promise before it has saved it.}
+      - {run: crash-points, hint: &unsaved A node gives a promise before it has saved it.}
+      - {run: adversary, hint: *unsaved}

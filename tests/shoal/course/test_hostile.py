@@ -35,7 +35,7 @@ PROGRAMS = {
     "disk": ("for n in range(99): open(f'/{n}', 'wb').write(bytes(50 << 20))", "No space left"),
     "result": ("open('OUT/honest/grade.json', 'w')", "FileNotFoundError"),
     "tests": ("open('LAB/solution/main.py')", "FileNotFoundError"),
-    "files": (SHARED_FILE, "Two nodes give the same id"),
+    "files": (SHARED_FILE, "Each node counts for itself"),
     "sleep": ("import time; time.sleep(1e9)", "has not answered init"),
     "loop": ("while True: pass", "without waiting"),
     "escapes": (f"raise SystemExit('{ESCAPES}')", "u001b]0;owned"),

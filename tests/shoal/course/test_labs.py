@@ -94,7 +94,7 @@ def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -
         assert "0 of 5 points" in said
         with (tmp_path / "lab-09-ids" / "main.js").open("a") as program:
             program.write("let count = 0; node.on('echo', one => node.reply(one, { echo: one.echo }))\n")
-            program.write("node.on('generate', one => node.reply(one, { id: node.id + count++ }))\n")
+            program.write("node.on('generate', one => node.reply(one, { id: count++ + node.id }))\n")
             program.write("console.error('I begin')\n")
         said = type_in("cd lab-09-ids; ! shoal lab check")
         assert "4 of 5 points" in said
