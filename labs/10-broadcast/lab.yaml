@@ -34,6 +34,7 @@ runs:
     workload: broadcast
     script:
       - *broadcast
+      - *everywhere
       - {at: <<later>>ms, do: partition, nodes: [<<other>>]}
       - do: ask
         nodes: [<<other>>]
@@ -76,7 +77,7 @@ runs:
     nemesis_interval: 1s
     recovery: 10s
     tries: 4
-    sizes: [{nodes: 3, rate: 4}, {nodes: 3, rate: 100}, {nodes: 4, rate: 4}]
+    sizes: [{nodes: 3, rate: 4}, {nodes: 3, rate: 60}, {nodes: 4, rate: 4}]
   busy: {nodes: 5, workload: broadcast, time_limit: 5s, rate: 40, latency: 50ms}
 checks:
   - name: One node

@@ -57,7 +57,7 @@ runs:
     nemesis_interval: 1s
     recovery: 10s
     tries: 3
-    sizes: [{rate: 4}, {rate: 100}]
+    sizes: [{rate: 4}, {rate: 60}]
   crash:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
   last-words:

@@ -34,11 +34,17 @@ def status(rng, history):
     return {"type": "status"}
 
 
+def may_be_pre_vote(fields):
+    """Any further field may mark a pre-vote, unless it is like `pre_vote: false`."""
+    names = {name for name, value in fields.items() if not ("pre" in name.lower() and value is False)}
+    return names != VOTE_FIELDS
+
+
 def one_vote(history):
-    """A candidate votes for itself. A request with a further field may be a pre-vote, and does not count."""
+    """A candidate votes for itself. It may forget that in a crash before any answer, so the run has none."""
     first_votes = {}
     for asked in history:
-        if asked.function != "request_vote" or set(asked.argument) != VOTE_FIELDS:
+        if asked.function != "request_vote" or may_be_pre_vote(asked.argument):
             continue
         term, candidate = asked.argument["term"], asked.argument["src"]
         votes = [(candidate, asked.begin)]

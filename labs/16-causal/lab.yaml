@@ -34,7 +34,7 @@ runs:
     rule: [only_grows, everywhere]
     recovery: 10s
     tries: 3
-    sizes: [{rate: 3}, {rate: 50}]
+    sizes: [{rate: 3}, {rate: 25}]
     nemesis: &all-faults [partition, partition-point, one-way, loss, duplicate, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 1s
   answer-first:

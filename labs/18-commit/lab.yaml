@@ -11,6 +11,7 @@ promises:
   commit: A coordinator commits if all nodes vote yes, and aborts after a veto or without a vote (steps 1 and 2).
   veto: &takes-veto A node takes a veto, unless it has voted yes. Then it answers with error 22.
   status: A node shows none for a new transaction. It shows the decision within 10 s, and from then on.
+  takes_vetoes: *takes-veto
   not status: A transaction with a veto is never committed.
   in_time: A coordinator answers within 4 s. A node answers veto and status at once, also in a partition.
   known_states: A transaction has one of four states, and is prepared or committed only after its commit request.
@@ -34,6 +35,13 @@ runs:
       - &nowhere {do: ask, body: *status, answer: *committed, fails: true, for: 3s}
   own-veto:
     script: [{do: ask, nodes: [<<one>>], body: *veto}, *aborts, *nowhere]
+  no-faults:
+    requests: request
+    last_requests: ask_all
+    rule: [known_states, takes_vetoes, atomic, stays_final, settles]
+    time_limit: 1s
+    rate: 120
+    clients: 30
   no-vote:
     rule: in_time
     script:
@@ -104,6 +112,7 @@ checks:
       - {run: commit}
       - {run: veto, hint: "The coordinator does not wait for each node's vote, or overlooks a no."}
       - {run: own-veto, hint: The coordinator overlooks its own veto.}
+      - {run: no-faults}
   - name: A bad network
     points: 3
     after: [All or none]

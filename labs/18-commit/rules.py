@@ -58,6 +58,14 @@ def known_states(history):
             assert is_begun, (f"{says(answer)}, before anybody has asked to commit it", answer)
 
 
+def takes_vetoes(history):
+    begun = {asked.argument["txn"]: asked.begin for asked in history if asked.function == "commit"}
+    for answer in answers_in(history):
+        if answer.function == "veto" and "code" in answer.result:
+            is_begun = begun.get(answer.argument["txn"], answer.end) < answer.end
+            assert is_begun, (f"{says(answer)}, before anybody has asked for its vote", answer)
+
+
 def atomic(history):
     decided = {}
     for answer in answers_in(history):

@@ -34,3 +34,7 @@ a late prepare undoes a commit:
   replace: [['not in ("committed", "aborted"):', '!= "aborted" and (states.get(txn), state) != ("committed", "aborted"):']]
   loses: [A bad network]
   says: undoes a decision
+one vote blocks all vetoes:
+  replace: [['"aborted") != "aborted":', '"aborted") != "aborted" or "prepared" in states.values():']]
+  loses: [All or none]
+  says: before anybody has asked for its vote

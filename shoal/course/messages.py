@@ -36,9 +36,10 @@ class ObservedAnswers:
         if len(self._requests) + len(self.operations) >= OBSERVED_MAX:
             self.verdict = Verdict(undecided=(f"the run has more than {OBSERVED_MAX:,} messages to observe",))
         elif "in_reply_to" in body:
-            if request := self._requests.get((message.dest, message.src, repr(body["in_reply_to"]))):
+            request = self._requests.get((message.dest, message.src, repr(body["in_reply_to"])))
+            if request and body.get("type") in (f"{request[1]['type']}_ok", "error"):
                 self.operations.append(self._operation(*request, message))
-        elif body.get("type") in self._types:
+        elif body.get("type") in self._types and body.get("msg_id") is not None:
             key = message.src, message.dest, repr(body.get("msg_id"))
             first = self._requests.setdefault(key, (self.now(), body))
             if first is not None and first[1] != body:

@@ -12,7 +12,8 @@ from shoal.maelstrom.run import BROKEN, FLOOD
 from shoal.maelstrom.script import step_name
 
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
-NO_ANSWER = "A node does not answer a request that it must answer."
+NO_ANSWER = "A node refuses or ignores a request that it must carry out."
+NO_PROGRESS = "When the faults are over, each node must carry out requests again."
 TWO_SENDERS = "two senders"
 
 
@@ -35,9 +36,7 @@ def reason_for(lab: Lab, condition: Condition, finding: Finding) -> Reason:
     if condition.why:
         return Reason()
     if finding.kind == SILENT:
-        if run.recovery:
-            return Reason(f"Each node must answer again {run.recovery:g} s after the last fault.")
-        return Reason(NO_ANSWER)
+        return Reason(NO_PROGRESS)
     if finding.kind == TWO_SENDERS:
         return Reason(lab.promises[TWO_SENDERS], condition.hint)
     name = finding.subject if finding.subject in lab.promises else run.workload

@@ -166,7 +166,7 @@ class Adversary:
         arrival = Arrival(delay_s)
         if self._holds and (held_s := self._holds.delay_s(source, message, self._now(), self.left_s)):
             self.disturbs("hold")
-            arrival = Arrival(delay_s + held_s, self.schedule)
+            arrival = Arrival(max(delay_s, held_s), self.schedule)
         if not is_between_nodes:
             return (arrival,)
         if "late-copy" in self._kinds and "lull" in self._kinds:

@@ -83,8 +83,11 @@ class Diagram:
         self.notes = (
             [] if self._is_fate_known else ["In containers, Shoal does not see which messages arrive."]
         )
-        if finding and finding.kind == WRONG and (step := step_of(settings, finding)) and step.why:
-            self.notes.append(step.why)
+        if finding and finding.kind == WRONG and (step := step_of(settings, finding)):
+            if step.why:
+                self.notes.append(step.why)
+            if step.hint:
+                self.notes.append(f"Hint: {step.hint}")
         if dropped := sum(
             one.dropped for one in (transcript.of_clients, transcript.of_nodes, transcript.logs)
         ):

@@ -75,6 +75,11 @@ class ScheduleClock:
         self._arm(call)
         return call
 
+    @property
+    def is_spent(self) -> bool:
+        """Whether earlier lulls have used up the work that a run allows."""
+        return self._timers_left <= 0
+
     async def stand_still(self, seconds: float, has_frozen_node: Callable[[], bool]) -> float:
         """Make a lull, and return how many seconds it has lasted. Only one may run at a time."""
         began, self._stopped_at = self._inner.now(), self.now()

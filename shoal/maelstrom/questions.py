@@ -129,7 +129,10 @@ class Questions:
                 return self._finding(SILENT, node, said)
             return self._finding(WRONG, node, f"{said}, not with {_shown(wanted)}")
         if step.unique and refusal is None:
-            value = key_of(answer.get(step.unique))
+            if step.unique not in answer:
+                said = f'{node} answers {_shown(body)} with {_shown(answer)}, which has no "{step.unique}"'
+                return self._finding("broken program", node, said)
+            value = key_of(answer[step.unique])
             if value in self._given:
                 said = f"{node} gives the {step.unique} {value[:SHOWN_CHARACTERS]}"
                 return self._finding(WRONG, node, f"{said}, as {self._given[value]}")

@@ -78,7 +78,9 @@ class Script:
                 await self._do(0, step)
 
     async def _lull(self, step: steps.Lull, schedule: ScheduleClock) -> None:
-        place, text = len(self._changes), "no fault ends and no client asks"
+        if schedule.is_spent:
+            return
+        place, text = len(self._changes), "faults and clients stand still"
         self._log(f"{text} for a while", "note")
         lasted_s = await schedule.stand_still(step.lasts, lambda: bool(self._frozen))
         self._changes[place] = Change(self._changes[place].at_s, f"{text} for {lasted_s:,.2f} s", "note")

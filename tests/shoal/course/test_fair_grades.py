@@ -64,7 +64,7 @@ MISTAKES = {
             ("sums = load", 'is_stuck = load("sums", {})\nsums = load'),
             ("    delta =", "    if is_stuck: return\n    delta ="),
         ],
-        "must answer again 10 s after the last fault(?s:.*)confirms none of 3 add requests",
+        "must carry out requests again(?s:.*)confirms none of 3 add requests",
     ),
 }
 
@@ -84,6 +84,11 @@ def test_the_rule_is_that_of_the_failed_request_and_costs_no_other_run(tmp_path)
     mark = mark_in("veto", "18", second_veto, tmp_path / "first")
     assert (mark.why.startswith("A node takes a veto"), mark.hint) == (True, "")
     assert mark_in("kept-veto", "18", second_veto, tmp_path / "second").state == "passed"
+
+
+def test_a_missing_id_is_not_called_a_double(tmp_path):
+    mark = mark_in("one-node", "9", [("message, id=", "message, value=")], tmp_path)
+    assert ("twice" in mark.reason(), 'which has no "id"' in mark.seen) == (False, True)
 
 
 def test_a_guess_is_marked_as_a_hint(tmp_path):
