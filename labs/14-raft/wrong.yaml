@@ -296,7 +296,7 @@ all copies are needed:
     - - "is_majority(1 + sum(index >= last for index in match_index.values()))"
       - "min(match_index.values()) >= last"
   loses: [Replication]
-  says: must not need the other nodes
+  says: While a majority can talk
 no entries are sent:
   replace:
     - ['"entries": log[before + 1 :]', '"entries": []']
@@ -314,7 +314,7 @@ an answer confirms the whole log:
 an answer of an earlier term counts:
   replace: [["if term != asked_in:", 'if role != "leader":']]
   loses: [Linearizable]
-  says: append_entries of an earlier term
+  says: A late answer to append_entries counts only in its own term
 a refusal counts as a copy:
   replace: [['if reply["success"]:', "if True:"]]
   loses: [Replication]
@@ -358,7 +358,7 @@ a new leader reads before it has committed:
 a follower passes nothing on:
   replace: [["elif leader:", "elif False:"]]
   loses: [Replication]
-  says: pass it to the leader
+  says: each of its nodes carries out requests
 a request happens twice:
   replace: [["if all(request != message for _, request in log):", "if True:"]]
   loses: [Linearizable]
