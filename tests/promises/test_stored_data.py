@@ -194,6 +194,8 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
     now = place.json("grades/ada/grade.json")
     assert now["digest"] != before.pop("digest")
     assert 'did not ask for "annex"' in now["notes"].pop()
+    for mark in now["marks"]:  # the release had its guess at the cause within `why`
+        mark["why"] = f"{mark['why']} {mark['hint']}".strip()
     assert list(lost(before, now)) == []
     (row,) = rows(place)
     assert list(row.items())[:-1] == list(table.items()), "only the last column is new"
