@@ -1,7 +1,7 @@
 """Injects the faults that depend on what programs do: it delays and repeats messages, and strikes at points.
 
 A point is the instant right after a node has sent a message or saved a file. Its signature is the type of the
-message that the node got last, and what it has just done. The chance of a strike falls each time that a
+message that the node got last, and what it has just done. A strike gets less likely each time that a
 signature is seen. So strikes hit elections and repairs of logs, and seldom the thousandth heartbeat.
 They prefer a point that a save has once followed at the same instant: a crash there leaves work half done.
 """
@@ -65,7 +65,7 @@ class OldMessages:
         self._samples: dict[tuple[str, str, str], list[Message]] = {}
 
     def offer(self, source: str, message: Message) -> None:
-        """Give a message its chance to be kept."""
+        """Add a message to its sample, or skip it, at random."""
         key = source, message.dest, str(message.body.get("type"))
         if key not in self._samples and len(self._samples) >= SAMPLES_MAX:
             return
@@ -173,15 +173,15 @@ class Adversary:
             self.old_messages.offer(source, message)
         return self._with_copy(arrival, "late-copy", self._late_part)
 
-    def _hits(self, kind: str, chance: float) -> bool:
+    def _hits(self, kind: str, probability: float) -> bool:
         """Draw whether a lasting fault hits a message, and count it if so."""
-        if kind not in self._rngs or self._rngs[kind].random() >= chance:
+        if kind not in self._rngs or self._rngs[kind].random() >= probability:
             return False
         self.disturbs(kind)
         return True
 
-    def _with_copy(self, first: Arrival, kind: str, chance: float) -> Sequence[Arrival]:
-        if not self._hits(kind, chance):
+    def _with_copy(self, first: Arrival, kind: str, probability: float) -> Sequence[Arrival]:
+        if not self._hits(kind, probability):
             return (first,)
         late_s = self._rngs[kind].uniform(0, min(LATE_S_MAX, max(0.0, self.left_s - first.delay_s)))
         return first, Arrival(first.delay_s + late_s, self.schedule)
@@ -189,7 +189,7 @@ class Adversary:
     async def strike(self, kind: str, late_s: float) -> Strike | None:
         """Wait for a point, for a fault of this kind; None if none comes in time.
 
-        After ``late_s``, any point has a good chance.
+        After ``late_s``, a common point is likely to be struck, too.
         """
         struck: asyncio.Future[Strike | None] = asyncio.get_running_loop().create_future()
         self._waiting[kind] = struck, self.schedule.now() + late_s
@@ -219,8 +219,8 @@ class Adversary:
         for kind, (struck, late_s) in self._waiting.items():
             is_half_done = kind == "crash-point" and signature in self._before_saves
             is_overdue = self.schedule.now() > late_s
-            chance = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * is_overdue)
-            if not struck.done() and self._rngs[kind].random() < chance:
+            probability = max(1 / (1 + self._seen[signature]), 0.7 * is_half_done, 0.1 * is_overdue)
+            if not struck.done() and self._rngs[kind].random() < probability:
                 struck.set_result(Strike(node, what))
                 if kind != "partition-point":
                     self.down.add(node)

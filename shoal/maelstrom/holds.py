@@ -25,9 +25,9 @@ SINGLE_S_MIN, LONG_S_MIN = 0.005, 0.3
 """The shortest delays of single messages, and of the others. The longest last until the faults end."""
 TRAP_S_MIN, TRAP_S_MAX = 0.01, 1.0
 TRAP_AT_BROADCAST, TRAP_AT_OTHERS = 0.05, 0.02
-"""The chance that a message sets the next trap."""
+"""The probability that a message sets the next trap."""
 NEW_NARROW_TYPE, NARROW_PART = 0.02, 0.7
-"""The chances that a broadcast draws the narrow type anew, and that one of that type is narrow."""
+"""The probabilities that a broadcast draws the narrow type anew, and that one of that type is narrow."""
 FEW_SINGLES = 0.01
 """The part of single messages that is held beside broadcasts. More would keep most requests waiting."""
 BURSTS_MAX, TYPE_CHARACTERS = 10_000, 200
@@ -61,8 +61,12 @@ class Holds:
         destination, message_type = message.dest, _type_of(message)
         rng, burst = self._rng, self._burst(source, destination, message_type, now)
         traps = ("from", source, message_type), ("to", destination, message_type)
-        trap_chance = TRAP_AT_BROADCAST if burst.audience else TRAP_AT_OTHERS
-        if left_s <= self._left_at_trap_end_s and len(burst.destinations) == 1 and rng.random() < trap_chance:
+        trap_probability = TRAP_AT_BROADCAST if burst.audience else TRAP_AT_OTHERS
+        if (
+            left_s <= self._left_at_trap_end_s
+            and len(burst.destinations) == 1
+            and rng.random() < trap_probability
+        ):
             (self._trap,) = rng.choices(traps, (3, 1))
             self._left_at_trap_end_s = left_s - log_uniform(rng, TRAP_S_MIN, TRAP_S_MAX)
         is_trapped = left_s > self._left_at_trap_end_s and self._trap in traps and source != destination

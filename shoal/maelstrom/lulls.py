@@ -29,7 +29,7 @@ REAL_S_MAX = 2.0
 
 
 def log_uniform(rng: random.Random, low: float, high: float) -> float:
-    """Draw a number up to ``high``, with the same chance for each order of magnitude from ``low`` on."""
+    """Draw a number up to ``high``, from ``low`` on, uniformly on a logarithmic scale."""
     return low * math.pow(high / low, rng.random()) if high > low else high
 
 
