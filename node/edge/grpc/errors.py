@@ -23,13 +23,20 @@ _KINDS = {code: kind for kind, code in CODES.items()}
 _UNREACHABLE = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
 
+def _status_code_of(error: NodeError) -> grpc.StatusCode:
+    for error_class, code in CODES.items():
+        if isinstance(error, error_class):
+            return code
+    return CODES[Failed]
+
+
 @asynccontextmanager
 async def errors_as_status(context: Any) -> AsyncIterator[None]:
     """End a call with a status code and message when its handler raises a NodeError."""
     try:
         yield
     except NodeError as error:
-        await context.abort(CODES[type(error)], str(error))
+        await context.abort(_status_code_of(error), str(error))
 
 
 @contextmanager

@@ -10,7 +10,7 @@ import pytest
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, Scope
 from shoal.node.chaos.kinds import ClockSkew, Flows, Mode, Partition, Plane
 from shoal.node.chaos.table import FaultCount
-from shoal.node.errors import Conflict, TimedOut
+from shoal.node.errors import Conflict, Failed, Forbidden, TimedOut, Unavailable
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
 from tests.support.rpc_nodes import Bench
@@ -31,6 +31,16 @@ async def test_a_fault_is_injected_listed_and_healed(bench: Bench) -> None:
     assert 29.0 < seen.remaining_s <= 30.0
     assert await bench.client.end_faults(["cut-1", "cut-2"]) == ("cut-1",)
     assert await bench.client.list_active_faults() == ()
+
+
+@pytest.mark.parametrize(("raised", "received"), [(TimedOut, Unavailable), (Forbidden, Failed)])
+async def test_an_error_without_its_own_status_code_keeps_its_message(bench, monkeypatch, raised, received):
+    def refuse(*_):
+        raise raised("not now")
+
+    monkeypatch.setattr(type(bench.faults), "inject_fault", refuse)
+    with pytest.raises(received, match=r"^not now$"):
+        await bench.client.inject_fault(EVERYTHING)
 
 
 async def test_a_heal_returns_when_the_kernel_has_ended_its_losses(bench: Bench) -> None:
