@@ -27,7 +27,7 @@ from tests.support.real_etcd import running_etcd
 pytestmark = pytest.mark.slow
 
 RELEASES = sorted(file.name.partition(".")[0] for file in Path(__file__).with_name("data").glob("*.tar.gz"))
-LAST = "c56313d1"
+FIRST, SECOND = "a7ec8c7", "c56313d1"
 SHOWN_OTHERWISE = r"/Runtime: was 'shoal', is 'simulated'|/IPAM/Options: was None, is \{\}|/logs: .* is ''$"
 """Since 0.1.0: the name of the runtime, the form of no options, and logs, which it did not store."""
 COUNTED_OTHERWISE = r"/chaos list/\d/hits: was 10, is 5"
@@ -109,7 +109,7 @@ def check_swarm(place, first, second):
 
 @pytest.mark.exhaustive
 def test_a_record_that_cannot_be_read_keeps_its_files(place):
-    place.unpack(LAST)
+    place.unpack(SECOND)
     key = "/shoal/v1/containers/" + place.json("shown.json")["node-1"]["container /done"]["Id"]
     change = "UPDATE item SET value = CAST(replace(value, ?, ?) AS BLOB) WHERE key = ?"
     for before, after in (('"name"', '"nome"'), ('"nome"', '"name"')):
@@ -143,7 +143,7 @@ async def test_a_node_stays_in_the_swarm_that_it_has_joined(place, release):
     assert config.certificates == place.path / "guest/certificates"
 
 
-@pytest.mark.parametrize("release", ["c56313d1", "8940870e"])
+@pytest.mark.parametrize("release", [release for release in RELEASES if release != FIRST])
 @pytest.mark.long
 def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
     place.unpack(release)
@@ -158,8 +158,9 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
             assert [one for one in changed if not re.fullmatch(f"{COUNTED_OTHERWISE}|{REWORDED}", one)] == []
 
 
-def test_a_kept_run_has_the_same_files_and_fields(place):
-    place.unpack("8940870e")
+@pytest.mark.parametrize("release", [release for release in RELEASES if release not in (FIRST, SECOND)])
+def test_a_kept_run_has_the_same_files_and_fields(place, release):
+    place.unpack(release)
     place.shoal("sim kept.yaml --keep now")
     before, now = (
         {file.relative_to(place.path / name) for file in (place.path / name).rglob("*")}
@@ -188,7 +189,7 @@ def test_layers_and_the_files_of_real_containers_open(place, layers):
 
 @pytest.mark.exhaustive
 def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli):
-    place.unpack(LAST)
+    place.unpack(SECOND)
     before = place.json("grades/ada/grade.json")
     (table,) = rows(place)
     assert json.loads(place.shoal("lab hint --json", "class/Ada"))["hint"]
