@@ -2,9 +2,9 @@
 
     StoreError
     ├── StoreUnavailable   not reached: nothing was changed
-    ├── OutcomeUnknown     sent, but no response: it may or may not have been applied
+    ├── WriteOutcomeUnknown     sent, but no response: it may or may not have been applied
     ├── HistoryCompacted   the requested history is gone: list again
-    │   └── StoreRewound   the store is behind the requested revision: list again
+    │   └── StoreRevisionWentBack   the store is behind the requested revision: list again
     └── LeaseExpired       the lease is gone, and so are its keys
 
 An invalid argument (an empty key, a negative time) is a bug in the caller and raises ValueError.
@@ -21,7 +21,7 @@ class StoreUnavailable(StoreError):
     """The store could not be reached; nothing was changed."""
 
 
-class OutcomeUnknown(StoreError):
+class WriteOutcomeUnknown(StoreError):
     """A write may or may not have been applied: it got no response, or the store reported being full."""
 
 
@@ -33,7 +33,7 @@ class HistoryCompacted(StoreError):
         self.revision = revision
 
 
-class StoreRewound(HistoryCompacted):
+class StoreRevisionWentBack(HistoryCompacted):
     """A watch asked for a revision that the store has not reached yet.
 
     This means that the store has lost its data, or has been replaced by a different store.

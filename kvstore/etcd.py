@@ -26,7 +26,7 @@ from .etcd_messages import (
     prefix_range,
 )
 from .etcd_watch import EtcdWatch
-from .store import Batch, CommitResult, KeyValue, Listing, Put, Transaction
+from .store import CommitResult, KeyValue, PrefixSnapshot, Put, Transaction, WatchEventBatch
 
 CALL_TIMEOUT_S = 2.0
 
@@ -65,11 +65,11 @@ class EtcdStore:
         answer = await etcd.call_idempotent(etcd.kv.Range, rpc.RangeRequest(key=encode_key(key)))
         return decode_key_value(answer.kvs[0]) if answer.kvs else None
 
-    async def list(self, prefix: str) -> Listing:
+    async def list(self, prefix: str) -> PrefixSnapshot:
         etcd = self._current_connection()
         first, end = prefix_range(prefix)
         answer = await etcd.call_idempotent(etcd.kv.Range, rpc.RangeRequest(key=first, range_end=end))
-        return Listing(answer.header.revision, tuple(decode_key_value(item) for item in answer.kvs))
+        return PrefixSnapshot(answer.header.revision, tuple(decode_key_value(item) for item in answer.kvs))
 
     async def commit(self, transaction: Transaction) -> CommitResult:
         etcd = self._current_connection()
@@ -86,7 +86,7 @@ class EtcdStore:
         return CommitResult(answer.succeeded, answer.header.revision, current)
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
         watch = EtcdWatch(self._current_connection().watch, prefix, revision)
         self._watches[watch] = None
         try:
@@ -106,7 +106,9 @@ class EtcdStore:
 
     async def renew(self, lease: int) -> None:
         etcd = self._current_connection()
-        answer = await etcd.call_on_stream(etcd.lease.LeaseKeepAlive, rpc.LeaseKeepAliveRequest(ID=lease))
+        answer = await etcd.call_streaming_rpc_once(
+            etcd.lease.LeaseKeepAlive, rpc.LeaseKeepAliveRequest(ID=lease)
+        )
         if answer.TTL <= 0:
             raise LeaseExpired(lease)
 

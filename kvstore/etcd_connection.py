@@ -1,8 +1,8 @@
 """Makes calls to etcd on one gRPC channel, and turns their failures into store errors.
 
 A read waits for the connection, and changes nothing if it fails. A write raises StoreUnavailable without
-being sent if no connection can be made. Once sent, a write raises OutcomeUnknown if etcd does not answer, or
-is out of space.
+being sent if no connection can be made. Once sent, a write raises WriteOutcomeUnknown if etcd does not
+answer, or is out of space.
 
 Every call has a deadline. No call is retried here.
 """
@@ -19,20 +19,20 @@ from aetcd import rpc
 
 from shoal.machine import timeouts
 
-from .errors import OutcomeUnknown, StoreError, StoreUnavailable
+from .errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from .etcd_messages import MATCHES_ALL
 
 LISTING_BYTES_MAX = 64 * 1024 * 1024
 """The largest response that is accepted (gRPC's default is 4 MiB)."""
 
-PING_MS = round(2000 * timeouts.factor())
+PING_MS = round(2000 * timeouts.timeout_scale_factor())
 
 CHANNEL_OPTIONS = (
     # gRPC must not retry a call by itself: the caller decides that.
     ("grpc.enable_retries", 0),
     # Reconnect quickly: first backoff, timeout of one attempt, longest backoff.
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", round(1000 * timeouts.factor())),
+    ("grpc.min_reconnect_backoff_ms", round(1000 * timeouts.timeout_scale_factor())),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
     # Close a connection whose other end is frozen or gone without notice. etcd allows pings this
@@ -101,15 +101,15 @@ class EtcdConnection:
     async def call_mutating(self, method: Callable[..., Any], request: object) -> Any:
         """Send a write request to etcd once, and return the response.
 
-        Raises OutcomeUnknown if the write was sent, but may or may not have been applied.
+        Raises WriteOutcomeUnknown if the write was sent, but may or may not have been applied.
         """
         if self._channel.get_state() is not grpc.ChannelConnectivity.READY:
             # A small read waits for the connection, so that the change does not have to. If the change
             # waited in gRPC's queue until its deadline, nobody would know whether it was sent.
             await self.call_idempotent(self.kv.Range, rpc.RangeRequest(key=MATCHES_ALL, serializable=True))
-        return await self._call_rpc(method, request, OutcomeUnknown, wait_for_ready=False)
+        return await self._call_rpc(method, request, WriteOutcomeUnknown, wait_for_ready=False)
 
-    async def call_on_stream(self, method: Callable[..., Any], request: object) -> Any:
+    async def call_streaming_rpc_once(self, method: Callable[..., Any], request: object) -> Any:
         """Send one idempotent message on a new stream, and return the first response."""
         stream = method(wait_for_ready=True)
         try:

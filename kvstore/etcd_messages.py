@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aetcd import rpc
 
-from .store import Compare, Delete, Event, KeyValue, Put, Transaction
+from .store import Compare, Delete, KeyChangeEvent, KeyValue, Put, Transaction
 
 MATCHES_ALL = b"\0"
 """Used as both ``key`` and ``range_end``, it selects all keys."""
@@ -36,10 +36,10 @@ def decode_key_value(message: rpc.KeyValue) -> KeyValue:
     )
 
 
-def decode_event(message: rpc.Event) -> Event:
+def decode_event(message: rpc.Event) -> KeyChangeEvent:
     """Convert etcd's watch event to an Event."""
     deleted = message.type == rpc.Event.DELETE
-    return Event(decode_key(message.kv.key), None if deleted else decode_key_value(message.kv))
+    return KeyChangeEvent(decode_key(message.kv.key), None if deleted else decode_key_value(message.kv))
 
 
 def encode_transaction(transaction: Transaction) -> rpc.TxnRequest:

@@ -17,10 +17,10 @@ from aetcd import rpc
 
 from shoal.machine import timeouts
 
-from .errors import HistoryCompacted, StoreError, StoreRewound, StoreUnavailable
+from .errors import HistoryCompacted, StoreError, StoreRevisionWentBack, StoreUnavailable
 from .etcd_connection import BROKEN_STREAM_ERRORS, error_text
 from .etcd_messages import decode_event, prefix_range
-from .store import Batch
+from .store import WatchEventBatch
 
 CREATE_TIMEOUT_S = 2.0
 """How long etcd may take to open a watch."""
@@ -35,7 +35,7 @@ ONLY_WITH_LEADER = (("hasleader", "true"),)
 """Makes a member without a leader cancel the watch instead of going silent (etcd: v3rpc/interceptor.go)."""
 
 
-class EtcdWatch(AsyncIterator[Batch]):
+class EtcdWatch(AsyncIterator[WatchEventBatch]):
     """An async iterator over the changes to an etcd key prefix, with one batch of events per revision.
 
     Call open() before iterating, and close() at the end.
@@ -48,7 +48,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         self._stub = stub
         self._range = prefix_range(prefix)
         self._revision = revision
-        self._batches: deque[Batch] = deque()
+        self._batches: deque[WatchEventBatch] = deque()
         self._unfinished: list[rpc.Event] = []
         self._reading: asyncio.Task[rpc.WatchResponse] | None = None
         self._ended: StoreError | None = None
@@ -67,7 +67,7 @@ class EtcdWatch(AsyncIterator[Batch]):
             await self._create_stream(max(self._revision - 1, 1))
         elif etcd_revision < self._revision - 1 and (etcd_revision := await newest()) < self._revision - 1:
             # The whole cluster is behind, not just this member: it never reached the revision seen before.
-            self._ended = StoreRewound(etcd_revision, self._revision)
+            self._ended = StoreRevisionWentBack(etcd_revision, self._revision)
 
     async def close(self) -> None:
         """Close the stream."""
@@ -81,7 +81,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         self._ended = error
         self._call.cancel()
 
-    async def __anext__(self) -> Batch:
+    async def __anext__(self) -> WatchEventBatch:
         while not self._batches:
             if self._ended is not None:
                 raise self._ended
@@ -158,7 +158,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         for events in revisions:
             if event_revision(events[0]) >= self._revision:
                 changes = sorted(map(decode_event, events), key=lambda change: change.key)
-                self._batches.append(Batch(event_revision(events[0]), tuple(changes)))
+                self._batches.append(WatchEventBatch(event_revision(events[0]), tuple(changes)))
 
 
 def event_revision(message: rpc.Event) -> int:

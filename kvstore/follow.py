@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from random import Random
 
 from .errors import HistoryCompacted, StoreError
-from .store import Batch, KeyValue, Store
+from .store import KeyValue, Store, WatchEventBatch
 
 BACKOFF_MIN_S = 0.05
 BACKOFF_MAX_S = 1.0
@@ -32,14 +32,14 @@ def ignore_connection_state(connected: bool, reason: str) -> None:
     """Do nothing. This is the default callback for a lost or restored connection to the store."""
 
 
-async def follow_prefix(
+async def list_and_watch_prefix(
     store: Store,
     prefix: str,
     *,
     sleep: Callable[[float], Awaitable[None]],
     random: Random,
     on_state: Callable[[bool, str], None] = ignore_connection_state,
-) -> AsyncGenerator[Snapshot | Batch, None]:
+) -> AsyncGenerator[Snapshot | WatchEventBatch, None]:
     """Yield a Snapshot of the keys under ``prefix``, then each later Batch of changes, once and in order.
 
     A later Snapshot means that history was lost: it replaces the reader's state. ``on_state(connected,

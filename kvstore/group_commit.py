@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
-from .errors import OutcomeUnknown, StoreError
+from .errors import StoreError, WriteOutcomeUnknown
 from .store import CommitResult, Store, Transaction
 
 WAIT_S_MAX = 0.5
@@ -83,7 +83,7 @@ class TransactionBatcher:
             merged = longer
             group.append(pending)
             pending.is_in_flight = True
-        outcome: CommitResult | StoreError = OutcomeUnknown("it did not answer in time")  # if cancelled
+        outcome: CommitResult | StoreError = WriteOutcomeUnknown("it did not answer in time")  # if cancelled
         try:
             outcome = await self._store.commit(merged)
             self._revision = outcome.revision if outcome.succeeded else 0

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager, contextmanager
 
 from .errors import HistoryCompacted, StoreError, StoreUnavailable
 from .mvcc import HISTORY_BATCHES_MAX, VersionedKeyValueState, filter_by_prefix
-from .store import Batch, CommitResult, KeyValue, Listing, Transaction
+from .store import CommitResult, KeyValue, PrefixSnapshot, Transaction, WatchEventBatch
 
 WATCH_BATCHES_MAX = HISTORY_BATCHES_MAX
 """The maximum number of batches queued for a slow reader.
@@ -20,19 +20,19 @@ JOURNAL_RETRY_S = 1.0
 """Delay before a retry if the journal cannot write the expiry of a lease."""
 
 
-class Watch(AsyncIterator[Batch]):
+class WatchEventQueue(AsyncIterator[WatchEventBatch]):
     """A queue of a store's change batches for one watcher, which reads it as an async iterator.
 
     When the watch has ended and the queue is empty, iterating raises the error that ended it.
     """
 
-    def __init__(self, prefix: str, backlog: Iterable[Batch] = ()) -> None:
+    def __init__(self, prefix: str, backlog: Iterable[WatchEventBatch] = ()) -> None:
         self.prefix = prefix
         self._waiting = deque(backlog)
         self._ended: StoreError | None = None
         self._updated = asyncio.Event()
 
-    def emit(self, batch: Batch) -> None:
+    def emit(self, batch: WatchEventBatch) -> None:
         """Queue a batch of changes for the watcher. All its keys must start with the watched prefix."""
         if self._ended is not None:
             return
@@ -51,13 +51,13 @@ class Watch(AsyncIterator[Batch]):
         self._ended = self._ended or error
         self._updated.set()
 
-    def take_queued_batches(self) -> list[Batch]:
+    def take_queued_batches(self) -> list[WatchEventBatch]:
         """Return and remove all queued batches."""
         waiting = list(self._waiting)
         self._waiting.clear()
         return waiting
 
-    async def __anext__(self) -> Batch:
+    async def __anext__(self) -> WatchEventBatch:
         while not self._waiting:
             if self._ended is not None:
                 raise self._ended
@@ -70,10 +70,10 @@ class WatchGroup:
     """Sends batches to a group of open watches, in the order in which they were opened."""
 
     def __init__(self) -> None:
-        self._open: dict[Watch, None] = {}
+        self._open: dict[WatchEventQueue, None] = {}
 
     @contextmanager
-    def register_watch(self, watch: Watch) -> Iterator[Watch]:
+    def register_watch(self, watch: WatchEventQueue) -> Iterator[WatchEventQueue]:
         """Add a watch to the group, so that it gets the store's changes until the ``with`` block ends."""
         self._open[watch] = None
         try:
@@ -81,9 +81,9 @@ class WatchGroup:
         finally:
             del self._open[watch]
 
-    def emit(self, batch: Batch) -> None:
+    def emit(self, batch: WatchEventBatch) -> None:
         """Send every watch the events of the batch that match its prefix, if there are any."""
-        parts: dict[str, Batch | None] = {}
+        parts: dict[str, WatchEventBatch | None] = {}
         for watch in self._open:
             if watch.prefix not in parts:
                 parts[watch.prefix] = filter_by_prefix(watch.prefix, batch)
@@ -130,12 +130,12 @@ class WatchableStore:
         self._expire_leases()
         return self._mvcc.get(key)
 
-    def list_prefix_nowait(self, prefix: str) -> Listing:
+    def list_prefix_nowait(self, prefix: str) -> PrefixSnapshot:
         """Return all keys that start with the prefix, and their values, without needing ``await``."""
         self._expire_leases()
         return self._mvcc.list_prefix(prefix)
 
-    async def list(self, prefix: str) -> Listing:
+    async def list(self, prefix: str) -> PrefixSnapshot:
         return self.list_prefix_nowait(prefix)
 
     async def commit(self, transaction: Transaction) -> CommitResult:
@@ -162,13 +162,13 @@ class WatchableStore:
         self._mvcc.compact(revision)
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[Watch]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[WatchEventQueue]:
         """Open a watch that gets every batch from ``revision`` on, until the context ends."""
         self._expire_leases()
         try:
-            watch = Watch(prefix, self._mvcc.batches_since(prefix, revision))
+            watch = WatchEventQueue(prefix, self._mvcc.batches_since(prefix, revision))
         except HistoryCompacted as error:
-            watch = Watch(prefix)
+            watch = WatchEventQueue(prefix)
             watch.end_with_error(error)
         with self._watches.register_watch(watch):
             yield watch
@@ -179,7 +179,7 @@ class WatchableStore:
         if self._timer is not None:
             self._timer.cancel()
 
-    def _notify_watches(self, batch: Batch | None) -> None:
+    def _notify_watches(self, batch: WatchEventBatch | None) -> None:
         if batch is not None:
             self._watches.emit(batch)
 

@@ -1,7 +1,7 @@
 """An in-memory key-value store with many clients, each of which can be disconnected separately.
 
-One InMemoryEtcd holds the data, and each node reaches it through its own MemoryStore. Simulations use it in
-place of etcd: it gives the same answers, but also runs on virtual time.
+One InMemoryEtcd holds the data, and each node reaches it through its own InMemoryEtcdClient. Simulations use
+it in place of etcd: it gives the same answers, but also runs on virtual time.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 from .errors import StoreUnavailable
-from .live import Watch, WatchableStore, WatchGroup
+from .live import WatchableStore, WatchEventQueue, WatchGroup
 from .mvcc import VersionedKeyValueState
 from .wrapper import Answer, Argument, StoreWrapper
 
@@ -28,12 +28,14 @@ class InMemoryEtcd(WatchableStore):
     def __init__(self, now: Callable[[], float]) -> None:
         super().__init__(VersionedKeyValueState(), now)
 
-    def new_client(self, name: str, latency: Callable[[], Awaitable[None]] = no_latency) -> MemoryStore:
+    def new_client(
+        self, name: str, latency: Callable[[], Awaitable[None]] = no_latency
+    ) -> InMemoryEtcdClient:
         """Return a new client of this cluster. ``latency`` is awaited before each of its operations."""
-        return MemoryStore(self, name, latency)
+        return InMemoryEtcdClient(self, name, latency)
 
 
-class MemoryStore(StoreWrapper):
+class InMemoryEtcdClient(StoreWrapper):
     """One client's connection to an in-memory imitation of etcd. It implements the Store protocol."""
 
     _inner: InMemoryEtcd
@@ -65,7 +67,7 @@ class MemoryStore(StoreWrapper):
         return await operation(argument)
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[Watch]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[WatchEventQueue]:
         await self._delay_and_check_connection()
         async with self._inner.watch(prefix, revision) as watch:
             with self._watches.register_watch(watch):

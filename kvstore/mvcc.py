@@ -18,8 +18,17 @@ from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import islice
 
-from .errors import HistoryCompacted, LeaseExpired, StoreError, StoreRewound
-from .store import Batch, CommitResult, Delete, Event, KeyValue, Listing, Put, Transaction
+from .errors import HistoryCompacted, LeaseExpired, StoreError, StoreRevisionWentBack
+from .store import (
+    CommitResult,
+    Delete,
+    KeyChangeEvent,
+    KeyValue,
+    PrefixSnapshot,
+    Put,
+    Transaction,
+    WatchEventBatch,
+)
 
 FIRST_REVISION = 1
 """The revision of a new, empty store, as in etcd."""
@@ -36,7 +45,7 @@ class Lease:
     deadline: float
 
 
-def null_journal(batch: Batch) -> None:
+def null_journal(batch: WatchEventBatch) -> None:
     """Discard the batch. This is the default journal, for a store that exists only in memory."""
 
 
@@ -50,7 +59,7 @@ class VersionedKeyValueState:
 
     def __init__(
         self,
-        journal: Callable[[Batch], None] = null_journal,
+        journal: Callable[[WatchEventBatch], None] = null_journal,
         revision: int = FIRST_REVISION,
         items: Iterable[KeyValue] = (),
     ) -> None:
@@ -59,7 +68,7 @@ class VersionedKeyValueState:
         self.revision = self.compacted = revision
         self._items = {item.key: item for item in items}
         self._order = sorted(self._items)
-        self._history: deque[Batch] = deque()
+        self._history: deque[WatchEventBatch] = deque()
         """One Batch for every revision after ``compacted``."""
         self._leases: dict[int, Lease] = {}
         self._newest_lease = 0
@@ -77,22 +86,22 @@ class VersionedKeyValueState:
         """Return the key with its present value, or None."""
         return self._items.get(key)
 
-    def list_prefix(self, prefix: str) -> Listing:
+    def list_prefix(self, prefix: str) -> PrefixSnapshot:
         """Return all key-value pairs whose key starts with ``prefix``, sorted by key in UTF-8 byte order."""
         first = bisect_left(self._order, prefix)
         end = bisect_left(self._order, True, first, key=lambda key: not key.startswith(prefix))
-        return Listing(self.revision, tuple(map(self._items.__getitem__, self._order[first:end])))
+        return PrefixSnapshot(self.revision, tuple(map(self._items.__getitem__, self._order[first:end])))
 
-    def batches_since(self, prefix: str, revision: int) -> Sequence[Batch]:
+    def batches_since(self, prefix: str, revision: int) -> Sequence[WatchEventBatch]:
         """Return all changes to the keys under ``prefix`` from ``revision`` on, as one batch per revision.
 
-        Raises HistoryCompacted if those changes have been discarded, StoreRewound if ``revision`` is more
-        than one ahead of the store's revision, and ValueError if it is below 1.
+        Raises HistoryCompacted if those changes have been discarded, StoreRevisionWentBack if ``revision`` is
+        more than one ahead of the store's revision, and ValueError if it is below 1.
         """
         if revision < FIRST_REVISION:
             raise ValueError(f"there is no revision {revision}")
         if revision > self.revision + 1:
-            raise StoreRewound(self.revision, revision)
+            raise StoreRevisionWentBack(self.revision, revision)
         # The first revision has no changes, so none of them can be missing.
         oldest = max(revision, FIRST_REVISION + 1)
         if oldest <= self.compacted:
@@ -112,7 +121,9 @@ class VersionedKeyValueState:
 
     # -- writing ----------------------------------------------------------------------------------
 
-    def apply_transaction(self, transaction: Transaction, now: float) -> tuple[CommitResult, Batch | None]:
+    def apply_transaction(
+        self, transaction: Transaction, now: float
+    ) -> tuple[CommitResult, WatchEventBatch | None]:
         """Apply a transaction if its conditions hold; return the result and the batch of changes, if any.
 
         As in etcd, it raises LeaseExpired if the conditions hold but a put names a lease that is gone.
@@ -125,7 +136,7 @@ class VersionedKeyValueState:
         for operation in transaction.operations:
             if isinstance(operation, Put) and operation.lease:
                 self._require_live_lease(operation.lease, now)
-        batch = self._compute_batch(transaction.operations)
+        batch = self._compute_event_batch(transaction.operations)
         if batch is not None:
             self._commit_batch(batch)
         return CommitResult(True, self.revision), batch
@@ -142,18 +153,18 @@ class VersionedKeyValueState:
         """Extend a lease so that it expires one TTL after ``now``. Raises LeaseExpired if it is gone."""
         self._extend_lease(lease, self._require_live_lease(lease, now).ttl_s, now)
 
-    def revoke_lease(self, lease: int) -> Batch | None:
+    def revoke_lease(self, lease: int) -> WatchEventBatch | None:
         """End the lease and delete its keys at one revision. Return None if it had no keys."""
         if lease not in self._leases:
             return None
         keys = [key for key in self._order if self._items[key].lease == lease]
-        batch = self._compute_batch([Delete(key) for key in keys])
+        batch = self._compute_event_batch([Delete(key) for key in keys])
         if batch is not None:
             self._commit_batch(batch)
         del self._leases[lease]
         return batch
 
-    def expire_leases(self, now: float) -> Iterator[Batch]:
+    def expire_leases(self, now: float) -> Iterator[WatchEventBatch]:
         """Revoke overdue leases, earliest first; yield a batch of deletions for each lease that had keys."""
         while (deadline := self.next_lease_expiry()) is not None and deadline <= now:
             if (batch := self.revoke_lease(self._deadlines[0][1])) is not None:
@@ -179,7 +190,7 @@ class VersionedKeyValueState:
         self._leases[lease] = Lease(ttl_s, now + ttl_s)
         heappush(self._deadlines, (now + ttl_s, lease))
 
-    def _compute_batch(self, operations: Sequence[Put | Delete]) -> Batch | None:
+    def _compute_event_batch(self, operations: Sequence[Put | Delete]) -> WatchEventBatch | None:
         """Compute the events that the operations would cause, without applying them.
 
         The events are returned as a batch for the next revision. Return None if nothing would change.
@@ -191,13 +202,13 @@ class VersionedKeyValueState:
             if isinstance(operation, Put):
                 created = before.created if before else revision
                 item = KeyValue(operation.key, operation.value, created, revision, operation.lease)
-                events.append(Event(operation.key, item))
+                events.append(KeyChangeEvent(operation.key, item))
             elif before is not None:
-                events.append(Event(operation.key, None))
+                events.append(KeyChangeEvent(operation.key, None))
         events.sort(key=lambda event: event.key)
-        return Batch(revision, tuple(events)) if events else None
+        return WatchEventBatch(revision, tuple(events)) if events else None
 
-    def _commit_batch(self, batch: Batch) -> None:
+    def _commit_batch(self, batch: WatchEventBatch) -> None:
         """Persist a batch of changes in the journal, then apply it. No other method modifies the keys."""
         self._journal(batch)
         self.revision = batch.revision
@@ -206,7 +217,7 @@ class VersionedKeyValueState:
             self._apply_event(event)
         self.compact(batch.revision - HISTORY_BATCHES_MAX)
 
-    def _apply_event(self, event: Event) -> None:
+    def _apply_event(self, event: KeyChangeEvent) -> None:
         if event.item is None:
             del self._items[event.key]
             del self._order[bisect_left(self._order, event.key)]
@@ -216,9 +227,9 @@ class VersionedKeyValueState:
         self._items[event.key] = event.item
 
 
-def filter_by_prefix(prefix: str, batch: Batch) -> Batch | None:
+def filter_by_prefix(prefix: str, batch: WatchEventBatch) -> WatchEventBatch | None:
     """Return the part of a batch that a watch on this prefix sees, or None."""
     events = tuple(event for event in batch.events if event.key.startswith(prefix))
     if len(events) == len(batch.events):
         return batch
-    return Batch(batch.revision, events) if events else None
+    return WatchEventBatch(batch.revision, events) if events else None

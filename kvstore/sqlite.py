@@ -27,7 +27,7 @@ from shoal.versions.stored_formats import STORE, UnknownFormat
 from .errors import StoreError, StoreUnavailable
 from .live import WatchableStore
 from .mvcc import FIRST_REVISION, VersionedKeyValueState
-from .store import Batch, KeyValue
+from .store import KeyValue, WatchEventBatch
 
 APPLICATION = 0x6B767374
 """Marks a file as a store of this program: "kvst" (sqlite.org/pragma.html#pragma_application_id)."""
@@ -86,7 +86,7 @@ class SqliteJournal:
             items = self._database.execute("SELECT key, value, created, modified, lease FROM item")
             return self._query_scalar("SELECT revision FROM state"), [KeyValue(*row) for row in items]
 
-    def write(self, batch: Batch) -> None:
+    def write(self, batch: WatchEventBatch) -> None:
         """Store a change completely or not at all. Raises StoreUnavailable if it cannot be written."""
         try:
             try:
@@ -101,7 +101,7 @@ class SqliteJournal:
         except sqlite3.Error as error:
             raise StoreUnavailable(f"{self._path} cannot be written: {error}") from error
 
-    def _write(self, batch: Batch) -> None:
+    def _write(self, batch: WatchEventBatch) -> None:
         with self._database:  # it commits at the end, or rolls back
             self._database.execute("BEGIN IMMEDIATE")
             for event in batch.events:

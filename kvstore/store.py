@@ -98,14 +98,14 @@ class CommitResult:
 
 
 @dataclass(frozen=True, slots=True)
-class Listing:
+class PrefixSnapshot:
     """Holds all keys with a prefix, in key order, as of one revision."""
 
     revision: int
     items: tuple[KeyValue, ...]
 
 
-class Event(msgspec.Struct, frozen=True, gc=False):
+class KeyChangeEvent(msgspec.Struct, frozen=True, gc=False):
     """Describes one change of one key. ``item`` is None for a deletion."""
 
     key: str
@@ -113,30 +113,32 @@ class Event(msgspec.Struct, frozen=True, gc=False):
 
 
 @dataclass(frozen=True, slots=True)
-class Batch:
+class WatchEventBatch:
     """Holds all changes of one revision under the watched prefix, in key order."""
 
     revision: int
-    events: Sequence[Event]
+    events: Sequence[KeyChangeEvent]
 
 
 class Store(Protocol):
     """Defines the operations of a key-value store.
 
     Every method raises StoreUnavailable when the store cannot be reached. A commit, grant or
-    revoke that was sent but not answered raises OutcomeUnknown: it may have happened or not.
+    revoke that was sent but not answered raises WriteOutcomeUnknown: it may have happened or not.
     """
 
     async def get(self, key: str) -> KeyValue | None:
         """Return the key with its present value, or None."""
 
-    async def list(self, prefix: str) -> Listing:
+    async def list(self, prefix: str) -> PrefixSnapshot:
         """Return all keys that start with the prefix, at one revision."""
 
     async def commit(self, transaction: Transaction) -> CommitResult:
         """Apply the transaction. Raises LeaseExpired if a put names a lease that is gone."""
 
-    def watch(self, prefix: str, revision: int) -> AbstractAsyncContextManager[AsyncIterator[Batch]]:
+    def watch(
+        self, prefix: str, revision: int
+    ) -> AbstractAsyncContextManager[AsyncIterator[WatchEventBatch]]:
         """Return a context manager that streams the changes under ``prefix``, starting at ``revision``.
 
         Revisions count from 1. Each revision's changes arrive as one batch, once, in order and without gaps.

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
-from .store import Batch, CommitResult, KeyValue, Listing, Store, Transaction
+from .store import CommitResult, KeyValue, PrefixSnapshot, Store, Transaction, WatchEventBatch
 
 Argument = TypeVar("Argument")
 Answer = TypeVar("Answer")
@@ -33,13 +33,15 @@ class StoreWrapper:
     async def get(self, key: str) -> KeyValue | None:
         return await self._call_wrapped_store(self._inner.get, key)
 
-    async def list(self, prefix: str) -> Listing:
+    async def list(self, prefix: str) -> PrefixSnapshot:
         return await self._call_wrapped_store(self._inner.list, prefix)
 
     async def commit(self, transaction: Transaction) -> CommitResult:
         return await self._call_wrapped_store(self._inner.commit, transaction)
 
-    def watch(self, prefix: str, revision: int) -> AbstractAsyncContextManager[AsyncIterator[Batch]]:
+    def watch(
+        self, prefix: str, revision: int
+    ) -> AbstractAsyncContextManager[AsyncIterator[WatchEventBatch]]:
         return self._inner.watch(prefix, revision)
 
     async def grant(self, ttl_s: float) -> int:

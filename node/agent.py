@@ -14,44 +14,44 @@ from functools import partial
 from shoal.kvstore.optional import OptionalStore
 
 from .api.app import EngineApiApp
-from .api.backend import Backend
+from .api.backend import EngineApiBackend
 from .api.container_socket import RestrictedEngineApi
 from .builder.builder import ImageBuilder
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
-from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_table_update_faults
+from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
 from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
 from .chaos.lan_link import FaultyLanLink
-from .chaos.outside import FaultyExternalPorts, FaultyTelemetry
+from .chaos.outside import FaultyPortPublisher, FaultyTelemetry
 from .chaos.places import ContainerLocator
 from .chaos.store import FaultyStore
 from .chaos.table import FaultTable
 from .chaos.transit import NatSenderTracker
 from .chaos.underlay import FaultyUnderlay
 from .config import NodeConfig
-from .containers.access import MachineAccessChecker
-from .containers.connect import ContainerNetworks
-from .containers.container_records import ContainerRecords
+from .containers.access import AccessLimitChecker
+from .containers.connect import ContainerNetworkConnector
+from .containers.container_records import ContainerRecordStore
 from .containers.containers import Containers
-from .containers.execs import Execs
+from .containers.execs import ContainerExecManager
 from .containers.instances import ContainerInstanceRegistry
 from .containers.migration import migrate_containers
 from .containers.node_restart import kill_containers, restore_containers, stop_containers
-from .containers.programs import ContainerProcesses
+from .containers.programs import ContainerProcessApi
 from .containers.runtimes import Runtimes
 from .containers.sandbox_builder import SandboxBuilder
 from .containers.supervisor import ContainerSupervisor
 from .containers.volumes import Volumes
-from .containers.writable_layers import VOLUMES, WritableLayers
+from .containers.writable_layers import VOLUMES, WritableLayerStore
 from .datapath.counters import Counters
-from .datapath.drops import Drop
+from .datapath.drops import DropReason
 from .datapath.encryption import Encryption
 from .datapath.switchboard import Switchboard
-from .dependencies import Dependencies
-from .dns.zones import Zones
-from .drivers.base import Driver, DriverTable
+from .dependencies import NodeIoDependencies
+from .dns.zones import DnsZoneRegistry
+from .drivers.base import Driver, NetworkDriverRegistry
 from .drivers.bridge import BridgeDriver
 from .drivers.firewall import Firewall
 from .drivers.ipvlan import IpvlanDriver
@@ -60,59 +60,63 @@ from .drivers.machine import LAN_INTERFACE, HostNetworkHardware
 from .drivers.macvlan import MacvlanDriver
 from .drivers.null import HostDriver, NullDriver
 from .drivers.overlay import OverlayDriver
-from .drivers.parents import ParentInterfaces
+from .drivers.parents import ParentInterfaceManager
 from .drivers.remote import RemoteDriver
 from .forming.data_path import VxlanPortBinding
 from .forming.swarm_mode import SwarmComponents
 from .images.images import Images
-from .images.transfers import ImageTransfers
+from .images.transfers import ImageTransferManager
 from .interfaces import Channel
-from .internet.egress import connect_egress
+from .internet.egress import set_up_internet_access
 from .internet.notices import NoInternetNotifier
 from .model.container import ContainerRecord
-from .model.times import rfc3339
+from .model.times import format_rfc3339
 from .networks import bootstrap
-from .networks.balancers import Balancers
+from .networks.balancers import BalancerSandboxManager
 from .networks.controller import NetworkController
 from .networks.endpoints import EndpointLifecycle
-from .networks.ipam_drivers import IpamDrivers
+from .networks.ipam_drivers import IpamPluginManager
 from .networks.lifecycle import NetworkLifecycle
-from .networks.node_networks import LocalNetworkInstances
-from .networks.plugin_discovery import PluginDiscovery
+from .networks.node_networks import NodeLocalNetworkManager
+from .networks.plugin_discovery import PluginMembershipNotifier
 from .networks.port_mapper import PortMapper
-from .networks.reconciler import Reconciler
+from .networks.reconciler import NetworkStateReconciler
 from .networks.routing_mesh import RoutingMesh
 from .observe.captures import PacketCaptureManager
 from .observe.latency import LatencyRecorder, TimedControlRpcTransport, TimedStore
 from .observe.metrics import MetricsReader
-from .observe.overview import OverviewReader
-from .observe.status import InvariantStateReader, StatusReader
+from .observe.overview import HostOverviewBuilder
+from .observe.status import InvariantStateReader, NodeStatusReader
 from .observe.system import SystemInfoProvider
 from .plugins.compensations import PluginUndoLog
 from .plugins.plugin import PluginTable
 from .runtime.console import Console
 from .runtime.runtime import Runtime
-from .services.access_limits import AccessLimitedRealPorts, AccessLimitEnforcer, TaskContainerPredictor
-from .services.manager_events import ManagerEvents
-from .services.service_logs import ServiceLogs
+from .services.access_limits import (
+    AccessLimitedPortPublisher,
+    AccessLimitEnforcer,
+    TaskContainerSpecPredictor,
+)
+from .services.manager_events import ManagerEventEmitter
+from .services.service_logs import ServiceLogMerger
 from .services.services import Services
 from .services.task_list import Tasks
-from .stack.balancing_sandbox import BalancingSandbox
+from .stack.balancing_sandbox import LoadBalancerSandbox
 from .stack.sandbox import Sandbox
 from .state.engine_events import EngineEventBus
-from .state.ipam import DefaultPools
+from .state.ipam import DefaultSubnetPools
 from .state.store_cache import StoreCache
 from .state.unreadable import UnreadableRecordReporter
-from .swarm.address_book import AddressBook
-from .swarm.key_rotation import KeyRotation
+from .swarm.address_book import SwarmNameLookup
+from .swarm.key_rotation import OverlayKeyRotator
 from .swarm.membership import Membership
-from .tasks import TaskScope, bug_event_fields
+from .tasks import TaskScope, exception_event_fields
 
 
 class Agent:
     """One emulated Docker host. It constructs and wires the node's parts, and has no logic of its own."""
 
-    def __init__(self, config: NodeConfig, deps: Dependencies, rng: random.Random) -> None:
+    def __init__(self, config: NodeConfig, deps: NodeIoDependencies, rng: random.Random) -> None:
         self.config = config
         self.deps = deps
         self.rng = rng
@@ -140,7 +144,7 @@ class Agent:
         store = TimedStore(FaultyStore(self.swarm_store, self.faults, deps.clock), self.store_times)
         self.swarm_cache = StoreCache("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
         self.swarm_cache.is_present = deps.store is not None
-        self.address_book = AddressBook(self.swarm_cache, self.config)
+        self.address_book = SwarmNameLookup(self.swarm_cache, self.config)
         self.caches = {"local": self.own, "swarm": self.swarm_cache}
         self.unreadable = UnreadableRecordReporter(self.caches, self.telemetry)
         calls = FaultyControlChannel(
@@ -148,7 +152,7 @@ class Agent:
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
         self.membership = Membership(self.swarm_cache, self.config, self.calls)
-        self.key_rotation = KeyRotation(
+        self.key_rotation = OverlayKeyRotator(
             self.swarm_cache, self.membership, clock, deps.key_rng, self.telemetry, self.config.key_rotation_s
         )
 
@@ -173,7 +177,7 @@ class Agent:
             partial(
                 apply_published_port_faults, self.faults, deps.clock, self.address_book.node_at_lan_address
             ),
-            partial(apply_table_update_faults, self.faults, deps.clock, Plane.TRACKING),
+            partial(apply_stale_entry_faults, self.faults, deps.clock, Plane.TRACKING),
         )
         self.machine = HostNetworkHardware(config, self.switchboard, self.host, firewall, self.rng)
         self.container_faults = ContainerFaultInterceptor(
@@ -199,9 +203,9 @@ class Agent:
         config, deps = self.config, self.deps
         self.plugins = plugins = PluginTable(deps.plugins, self.clock, config.plugin_timeout_s)
         self.compensations = PluginUndoLog(config.name, self.caches, plugins, self.clock, self.telemetry)
-        self.ipams = IpamDrivers(plugins, self.compensations, self.caches, self.telemetry, self.rng)
+        self.ipams = IpamPluginManager(plugins, self.compensations, self.caches, self.telemetry, self.rng)
         add_lan_routes(self.machine.host, config)
-        parents = ParentInterfaces(self.machine)
+        parents = ParentInterfaceManager(self.machine)
         built_in: list[Driver] = [
             NullDriver(),
             HostDriver(),
@@ -212,55 +216,55 @@ class Agent:
                 self.machine, config.static_peers, self._new_sandbox, self.key_rotation.ensure_key_ring
             ),
         ]
-        self.drivers = DriverTable(
+        self.drivers = NetworkDriverRegistry(
             built_in, lambda name: RemoteDriver(plugins[name], self.compensations, self.machine)
         )
 
     def _build_networks(self) -> None:
         config, clock, rng = self.config, self.clock, self.rng
         self.events = EngineEventBus(clock, self.telemetry)
-        self.zones = Zones()
+        self.zones = DnsZoneRegistry()
         ipams, compensations = self.ipams, self.compensations
         self.network_lifecycle = NetworkLifecycle(
-            self.caches, self.drivers, ipams, compensations, DefaultPools.from_config(config, rng)
+            self.caches, self.drivers, ipams, compensations, DefaultSubnetPools.from_config(config, rng)
         )
-        name, parts = config.name, LocalNetworkInstances(config.name, self.network_lifecycle)
+        name, parts = config.name, NodeLocalNetworkManager(config.name, self.network_lifecycle)
         self.endpoints = EndpointLifecycle(
             name, self.caches, self.drivers, ipams, compensations, self.zones, self.events, rng, parts
         )
         self.controller = NetworkController(
             config.name, self.network_lifecycle, self.events, clock, rng, self.membership
         )
-        self.plugin_discovery = PluginDiscovery(
+        self.plugin_discovery = PluginMembershipNotifier(
             config.name, self.caches, self.drivers, ipams, self.telemetry, self.tasks
         )
-        self.reconciler = Reconciler(
+        self.reconciler = NetworkStateReconciler(
             config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
         )
         self.reconciler.services.failpoint = partial(
-            apply_table_update_faults, self.faults, self.deps.clock, Plane.BALANCERS
+            apply_stale_entry_faults, self.faults, self.deps.clock, Plane.BALANCERS
         )
-        self.balancers = Balancers(
+        self.balancers = BalancerSandboxManager(
             config.name,
             self.swarm_cache,
             self.endpoints,
             self.reconciler.services,
-            lambda name: BalancingSandbox(name, self.clock, self.rng, self.counters),
+            lambda name: LoadBalancerSandbox(name, self.clock, self.rng, self.counters),
             rng,
         )
 
     def _build_containers(self) -> None:
         deps, clock, rng = self.deps, self.clock, self.rng
-        self.container_records = records = ContainerRecords(self.own)
-        self.layers = WritableLayers(deps.own, clock, self.tasks)
+        self.container_records = records = ContainerRecordStore(self.own)
+        self.layers = WritableLayerStore(deps.own, clock, self.tasks)
         self.simulated = self.deps.new_simulated_runtime(clock, rng, self.counters, self.tasks.report_failure)
         self.simulated.clock_of = clock.clock_for_container
         runtimes = Runtimes(*_create_real_program_runtimes(self), self.simulated)
         self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
         is_live = deps.new_runtime is not None
         self.machine.host.stack.tcp.sends_super_frames = self.simulated.sends_super_frames = is_live
-        outside = FaultyExternalPorts(
-            AccessLimitedRealPorts(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
+        outside = FaultyPortPublisher(
+            AccessLimitedPortPublisher(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
         )
         self.port_mapper = PortMapper(self.machine, outside, self.drivers, clock, self.tasks)
         sandboxes = SandboxBuilder(
@@ -273,7 +277,7 @@ class Agent:
                 apply_dns_faults,
                 self.faults,
                 deps.clock,
-                lambda: self.counters.record_drop(Drop.QUESTION_LOST),
+                lambda: self.counters.record_drop(DropReason.QUESTION_LOST),
             ),
             rng,
         )
@@ -283,18 +287,20 @@ class Agent:
             records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks
         )
         self.images = Images(self.own, deps.content, self.events)
-        self.transfers = ImageTransfers(self.images, deps.content, None, self.telemetry)
+        self.transfers = ImageTransferManager(self.images, deps.content, None, self.telemetry)
         self.containers = Containers(
             records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng
         )
-        next_tasks = TaskContainerPredictor(self.transfers, self.swarm_cache, self.config.name)
-        self.containers.access = MachineAccessChecker(records, volumes, next_tasks.tasks_mounting_volume)
-        self.programs = ContainerProcesses(self.instances, self.supervisor)
+        next_tasks = TaskContainerSpecPredictor(self.transfers, self.swarm_cache, self.config.name)
+        self.containers.access = AccessLimitChecker(records, volumes, next_tasks.tasks_mounting_volume)
+        self.programs = ContainerProcessApi(self.instances, self.supervisor)
         self.builder = ImageBuilder(
             self.images, self.transfers, deps.content, self.containers, self.programs, clock
         )
-        self.execs = Execs(self.container_records, self.instances, self.supervisor, clock, rng, self.tasks)
-        sandboxes.host_names = connect_egress(
+        self.execs = ContainerExecManager(
+            self.container_records, self.instances, self.supervisor, clock, rng, self.tasks
+        )
+        sandboxes.host_names = set_up_internet_access(
             self.config,
             deps.internet,
             self.machine,
@@ -302,7 +308,7 @@ class Agent:
             NoInternetNotifier(instances, self.execs),
             self.tasks,
         )
-        self.container_networks = ContainerNetworks(
+        self.container_networks = ContainerNetworkConnector(
             self.controller.find, self.container_records, self.instances, sandboxes, clock
         )
         self.checker_state = InvariantStateReader(
@@ -345,7 +351,7 @@ class Agent:
         )
         self.swarm, self.services, self.formation = mode.swarm, mode.services, mode.formation
         self.swarm_warnings = mode.warnings
-        ManagerEvents(self.swarm_cache, self.membership, self.events)
+        ManagerEventEmitter(self.swarm_cache, self.membership, self.events)
 
     def _new_sandbox(self, name: str) -> Sandbox:
         return Sandbox(name, self.clock, self.rng, self.counters)
@@ -373,22 +379,22 @@ class Agent:
         )
         await migrate_containers(self.container_records)
         await self.layers.restore_from_store(self.container_records.stored_ids())
-        self.layers.restore_and_track(VOLUMES, Console(self.clock), self.simulated.volumes)
+        self.layers.restore_layer_and_autosave(VOLUMES, Console(self.clock), self.simulated.volumes)
         self._build_api(me)
         self.underlay.register_receiver(self._receive_datagram)
         await self.formation.rejoin_on_startup(self.deps.store, me.node_id)
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")
-        self.tasks.start(self.plugin_discovery.activate_and_announce(), "plugins")
+        self.tasks.start(self.plugin_discovery.activate_and_notify_plugins(), "plugins")
         await restore_containers(self.container_records, self.instances, self.supervisor, self.clock.wall())
         await self.builder.clean_up_interrupted_builds()
 
-    def _build_api(self, me: bootstrap.Identity) -> None:
+    def _build_api(self, me: bootstrap.PersistentNodeIdentity) -> None:
         clock, config, board = self.clock, self.config, self.switchboard
-        self.status = StatusReader(
+        self.status = NodeStatusReader(
             config=config,
             engine_id=me.engine_id,
-            started=rfc3339(clock.wall()),
+            started=format_rfc3339(clock.wall()),
             switchboard=board,
             swarm=self.swarm_cache,
             membership=self.membership,
@@ -397,12 +403,12 @@ class Agent:
             balancing=self.reconciler.services.balancing,
             clock=clock,
         )
-        self.overview = OverviewReader(self.status, self.own, self.instances, self.host)
+        self.overview = HostOverviewBuilder(self.status, self.own, self.instances, self.host)
         self.captures = PacketCaptureManager(
             config, board, self.container_records, self.caches.values(), clock, clock.seconds_ahead
         )
         self.metrics = _build_metrics_reader(self)
-        self.backend = _build_backend(self, me)
+        self.backend = _build_engine_api_backend(self, me)
         self.app = EngineApiApp(self.backend, clock)
         self.answers = True
 
@@ -413,7 +419,7 @@ class Agent:
         """
         rules = self.containers.access
         limit = AccessLimitEnforcer(
-            rules.limit_for(caller), rules, self.transfers, self.swarm_cache, self.config.name
+            rules.access_limit_of_container(caller), rules, self.transfers, self.swarm_cache, self.config.name
         )
         return RestrictedEngineApi(self.backend, self.clock, limit, caller)
 
@@ -439,7 +445,7 @@ class Agent:
 
     def _report_task_failure(self, name: str, error: BaseException) -> None:
         """Report a task that ended with an unexpected exception: a bug."""
-        self.deps.telemetry.emit("node.bug", **bug_event_fields({"message": name, "exception": error}))
+        self.deps.telemetry.emit("node.bug", **exception_event_fields({"message": name, "exception": error}))
 
 
 def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
@@ -454,8 +460,8 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     return (deps.new_runtime(agent.clock, agent.rng, agent.counters, fast_path_policy),)
 
 
-def _build_backend(agent: Agent, me: bootstrap.Identity) -> Backend:
-    return Backend(
+def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity) -> EngineApiBackend:
+    return EngineApiBackend(
         networks=agent.controller,
         container_networks=agent.container_networks,
         containers=agent.containers,
@@ -477,7 +483,7 @@ def _build_backend(agent: Agent, me: bootstrap.Identity) -> Backend:
         formation=agent.formation,
         services=Services(agent.swarm.require_manager, agent.controller.find, agent.clock, agent.rng),
         tasks=Tasks(agent.swarm.require_manager),
-        service_logs=ServiceLogs(agent.swarm.require_manager, agent.services.logs.read),
+        service_logs=ServiceLogMerger(agent.swarm.require_manager, agent.services.logs.read),
         secrets=agent.services.shared_files("secret", agent.swarm.require_manager),
         configs=agent.services.shared_files("config", agent.swarm.require_manager),
         events=agent.events,

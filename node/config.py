@@ -16,8 +16,8 @@ import msgspec
 
 from shoal.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
-from .settings import AUTO, EXPECTED, convert_setting, error_message, unknown_setting_message
-from .text import NotText, decode_text
+from .settings import AUTO, EXPECTED, convert_to_setting_type, invalid_value_message, unknown_setting_message
+from .text import TextDecodeError, decode_text
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
@@ -65,7 +65,7 @@ class AddressPool(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     size: int
 
 
-class Neighbor(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class LanNeighborAddresses(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Another host on the same LAN: its real underlay address, and its emulated LAN address."""
 
     underlay_address: str
@@ -97,7 +97,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """The host's address inside the simulation: unique for each node, all in one subnet."""
     lan_gateway: str = "192.168.65.1"
     """The default gateway of the host inside the simulation."""
-    neighbors: dict[str, Neighbor] = {}
+    neighbors: dict[str, LanNeighborAddresses] = {}
     """Hosts on the same LAN by name, whether they belong to the same swarm or not."""
     lan_hairpin: bool = False
     """The LAN's switch can send a frame back to the host that it came from (IEEE 802.1Qbg)."""
@@ -188,7 +188,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def __post_init__(self) -> None:
         for key, expected in EXPECTED.items():
             if not expected.holds(value := getattr(self, key)):
-                raise InvalidSetting(key, f": {error_message(key, type(value), value)}")
+                raise InvalidSetting(key, f": {invalid_value_message(key, type(value), value)}")
         if self.authority is not None and (self.certificates is None or not self.store):
             raise InvalidSetting(
                 "authority", ": a node that lets others join also needs certificates and store"
@@ -290,14 +290,14 @@ def load(
     return merge_sources(
         [
             SettingsSource({} if file is None else _read_settings_file(file), place=f"{file}: "),
-            SettingsSource(variables, _variable_name),
+            SettingsSource(variables, _environment_variable_name),
             SettingsSource(given, _flag_name),
         ],
         complete,
     )
 
 
-def _variable_name(key: str) -> str:
+def _environment_variable_name(key: str) -> str:
     return f"{ENVIRONMENT_PREFIX}{key.upper()}"
 
 
@@ -310,7 +310,7 @@ def _read_settings_file(file: Path) -> dict[str, Any]:
         settings = json.loads(decode_text(file.read_bytes()))
     except OSError as error:
         raise ConfigError(f"{file}: it cannot be read: {error.strerror}") from None
-    except NotText as error:
+    except TextDecodeError as error:
         raise ConfigError(f"{file}: {error}") from None
     except (ValueError, RecursionError) as error:
         raise ConfigError(f"{file}: it is not JSON: {error}") from None
@@ -339,18 +339,22 @@ def merge_sources(sources: Sequence[SettingsSource], complete: Complete = dict) 
             continue
         value, kind = source.settings[name], known[key].type
         try:
-            settings[key] = convert_setting(value, kind)
+            settings[key] = convert_to_setting_type(value, kind)
             if key in EXPECTED and settings[key] != AUTO and not EXPECTED[key].holds(settings[key]):
                 raise ValueError(value)
         except ValueError:
-            problems.append(f"{written[key]}: {error_message(key, kind, value)}")
+            problems.append(f"{written[key]}: {invalid_value_message(key, kind, value)}")
     for key, field in known.items():
         if field.required and key not in newest:
-            problems.append(f"{key}: it is missing; set {_variable_name(key)} or give {_flag_name(key)}")
+            problems.append(
+                f"{key}: it is missing; set {_environment_variable_name(key)} or give {_flag_name(key)}"
+            )
     if problems:
         raise ConfigError("\n".join(problems))
     try:
         whole = complete(settings)
-        return NodeConfig(**{key: convert_setting(value, known[key].type) for key, value in whole.items()})
+        return NodeConfig(
+            **{key: convert_to_setting_type(value, known[key].type) for key, value in whole.items()}
+        )
     except InvalidSetting as error:
         raise ConfigError(written.get(error.key, error.key) + error.rest) from None

@@ -14,12 +14,12 @@ from .images.content import EmptyImageContentStore, ImageContentStore
 from .interfaces import (
     Clock,
     ControlRpcTransport,
-    Internet,
-    NoPlugins,
+    InternetConnector,
+    NullPluginTransport,
     NullPortPublisher,
     NullSwarmStoreProvider,
-    OutsidePortPublisher,
     Plugins,
+    RealMachinePortPublisher,
     SwarmStoreProvider,
     Telemetry,
     Underlay,
@@ -30,7 +30,7 @@ from .state.store_cache import Fold, update_view_in_place
 
 
 @dataclass(frozen=True, slots=True)
-class Interceptors:
+class StoreAndRpcInterceptors:
     """Hooks that wrap a node's stores and calls. The simulator uses them to observe its nodes."""
 
     own: Callable[[Store], Store] = lambda store: store
@@ -49,7 +49,7 @@ NewSimulatedRuntime = Callable[
 
 
 @dataclass(frozen=True, slots=True)
-class Dependencies:
+class NodeIoDependencies:
     """The implementations of all interfaces through which a node does I/O.
 
     ``store`` is the store of the configured swarm, and ``own`` is the node's local store.
@@ -61,8 +61,8 @@ class Dependencies:
     store: Store | None
     own: Store
     telemetry: Telemetry
-    outside: OutsidePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
-    plugins: Plugins = NoPlugins()  # noqa: RUF009 - likewise
+    outside: RealMachinePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
+    plugins: Plugins = NullPluginTransport()  # noqa: RUF009 - likewise
     new_runtime: NewRuntime | None = None
     """Makes the runtime for real programs; None where only stub programs run."""
     new_simulated_runtime: NewSimulatedRuntime = SimulatedRuntime
@@ -71,6 +71,6 @@ class Dependencies:
     """The rng for keys; by default cryptographically secure."""
     swarm_stores: SwarmStoreProvider = NullSwarmStoreProvider()  # noqa: RUF009 - it has no state
     content: ImageContentStore = EmptyImageContentStore()  # noqa: RUF009 - it has no state
-    internet: Internet | None = None
+    internet: InternetConnector | None = None
     """The connection to the internet; None if the hosts' LAN has no gateway."""
-    interceptors: Interceptors = Interceptors()
+    interceptors: StoreAndRpcInterceptors = StoreAndRpcInterceptors()

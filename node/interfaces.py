@@ -94,7 +94,7 @@ class ControlRpcTransport(Protocol):
     async def measure_round_trip(self, address: str, *, sender: str, timeout_s: float) -> float:
         """Health-check the node at ``address`` (host:port); return the round-trip time in seconds.
 
-        Raises Unreachable.
+        Raises NodeUnreachable.
         """
 
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
@@ -102,7 +102,7 @@ class ControlRpcTransport(Protocol):
 
         Return the store revision that the other node has seen so far.
 
-        Raises Unreachable.
+        Raises NodeUnreachable.
         """
 
     def read_log(
@@ -111,7 +111,7 @@ class ControlRpcTransport(Protocol):
         """Stream the log of a task's container from the node at ``address``, in chunks.
 
         ``wanted`` is the encoded log request; node/services/task_logs.py defines its format and that of the
-        chunks. ``timeout_s`` limits only the wait for the first response. Raises Unreachable, also if the
+        chunks. ``timeout_s`` limits only the wait for the first response. Raises NodeUnreachable, also if the
         node is lost mid-stream.
         """
 
@@ -132,7 +132,10 @@ class ControlRpcHandler(Protocol):
         """
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Handle another node's request for the log of a task's container: stream it. Raises Unreachable."""
+        """Handle another node's request for the log of a task's container: stream it.
+
+        Raises NodeUnreachable.
+        """
 
 
 class Telemetry(Protocol):
@@ -168,26 +171,26 @@ class ProgramConnection(Protocol):
         """Close the connection."""
 
 
-class Stream(ProgramConnection, Protocol):
+class AbortableConnection(ProgramConnection, Protocol):
     """A network connection that can be read, written and closed, and also aborted with an error."""
 
     def abort(self) -> None:
         """Close the connection with an error that the peer sees, such as a TCP reset."""
 
 
-class Internet(Protocol):
+class InternetConnector(Protocol):
     """The interface through which a node connects to the real internet and the real machine.
 
     Each method takes a ``protocol`` ("tcp", "udp", or "icmp" for pings), and may raise OSError.
     """
 
-    async def connect(self, protocol: str, address: str, port: int) -> Stream:
+    async def connect(self, protocol: str, address: str, port: int) -> AbortableConnection:
         """Connect to a remote address. An address of the real machine itself raises EACCES."""
 
-    async def connect_to_localhost(self, protocol: str, port: int) -> Stream:
+    async def connect_to_localhost(self, protocol: str, port: int) -> AbortableConnection:
         """Connect to a port at localhost."""
 
-    async def connect_to_name_server(self, protocol: str) -> Stream:
+    async def connect_to_name_server(self, protocol: str) -> AbortableConnection:
         """Connect to the name server that this machine uses."""
 
 
@@ -210,7 +213,7 @@ class HostPort:
     """Whether a port of 0.0.0.0 is open at ::1 of the real machine, too."""
 
 
-class RealPort(Closable, Protocol):
+class RealMachinePortHandle(Closable, Protocol):
     """A handle for an emulated host's port that is open to the programs of the real machine."""
 
     @property
@@ -221,10 +224,12 @@ class RealPort(Closable, Protocol):
         """
 
 
-class OutsidePortPublisher(Protocol):
+class RealMachinePortPublisher(Protocol):
     """Opens ports of emulated hosts to programs of the real machine."""
 
-    def open_real_port(self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]) -> RealPort:
+    def open_real_port(
+        self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
+    ) -> RealMachinePortHandle:
         """Forward a port of the real machine to a port of an emulated host.
 
         Real addresses on which the port is already in use are skipped. For each real client, ``connect`` is
@@ -249,7 +254,9 @@ class NullPortPublisher:
 
     is_shared = False
 
-    def open_real_port(self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]) -> RealPort:
+    def open_real_port(
+        self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
+    ) -> RealMachinePortHandle:
         return self
 
     def close(self) -> None:
@@ -291,7 +298,7 @@ class Plugins(Protocol):
         """
 
 
-class NoPlugins:
+class NullPluginTransport:
     """A null implementation of Docker plugin discovery, which never finds a plugin."""
 
     def find_plugin_address(self, name: str) -> str:
@@ -342,9 +349,9 @@ class NullSwarmStoreProvider:
         return ""
 
 
-class Unreachable(Exception):
+class NodeUnreachable(Exception):
     """The other node did not answer in time."""
 
 
-class ConnectionRefused(Unreachable):
+class ConnectionRefused(NodeUnreachable):
     """Nothing listens at the other node's address, so the node does not run."""

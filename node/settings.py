@@ -88,7 +88,7 @@ def _host_and_port_constraint(example: str, *, or_socket: bool = False) -> Setti
     return SettingConstraint(f"HOST:PORT such as {example}{further}, or nothing", holds)
 
 
-def size_in_bytes(size: int | str) -> int:
+def parse_size_in_bytes(size: int | str) -> int:
     """Parse a size such as "4G" into bytes, using powers of 1,024 as Docker does. Return 0 if invalid."""
     found = _SIZE.fullmatch(str(size))
     return int(float(found[1]) * 1024 ** " kmgt".index((found[2] or " ").lower())) if found else 0
@@ -155,7 +155,8 @@ EXPECTED: Mapping[str, SettingConstraint] = {
     "role": _choice_constraint("manager", "worker"),
     "cpus": _range_constraint(1, 4096, ""),
     "memory": SettingConstraint(
-        "a size between 4M and 1024T, such as 4G", lambda size: 4 << 20 <= size_in_bytes(size) <= 1 << 50
+        "a size between 4M and 1024T, such as 4G",
+        lambda size: 4 << 20 <= parse_size_in_bytes(size) <= 1 << 50,
     ),
     "generic_resources": SettingConstraint(
         'a list with one count or different names for each kind, such as ["ssd=3", "gpu=a", "gpu=b"]',
@@ -187,7 +188,7 @@ EXPECTED: Mapping[str, SettingConstraint] = {
 _BY_TYPE = {bool: "true or false", int: "a whole number", float: "a number", str: "text", Path: "a path"}
 
 
-def error_message(key: str, kind: Any, value: object) -> str:
+def invalid_value_message(key: str, kind: Any, value: object) -> str:
     """Describe what is wrong with a value: "expected ..., got ..."."""
     expected = EXPECTED.get(key)
     return (
@@ -206,7 +207,7 @@ def _format_value(value: object) -> str:
     return text if len(text) <= VALUE_LENGTH_MAX else f"{text[:VALUE_LENGTH_MAX]}..."
 
 
-def convert_setting(value: object, kind: Any) -> Any:
+def convert_to_setting_type(value: object, kind: Any) -> Any:
     """Convert a value to its setting's type; text may also be JSON. Raises ValueError."""
     readings = [value]
     if isinstance(value, str):

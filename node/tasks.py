@@ -27,12 +27,12 @@ Result = TypeVar("Result")
 Errors = tuple[type[BaseException], ...]
 
 
-def report_bug(name: str, error: BaseException) -> None:
+def report_unexpected_exception(name: str, error: BaseException) -> None:
     """Pass an unexpected exception to the loop's exception handler, which logs the event node.bug."""
     asyncio.get_running_loop().call_exception_handler({"message": name, "exception": error})
 
 
-def bug_event_fields(context: Mapping[str, Any]) -> dict[str, object]:
+def exception_event_fields(context: Mapping[str, Any]) -> dict[str, object]:
     """Describe an unhandled exception for the "node.bug" telemetry event: task, error and traceback.
 
     ``context`` is the dict that asyncio passes to its exception handler.
@@ -50,7 +50,7 @@ def start_task(work: Coroutine[Any, Any, Result], name: str, *, raises: Errors =
 
     If the task fails with an exception whose type is not in ``raises``, that is reported as a bug.
     """
-    return TaskScope(report_bug).start(work, name, raises=raises)
+    return TaskScope(report_unexpected_exception).start(work, name, raises=raises)
 
 
 class TaskScope:

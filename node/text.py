@@ -23,14 +23,14 @@ _NOT_WESTERN = frozenset("ìîïðòõýþÌÎÏÐÒÕÝÞ¢¤¥¦¨ª¬¯±²³
 """Cyrillic, Greek and East Asian words have these if they are misread as Windows-1252."""
 
 
-class NotText(ValueError):
+class TextDecodeError(ValueError):
     """A file cannot be decoded as text. The message gives cause and remedy; callers prefix the file name."""
 
 
 def decode_text(content: bytes, *, strict: bool = True) -> str:
     r"""Decode UTF-8, UTF-16, UTF-32 or Windows-1252. The result has no BOM, and its lines end with LF.
 
-    Raises NotText for a binary file, a damaged one, and what looks like another code page. Without
+    Raises TextDecodeError for a binary file, a damaged one, and what looks like another code page. Without
     ``strict`` it never raises, and puts U+FFFD in place of what it cannot decode.
 
     >>> decode_text("Größe\r\n".encode("utf-16")), decode_text("Größe\r".encode("cp1252"))
@@ -39,7 +39,7 @@ def decode_text(content: bytes, *, strict: bool = True) -> str:
     encoding = _detect_unicode_encoding(content)
     try:
         text = _decode_strictly(content, encoding)
-    except NotText:
+    except TextDecodeError:
         if strict:
             raise
         text = content.decode(encoding or "UTF-8", "replace")
@@ -54,18 +54,28 @@ def without_terminal_codes(text: str) -> str:
 
 
 def check_script_encoding(content: bytes) -> None:
-    """Raise NotText if source code is in UTF-16 or UTF-32, for which interpreters give confusing errors."""
+    """Raise TextDecodeError if source code is in UTF-16 or UTF-32.
+
+    Interpreters give confusing errors for these encodings.
+    """
     if (encoding := _detect_unicode_encoding(content)) not in ("", "UTF-8"):
-        raise NotText(f"it is saved as {encoding}, which its interpreter cannot read: save it as UTF-8")
+        raise TextDecodeError(
+            f"it is saved as {encoding}, which its interpreter cannot read: save it as UTF-8"
+        )
 
 
 def check_utf8(content: bytes, *, allows_bom: bool) -> None:
-    """Raise NotText unless source code is valid UTF-8. A byte order mark needs ``allows_bom`` to be set."""
+    """Raise TextDecodeError unless source code is valid UTF-8.
+
+    A byte order mark needs ``allows_bom`` to be set.
+    """
     encoding = _detect_unicode_encoding(content)
     if encoding == "UTF-8" and not allows_bom:
-        raise NotText("it begins with a BOM, which its compiler cannot read: save it as UTF-8 without a BOM")
+        raise TextDecodeError(
+            "it begins with a BOM, which its compiler cannot read: save it as UTF-8 without a BOM"
+        )
     if encoding not in ("", "UTF-8"):
-        raise NotText(f"it is saved as {encoding}, which its compiler cannot read: save it as UTF-8")
+        raise TextDecodeError(f"it is saved as {encoding}, which its compiler cannot read: save it as UTF-8")
     _decode_strictly(content, "UTF-8")
 
 
@@ -88,10 +98,10 @@ def _decode_strictly(content: bytes, encoding: str) -> str:
         if not text:
             line = content[: error.start].decode(encoding or "UTF-8", "replace").count("\n") + 1
             cause = f"not valid {encoding}" if encoding else "neither UTF-8 nor Windows-1252"
-            raise NotText(f"it is {cause} (line {line}): save it as UTF-8") from None
+            raise TextDecodeError(f"it is {cause} (line {line}): save it as UTF-8") from None
     if "\0" in text:
         line = text.count("\n", 0, text.index("\0")) + 1
-        raise NotText(f"it is not plain text, for it has a zero byte (line {line}): save it as UTF-8")
+        raise TextDecodeError(f"it is not plain text, for it has a zero byte (line {line}): save it as UTF-8")
     return text
 
 

@@ -34,5 +34,5 @@ def __getattr__(name: str) -> object:
     from shoal.machine import descriptor_limit
 
     # Not at import time: pytest imports this package in every project that has it installed.
-    descriptor_limit.raise_limit()
+    descriptor_limit.raise_open_file_limit()
     return getattr(scripting, name)

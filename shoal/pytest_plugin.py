@@ -182,7 +182,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
     A test that replaces these fixtures, or parametrizes ``swarm_seed`` itself, is left unchanged.
     """
-    if _uses_shoal(metafunc.definition) and not _has_own_seeds(metafunc):
+    if _uses_shoal(metafunc.definition) and not _is_seed_already_parametrized(metafunc):
         chosen = _selected_seeds(metafunc.config)
         metafunc.parametrize(SEED_FIXTURE, chosen, ids=[f"seed-{seed}" for seed in chosen], indirect=True)
 
@@ -202,7 +202,7 @@ def _uses_shoal(item: pytest.Item) -> bool:
     return False
 
 
-def _has_own_seeds(metafunc: pytest.Metafunc) -> bool:
+def _is_seed_already_parametrized(metafunc: pytest.Metafunc) -> bool:
     """Return whether a marker, a fixture or an earlier hook parametrizes ``swarm_seed``."""
     for marker in metafunc.definition.iter_markers("parametrize"):
         names = marker.args[0] if marker.args else marker.kwargs.get("argnames", ())
@@ -269,9 +269,11 @@ def _report_replay_difference(
     from shoal.report.difference import first_difference
 
     if second is None:
-        _add_section(report, "played again", "The second run ended early, so the two were not compared.")
+        _add_report_section(
+            report, "played again", "The second run ended early, so the two were not compared."
+        )
     elif differs := first_difference(first, second):
-        _add_section(report, "this run does not repeat", differs)
+        _add_report_section(report, "this run does not repeat", differs)
 
 
 class _UndecidedExitCodePlugin:
@@ -333,14 +335,14 @@ def pytest_runtest_makereport(
         return report
     # pytest-timeout aborts a test with a BaseException, and would not abort a second run.
     if call.when == "call" and swarm.is_simulated and isinstance(error, Exception | None):
-        item.stash[PRINTED] = _output_lines(swarm, report.outcome)
+        item.stash[PRINTED] = _log_lines_with_test_outcome(swarm, report.outcome)
     if report.failed:
         text = f"{swarm.story()}\n\nPlay it again: {_replay_command(item, swarm)}"
-        _add_section(report, f"what happened with seed {swarm.seed}", text)
+        _add_report_section(report, f"what happened with seed {swarm.seed}", text)
     return report
 
 
-def _output_lines(swarm: Swarm, outcome: str) -> list[Line]:
+def _log_lines_with_test_outcome(swarm: Swarm, outcome: str) -> list[Line]:
     from shoal.judge.verdict import Line
 
     try:
@@ -350,7 +352,7 @@ def _output_lines(swarm: Swarm, outcome: str) -> list[Line]:
     return [*lines, Line(at=swarm.now, who="test", what=outcome)]
 
 
-def _add_section(report: pytest.TestReport, title: str, text: str) -> None:
+def _add_report_section(report: pytest.TestReport, title: str, text: str) -> None:
     if (add_section := getattr(report.longrepr, "addsection", None)) is not None:
         add_section(title, text)  # which --pdb shows, too
     else:

@@ -245,7 +245,7 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
     daemon_threads = True
 
 
-def handler_for(plugin: ExamplePlugin) -> type[BaseHTTPRequestHandler]:
+def make_http_handler_class(plugin: ExamplePlugin) -> type[BaseHTTPRequestHandler]:
     """Makes the class that http.server uses for each connection."""
 
     one_at_a_time = threading.Lock()
@@ -290,7 +290,7 @@ def main() -> None:
     socket.unlink(missing_ok=True)  # an earlier process that was killed could not remove it
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
-        with Server(str(socket), handler_for(plugin)) as server:
+        with Server(str(socket), make_http_handler_class(plugin)) as server:
             print(f"{arguments.name} listens at {socket}", flush=True)
             server.serve_forever()
     except KeyboardInterrupt:

@@ -14,11 +14,11 @@ from .. import errors
 from ..errors import InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
-from .backend import Backend
+from .backend import EngineApiBackend
 from .docker_json.system import format_api_version
 from .http import Answer, HijackResponse, Request, Response, json_response
 from .inspector import ContainerInspector
-from .router import Router, routes_of
+from .router import Router, collect_declared_routes
 from .routes.absent import UnsupportedFeatureRoutes
 from .routes.containers import ContainerRoutes
 from .routes.execs import ExecRoutes
@@ -64,7 +64,7 @@ STATUSES: dict[type[errors.NodeError], int] = {
 class EngineApiApp:
     """The Engine API application: routes each request to its handler, and maps errors to HTTP statuses."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._swarm = backend.swarm
         inspector = ContainerInspector(backend, clock)
         subjects = (
@@ -84,7 +84,7 @@ class EngineApiApp:
             NodeRoutes(backend),
             UnsupportedFeatureRoutes(),
         )
-        self._router = Router(route for subject in subjects for route in routes_of(subject))
+        self._router = Router(route for subject in subjects for route in collect_declared_routes(subject))
 
     def streams_request_body(self, request: Request) -> bool:
         """Return whether the request's route takes its body as a stream rather than buffered."""
@@ -113,7 +113,7 @@ class EngineApiApp:
             return json_response({"message": "page not found"}, 404)
         chosen, path_arguments = found
         if request.method != "GET" and _SWARM_OBJECTS.match(request.path):
-            await self._swarm.confirm_quorum()
+            await self._swarm.confirm_quorum_by_probing()
         return await chosen.handler(request, *path_arguments)
 
 

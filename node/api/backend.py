@@ -10,20 +10,20 @@ from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
 from ..builder.builder import ImageBuilder
-from ..containers.connect import ContainerNetworks
+from ..containers.connect import ContainerNetworkConnector
 from ..containers.containers import Containers
-from ..containers.execs import Execs
-from ..containers.programs import ContainerProcesses
+from ..containers.execs import ContainerExecManager
+from ..containers.programs import ContainerProcessApi
 from ..containers.volumes import Volumes
 from ..forming.formation import SwarmLifecycle
 from ..images.images import Images
-from ..images.transfers import ImageTransfers
-from ..interfaces import NullPortPublisher, OutsidePortPublisher
+from ..images.transfers import ImageTransferManager
+from ..interfaces import NullPortPublisher, RealMachinePortPublisher
 from ..model.output import Output
 from ..networks.controller import NetworkController
 from ..observe.system import SystemInfoProvider
 from ..services.access_limits import AccessLimitEnforcer
-from ..services.service_logs import ServiceLogs
+from ..services.service_logs import ServiceLogMerger
 from ..services.services import Services
 from ..services.shared_files import SecretOrConfigBackend
 from ..services.task_list import Tasks
@@ -33,7 +33,7 @@ from ..swarm.swarm import Swarm
 Item = TypeVar("Item", covariant=True)
 
 
-class ItemStream(Protocol[Item]):
+class ClosableAsyncStream(Protocol[Item]):
     """An asynchronous stream that an API handler reads, such as a container's output.
 
     The stream starts buffering as soon as it is created, so no item is missed before the first read. Always
@@ -46,7 +46,7 @@ class ItemStream(Protocol[Item]):
         """Close the stream. This is idempotent."""
 
 
-class Terminal(ItemStream[Output], Protocol):
+class AttachedTerminal(ClosableAsyncStream[Output], Protocol):
     """A client's connection to a program's input and output.
 
     The stream ends once the program has exited and its output is read, or if the container fails to start.
@@ -63,16 +63,16 @@ class Terminal(ItemStream[Output], Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Backend:
+class EngineApiBackend:
     """Holds all parts of the node that the Engine API uses."""
 
     networks: NetworkController
-    container_networks: ContainerNetworks
+    container_networks: ContainerNetworkConnector
     containers: Containers
-    programs: ContainerProcesses
-    execs: Execs
+    programs: ContainerProcessApi
+    execs: ContainerExecManager
     images: Images
-    transfers: ImageTransfers
+    transfers: ImageTransferManager
     builder: ImageBuilder
     volumes: Volumes
     system: SystemInfoProvider
@@ -80,11 +80,11 @@ class Backend:
     formation: SwarmLifecycle
     services: Services
     tasks: Tasks
-    service_logs: ServiceLogs
+    service_logs: ServiceLogMerger
     secrets: SecretOrConfigBackend
     configs: SecretOrConfigBackend
     events: EngineEventBus
-    outside: OutsidePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
+    outside: RealMachinePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
     limit: AccessLimitEnforcer | None = None
     """The caller's access limit, if the caller is a container.
 

@@ -12,19 +12,19 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from ..containers.access import PRIVILEGED, access_denied_error, check_image_within_limit
-from ..images.transfers import ImageTransfers
+from ..containers.access import PRIVILEGED, access_denied_error, check_image_within_access_limit
+from ..images.transfers import ImageTransferManager
 from ..interfaces import Clock
 from ..model.container import ContainerRecord
 from ..model.mount import VolumeRecord
 from ..services.access_limits import AccessLimitEnforcer
 from .app import EngineApiApp
-from .backend import Backend
+from .backend import EngineApiBackend
 from .http import Answer, Request, Response, json_response
 from .parse_container import parse_exec_spec
 from .parse_network import parse_network_spec
 from .routes.nodes import find_node
-from .routes.volumes import volume_spec
+from .routes.volumes import parse_volume_spec
 
 OPEN: Mapping[str, str] = {
     "HEAD": "/_ping",
@@ -72,15 +72,15 @@ def route_name(method: str, pattern: re.Pattern[str]) -> str:
     return f"{method} {pattern.pattern.replace('(.+)', '*')}"
 
 
-def _backend_with_access_limit(backend: Backend, limit: AccessLimitEnforcer) -> Backend:
+def _backend_with_access_limit(backend: EngineApiBackend, limit: AccessLimitEnforcer) -> EngineApiBackend:
     """Return a copy of the API backend that enforces the access limit of a calling container.
 
     The copy shares its state with the original. The limit applies to containers, services and images.
     """
     content = backend.builder.content.restricted_for_container(
-        lambda image: check_image_within_limit(image.root_filesystem_sources, limit.access)
+        lambda image: check_image_within_access_limit(image.root_filesystem_sources, limit.access)
     )
-    transfers = ImageTransfers(backend.images, content, limit.check_names)
+    transfers = ImageTransferManager(backend.images, content, limit.check_names)
     builder = dataclasses.replace(
         backend.builder,
         transfers=transfers,
@@ -95,20 +95,20 @@ class RestrictedEngineApi(EngineApiApp):
     """Serves the Engine API to one container through docker.sock, and enforces its access limit."""
 
     def __init__(
-        self, backend: Backend, clock: Clock, limit: AccessLimitEnforcer, caller: ContainerRecord
+        self, backend: EngineApiBackend, clock: Clock, limit: AccessLimitEnforcer, caller: ContainerRecord
     ) -> None:
         super().__init__(_backend_with_access_limit(backend, limit), clock)
         self._backend, self._limit, self._rules = backend, limit.access, limit.rules
         self._caller = caller
         self.checks: Mapping[str, Callable[..., Request]] = {
-            "POST /containers/*/exec": self._check_exec_create,
-            "POST /containers/*/restart": self._check_restart,
-            "POST /exec/*/start": self._check_existing_exec_access,
-            "POST /exec/*/resize": self._check_existing_exec_access,
-            "POST /commit": self._check_commit,
-            "POST /volumes/create": self._check_volume_create,
-            "POST /networks/create": self._check_network_create,
-            "POST /nodes/*/update": self._check_node_update,
+            "POST /containers/*/exec": self._authorize_exec_create,
+            "POST /containers/*/restart": self._authorize_container_restart,
+            "POST /exec/*/start": self._authorize_existing_exec,
+            "POST /exec/*/resize": self._authorize_existing_exec,
+            "POST /commit": self._authorize_container_commit,
+            "POST /volumes/create": self._authorize_volume_create,
+            "POST /networks/create": self._authorize_network_create,
+            "POST /nodes/*/update": self._authorize_node_update,
         }
         """Routes with a check of their own, which returns the request to carry out."""
 
@@ -143,42 +143,42 @@ class RestrictedEngineApi(EngineApiApp):
         self._rules.check_may_control_container(container, self._limit)
         return container.id
 
-    def _check_restart(self, request: Request, term: str) -> Request:
+    def _authorize_container_restart(self, request: Request, term: str) -> Request:
         container = self._backend.containers.find(term)
-        self._rules.check_restart(container, self._caller, self._limit)
+        self._rules.check_may_restart_container(container, self._caller, self._limit)
         return dataclasses.replace(request, path=f"/containers/{container.id}/restart")
 
-    def _check_exec_create(self, request: Request, _term: str) -> Request:
+    def _authorize_exec_create(self, request: Request, _term: str) -> Request:
         if parse_exec_spec(request.json_field_reader()).privileged and PRIVILEGED not in self._limit.rights:
             raise access_denied_error(f"refused: {PRIVILEGED}")
         return request
 
-    def _check_existing_exec_access(self, request: Request, identity: str) -> Request:
+    def _authorize_existing_exec(self, request: Request, identity: str) -> Request:
         record = self._backend.execs.find(identity)
         self._controllable_container_id(record.container)
         if record.spec.privileged and PRIVILEGED not in self._limit.rights:
             raise access_denied_error(f"refused: {PRIVILEGED}")
         return request
 
-    def _check_commit(self, request: Request) -> Request:
+    def _authorize_container_commit(self, request: Request) -> Request:
         identity = self._controllable_container_id(request.query_value("container"))
         return dataclasses.replace(request, query={**request.query, "container": identity})
 
-    def _check_volume_create(self, request: Request) -> Request:
-        spec = volume_spec(request.json_field_reader())
+    def _authorize_volume_create(self, request: Request) -> Request:
+        spec = parse_volume_spec(request.json_field_reader())
         if VolumeRecord(name=spec.name, created="", mountpoint="", options=spec.options).is_bind:
             raise access_denied_error(
                 f"the volume {spec.name} would be a name for {spec.options.get('device', 'a path')}"
             )
         return request
 
-    def _check_network_create(self, request: Request) -> Request:
+    def _authorize_network_create(self, request: Request) -> Request:
         spec = parse_network_spec(request.json_field_reader())
         if spec.driver not in BUILT_IN_DRIVERS or spec.ipam_driver not in ("default", "null"):
             raise access_denied_error(f"the network {spec.name} would use a plugin")
         return request
 
-    def _check_node_update(self, request: Request, term: str) -> Request:
+    def _authorize_node_update(self, request: Request, term: str) -> Request:
         node = find_node(self._backend.swarm.nodes(), term).record
         if request.json_field_reader().read_string("Role").lower() != node.role:
             raise access_denied_error(f"the node {node.name} would get another role")

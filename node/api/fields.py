@@ -76,7 +76,7 @@ class JsonFieldReader:
         """Read a list of objects."""
         return [JsonFieldReader(item, self.name_of(key)) for item in self.read_list(key, dict, "objects")]
 
-    def named_objects(self, key: str) -> dict[str, JsonFieldReader]:
+    def read_object_map(self, key: str) -> dict[str, JsonFieldReader]:
         """Read a map from user-defined names to objects; a null value means an empty object."""
         items = self.get(key, dict, {})
         if not all(item is None or isinstance(item, dict) for item in items.values()):

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 import msgspec
 
 from ..errors import InvalidParameter
-from ..model.pattern import BadPattern, compile_pattern
+from ..model.pattern import InvalidRegex, compile_regex
 
 Filters = Mapping[str, tuple[str, ...]]
 """The values of each filter, by the filter's name."""
@@ -34,7 +34,7 @@ def parse(text: str, known: Collection[str] | None = None) -> Filters:
     return {name: tuple(values or ()) for name, values in raw.items()}
 
 
-def boolean_value(filters: Filters, name: str) -> bool | None:
+def parse_boolean_filter(filters: Filters, name: str) -> bool | None:
     """Return the value of a boolean filter such as `dangling=true`, or None if the filter is not set.
 
     Raises InvalidParameter if the value is invalid.
@@ -73,8 +73,8 @@ def matches_pattern(filters: Filters, name: str, *texts: str) -> bool:
 
 def _regex_matches(value: str, text: str) -> bool:
     try:
-        return compile_pattern(value).is_found_in(text)
-    except BadPattern:
+        return compile_regex(value).is_found_in(text)
+    except InvalidRegex:
         return False
 
 

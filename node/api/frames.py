@@ -46,7 +46,7 @@ def encode_system_error(text: str, *, tty: bool) -> bytes:
     return data if tty else _HEAD.pack(SYSTEM_ERROR, len(data)) + data
 
 
-def take_frames(data: bytearray) -> Iterator[tuple[int, bytes]]:
+def pop_complete_frames(data: bytearray) -> Iterator[tuple[int, bytes]]:
     """Consume the complete frames in a buffer of multiplexed output, and yield (stream id, payload) pairs."""
     while len(data) >= _HEAD.size:
         stream, size = _HEAD.unpack_from(data)

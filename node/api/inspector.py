@@ -12,7 +12,7 @@ from ..model.container import ContainerRecord
 from ..model.link import link_names_by_target
 from ..model.network import NetworkRecord
 from ..runtime.catalogue import image_size_bytes
-from .backend import Backend
+from .backend import EngineApiBackend
 from .docker_json import containers as container_json
 from .docker_json.containers import ContainerDetails
 
@@ -20,11 +20,11 @@ from .docker_json.containers import ContainerDetails
 class ContainerInspector:
     """Gathers what `docker ps` and `inspect` show about containers, such as their endpoints and health."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._backend = backend
         self._clock = clock
 
-    def details_of_all(self) -> list[ContainerDetails]:
+    def inspect_all_containers(self) -> list[ContainerDetails]:
         """Gather what `docker ps` and `inspect` show about every container, newest container first."""
         containers = self._backend.containers.list()
         names = link_names_by_target(containers)
@@ -44,7 +44,7 @@ class ContainerInspector:
             endpoints=endpoints,
             network_id=self._network_id,
             image_bytes=image_size_bytes(image) if image else 0,
-            node=self._backend.system.node_facts().name,
+            node=self._backend.system.node_info().name,
             health=self._backend.programs.health_status(container),
             now=self._clock.wall(),
             exposes_nothing=all(
@@ -60,7 +60,7 @@ class ContainerInspector:
 
     def list_entry(self, container: ContainerRecord) -> dict[str, Any]:
         """Return a container as an element of GET /containers/json."""
-        return container_json.list_entry(self.details_of(container))
+        return container_json.render_container_list_entry(self.details_of(container))
 
     def _network_id(self, name: str) -> str:
         network = self._find_network(name)

@@ -12,7 +12,7 @@ from urllib.parse import quote_plus
 from ..errors import Failed
 from ..model.container import ContainerSpec
 from ..model.ids import short
-from ..model.pattern import BadPattern, compile_pattern
+from ..model.pattern import InvalidRegex, compile_regex
 from ..services.go_template.runner import TemplateRunner
 from ..services.go_template.values import Struct, to_bytes
 
@@ -32,7 +32,7 @@ def log_attributes(spec: ContainerSpec, identity: str, name: str) -> dict[str, s
             variables, options, "env"
         )
         tag = TemplateRunner("log-tag", context, {}).render_template(options.get("tag", ""))
-    except (BadPattern, ValueError) as error:
+    except (InvalidRegex, ValueError) as error:
         raise Failed(f"the log options of {name} give no details: {error}") from None
     return {**chosen, "tag": tag} if tag else chosen
 
@@ -44,7 +44,7 @@ def _select_by_log_option(
     return {
         name: value
         for name, value in values.items()
-        if name in names or (pattern and compile_pattern(pattern).is_found_in(name))
+        if name in names or (pattern and compile_regex(pattern).is_found_in(name))
     }
 
 

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from ..errors import InvalidParameter
-from ..model.output import LogSpec
+from ..model.output import DockerLogsOptions
 from .http import MULTIPLEXED_STREAM, RAW_STREAM, Request
 from .timestamps import parse_timestamp
 
 MULTIPLEXED_SINCE = (1, 42)
 
 
-def parse_log_options(request: Request, now: float) -> LogSpec:
+def parse_log_options(request: Request, now: float) -> DockerLogsOptions:
     """Parse a log request's options. ``now`` is in seconds since 1970. Raises InvalidParameter."""
     stdout, stderr = request.query_bool("stdout"), request.query_bool("stderr")
     if not stdout and not stderr:
         raise InvalidParameter("Bad parameters: you must choose at least one stream")
-    return LogSpec(
+    return DockerLogsOptions(
         stdout=stdout,
         stderr=stderr,
         follow=request.query_bool("follow"),

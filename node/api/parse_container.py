@@ -62,7 +62,7 @@ def parse_container_spec(body: JsonFieldReader) -> ContainerSpec:
         endpoints=_parse_endpoints(body, mode),
         restart=restart_policy(host.read_object("RestartPolicy")),
         auto_remove=host.read_bool("AutoRemove"),
-        exposed_ports=tuple(_normalize_port(text) for text in body.named_objects("ExposedPorts")),
+        exposed_ports=tuple(_normalize_port(text) for text in body.read_object_map("ExposedPorts")),
         port_bindings=_port_bindings(host),
         publish_all=host.read_bool("PublishAllPorts"),
         dns=host.read_strings("Dns"),
@@ -71,12 +71,15 @@ def parse_container_spec(body: JsonFieldReader) -> ContainerSpec:
         extra_hosts=host.read_strings("ExtraHosts"),
         links=host.read_strings("Links"),
         uts_mode=host.read_string("UTSMode"),
-        config=_fields_for_inspect(body, CONFIG),
-        host_config={**_fields_for_inspect(body, RUNTIME), **_fields_for_inspect(host, HOST_CONFIG)},
+        config=_read_settings_shown_by_inspect(body, CONFIG),
+        host_config={
+            **_read_settings_shown_by_inspect(body, RUNTIME),
+            **_read_settings_shown_by_inspect(host, HOST_CONFIG),
+        },
     )
 
 
-def _fields_for_inspect(fields: JsonFieldReader, shape: Shape) -> dict[str, Any]:
+def _read_settings_shown_by_inspect(fields: JsonFieldReader, shape: Shape) -> dict[str, Any]:
     """Extract the settings that `docker inspect` will later show from a request to create a container.
 
     ``shape`` lists the fields to extract, with their types. Fields that the client left unset are omitted.
@@ -137,7 +140,7 @@ def _parse_endpoints(body: JsonFieldReader, mode: str) -> dict[str, EndpointSpec
 
     Old clients send a container-wide MAC address. It is applied to the network that ``mode`` names.
     """
-    named = body.read_object("NetworkingConfig").named_objects("EndpointsConfig")
+    named = body.read_object("NetworkingConfig").read_object_map("EndpointsConfig")
     endpoints = {name: parse_endpoint_spec(settings) for name, settings in named.items()}
     if (mac := body.read_string("MacAddress")) == "":
         return endpoints

@@ -11,8 +11,8 @@ import msgspec
 from ..builder.build import BuildOptions
 from ..builder.builder import CommitOptions
 from ..errors import InvalidParameter
-from ..images.content import Credentials
-from ..model.reference import DOCKER_HUB, Reference, parse_reference
+from ..images.content import RegistryCredentials
+from ..model.reference import DOCKER_HUB, ImageReference, parse_image_reference
 from .fields import JsonFieldReader
 from .http import Request
 from .parse_container import parse_container_spec
@@ -38,18 +38,20 @@ _TEXTS = {
 """Build query parameters that apply to the build's containers, with their names in HostConfig."""
 
 
-def registry_of(address: str) -> str:
+def registry_host_from_url(address: str) -> str:
     """Extract the registry's "host" or "host:port" from a server URL that `docker login` has saved."""
     host = address.rpartition("//")[2].partition("/")[0]
     return DOCKER_HUB if host in ("", "index.docker.io", "registry-1.docker.io") else host
 
 
-def parse_auth_config(fields: JsonFieldReader) -> Credentials:
+def parse_auth_config(fields: JsonFieldReader) -> RegistryCredentials:
     """Parse an AuthConfig object into Credentials."""
-    return Credentials(*map(fields.read_string, ("username", "password", "identitytoken", "registrytoken")))
+    return RegistryCredentials(
+        *map(fields.read_string, ("username", "password", "identitytoken", "registrytoken"))
+    )
 
 
-def credentials_of(request: Request) -> Credentials:
+def parse_registry_auth_header(request: Request) -> RegistryCredentials:
     """Parse the credentials in the X-Registry-Auth header."""
     return parse_auth_config(JsonFieldReader(_decode_json_header(request, "x-registry-auth")))
 
@@ -69,17 +71,17 @@ def _decode_json_parameter(request: Request, name: str, kind: Any) -> Any:
         raise InvalidParameter(f"invalid value for {name}: {error}") from None
 
 
-def _unique_tags(names: Sequence[Reference]) -> Sequence[str]:
+def _unique_tags(names: Sequence[ImageReference]) -> Sequence[str]:
     if any(name.digest for name in names):
         raise InvalidParameter("a new image can get a tag, but no digest")
     return [*dict.fromkeys(map(str, names))]
 
 
-def commit_options(request: Request) -> CommitOptions:
+def parse_commit_options(request: Request) -> CommitOptions:
     """Read the options of POST /commit, or of an import."""
     name = request.query_value("repo")
     return CommitOptions(
-        tags=_unique_tags([parse_reference(name, request.query_value("tag"))] if name else []),
+        tags=_unique_tags([parse_image_reference(name, request.query_value("tag"))] if name else []),
         comment=request.query_value("comment") or request.query_value("message"),
         author=request.query_value("author"),
         changes=request.query_values("changes"),
@@ -87,7 +89,7 @@ def commit_options(request: Request) -> CommitOptions:
     )
 
 
-def build_options(request: Request) -> BuildOptions:
+def parse_build_options(request: Request) -> BuildOptions:
     """Read the options of POST /build."""
     if request.query_value("version") == "2":
         raise InvalidParameter(NO_BUILDKIT)
@@ -102,15 +104,19 @@ def build_options(request: Request) -> BuildOptions:
         "Ulimits": _decode_json_parameter(request, "ulimits", list[Any]),
     }
     arguments = _decode_json_parameter(request, "buildargs", dict[str, str | None]) or {}
-    logins = JsonFieldReader({"all": _decode_json_header(request, "x-registry-config")}).named_objects("all")
+    logins = JsonFieldReader({"all": _decode_json_header(request, "x-registry-config")}).read_object_map(
+        "all"
+    )
     return BuildOptions(
         container=parse_container_spec(JsonFieldReader({"HostConfig": host})),
         dockerfile=request.query_value("dockerfile") or "Dockerfile",
-        tags=_unique_tags([parse_reference(text) for text in request.query_values("t") if text]),
+        tags=_unique_tags([parse_image_reference(text) for text in request.query_values("t") if text]),
         target=request.query_value("target"),
         arguments={name: value for name, value in arguments.items() if value is not None},
         labels=_decode_json_parameter(request, "labels", dict[str, str]) or {},
-        credentials={registry_of(address): parse_auth_config(fields) for address, fields in logins.items()},
+        credentials={
+            registry_host_from_url(address): parse_auth_config(fields) for address, fields in logins.items()
+        },
         platform=request.query_value("platform"),
         uses_cache=not request.query_bool("nocache"),
         cache_from=_decode_json_parameter(request, "cachefrom", list[str]) or (),

@@ -18,10 +18,10 @@ def parse_network_spec(body: JsonFieldReader, version: tuple[int, int] = API_VER
     ipam = body.read_object("IPAM")
     options = body.read_string_map("Options")
     newer = body if version >= ENABLE_IPV4_SINCE else JsonFieldReader({})
-    enable_ipv4 = _read_flag_or_option(
+    enable_ipv4 = _read_bool_field_or_driver_option(
         newer, "EnableIPv4", options, "com.docker.network.enable_ipv4", default=True
     )
-    enable_ipv6 = _read_flag_or_option(
+    enable_ipv6 = _read_bool_field_or_driver_option(
         body, "EnableIPv6", options, "com.docker.network.enable_ipv6", default=False
     )
     subnets = [_parse_subnet(fields) for fields in ipam.read_object_list("Config")]
@@ -45,7 +45,7 @@ def parse_network_spec(body: JsonFieldReader, version: tuple[int, int] = API_VER
     )
 
 
-def _read_flag_or_option(
+def _read_bool_field_or_driver_option(
     body: JsonFieldReader, key: str, options: dict[str, str], option: str, *, default: bool
 ) -> bool:
     """Read a boolean network setting that can be given either as a JSON field or as a driver option.

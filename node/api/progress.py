@@ -21,7 +21,7 @@ WAITING_MAX = 256
 """How many lines are buffered for a slow client before the work blocks."""
 
 
-def error_line(error: NodeError) -> dict[str, Any]:
+def error_as_progress_json(error: NodeError) -> dict[str, Any]:
     """Return the JSON line that reports an error, and makes the docker CLI fail."""
     code = {"code": error.code} if isinstance(error, CommandFailed) else {}
     return {"errorDetail": {**code, "message": str(error)}, "error": str(error)}
@@ -47,9 +47,9 @@ async def stream_progress(work: Callable[[ReportProgress], Awaitable[object]]) -
             yield json_bytes(line)
             line = await lines.get()
         if isinstance(line, NodeError):
-            yield json_bytes(error_line(line))
+            yield json_bytes(error_as_progress_json(line))
         elif line is not None:
-            yield json_bytes(error_line(NodeError(f"this met a bug in the node: {line!r}")))
+            yield json_bytes(error_as_progress_json(NodeError(f"this met a bug in the node: {line!r}")))
             raise line
 
     working = start_task(run(), "progress")
@@ -62,7 +62,7 @@ async def stream_progress(work: Callable[[ReportProgress], Awaitable[object]]) -
     return StreamingResponse(encode_progress_lines(first), {"Content-Type": JSON_TYPE}, working.cancel)
 
 
-def with_quiet_output(
+def with_build_output_suppressed(
     build: Callable[[ReportProgress], Awaitable[str]],
 ) -> Callable[[ReportProgress], Awaitable[None]]:
     """Wrap a build for `--quiet`: report only the image id, or on failure the last lines of output."""

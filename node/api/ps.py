@@ -7,27 +7,27 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 
 from ..errors import Failed, InvalidParameter
-from ..model.container import ProcessRow
+from ..model.container import DockerTopRow
 
 FULL = ("", "-ef", "-fe", "ef")
 BY_USE = ("aux", "-aux", "u")
 
 
-def _cpu_percent(row: ProcessRow, now: float) -> float:
+def _cpu_percent(row: DockerTopRow, now: float) -> float:
     """Return a process's average CPU usage since it started, in percent."""
     return 100 * row.cpu_s / max(now - row.started_s, 1.0)
 
 
-def _format_start_time(row: ProcessRow, _: float) -> str:
+def _format_start_time(row: DockerTopRow, _: float) -> str:
     return datetime.fromtimestamp(row.started_s, UTC).strftime("%H:%M")
 
 
-def _format_cpu_time(row: ProcessRow, _: float) -> str:
+def _format_cpu_time(row: DockerTopRow, _: float) -> str:
     minutes, seconds = divmod(int(row.cpu_s), 60)
     return f"{minutes // 60:02}:{minutes % 60:02}:{seconds:02}"
 
 
-Column = tuple[str, Callable[[ProcessRow, float], str]]
+Column = tuple[str, Callable[[DockerTopRow, float], str]]
 
 _COLUMNS: Mapping[str, Column] = {
     "uid": ("UID", lambda row, _: row.user),
@@ -51,7 +51,7 @@ _COLUMNS: Mapping[str, Column] = {
 
 
 def process_table(
-    rows: Sequence[ProcessRow], options: str, now: float
+    rows: Sequence[DockerTopRow], options: str, now: float
 ) -> tuple[Sequence[str], Sequence[Sequence[str]]]:
     """Return the column titles and rows for these ps options. ``now`` is in seconds since 1970.
 

@@ -20,7 +20,7 @@ NUMBER_MAX = 2**63
 """The exclusive bound of an int64, the limit for both Go and the store."""
 
 
-def read_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
+def json_object_to_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
     """Convert a JSON object to the struct type ``kind``.
 
     Raises InvalidParameter for a wrongly typed field.

@@ -40,7 +40,7 @@ def route(method: str, *paths: str, streams: bool = False) -> Callable[[Method],
     return add
 
 
-def routes_of(subject: object) -> Iterator[Route]:
+def collect_declared_routes(subject: object) -> Iterator[Route]:
     """Yield the API routes that an object's methods declare with `@route`, in definition order."""
     for name, handler in vars(type(subject)).items():
         for method, pattern, streams in getattr(handler, "routes", ()):

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from ..errors import Failed, InvalidParameter
 from ..model.event import EngineEvent
-from ..model.facts import NodeDetails
+from ..model.facts import SwarmNodeWithStatus
 from ..model.mount import VOLUME_DRIVER, VolumeRecord
 from ..model.network import NetworkRecord
 from . import filters as by
@@ -65,7 +65,7 @@ def matching_volumes(found: Sequence[tuple[VolumeRecord, int]], filters: Filters
     ``found`` pairs each volume with the number of containers that mount it. Raises InvalidParameter for an
     invalid filter.
     """
-    dangling = by.boolean_value(filters, "dangling")
+    dangling = by.parse_boolean_filter(filters, "dangling")
     return [
         volume
         for volume, users in found
@@ -127,7 +127,7 @@ def _matches_image_filter(happened: EngineEvent, filters: Filters) -> bool:
     return by.matches_exactly(filters, "image", *names, *(name.partition(":")[0] for name in names))
 
 
-def matching_nodes(found: Sequence[NodeDetails], filters: Filters) -> list[NodeDetails]:
+def matching_nodes(found: Sequence[SwarmNodeWithStatus], filters: Filters) -> list[SwarmNodeWithStatus]:
     """Return the nodes that match the filters of `docker node ls`.
 
     As in Docker, an unknown value of the `role` or `membership` filter raises Failed.

@@ -125,7 +125,7 @@ class _ParsedFilters:
             exposed=tuple(
                 port for value in filters.get("expose", ()) for port in _expand_port_range(value, "expose")
             ),
-            is_task=by.boolean_value(filters, "is-task"),
+            is_task=by.parse_boolean_filter(filters, "is-task"),
         )
 
 

@@ -69,7 +69,7 @@ def matching_tasks(found: Sequence[TaskDetails], filters: Filters, node: Identif
         "desired-state": tuple(state.lower() for state in filters.get("desired-state", ())),
         "node": tuple(node(term) for term in filters.get("node", ())),
     }
-    only_up_to_date = by.boolean_value(filters, "_up-to-date")
+    only_up_to_date = by.parse_boolean_filter(filters, "_up-to-date")
     return [
         seen
         for seen in found

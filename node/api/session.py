@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from ..errors import InvalidParameter, NodeError
 from ..tasks import start_task
-from .backend import Terminal
+from .backend import AttachedTerminal
 from .frames import encode_frame
 from .http import RawClientConnection
 
@@ -72,7 +72,7 @@ class DetachKeyScanner:
 
 
 @dataclass(frozen=True, slots=True)
-class SessionOptions:
+class AttachSessionOptions:
     """The settings of one attach or exec session."""
 
     tty: bool
@@ -86,7 +86,7 @@ class SessionOptions:
 
 
 async def run_attach_session(
-    connection: RawClientConnection, terminal: Terminal, options: SessionOptions
+    connection: RawClientConnection, terminal: AttachedTerminal, options: AttachSessionOptions
 ) -> None:
     """Relay input and output between a client and a program, for `docker attach` or `docker exec`.
 
@@ -108,7 +108,9 @@ async def run_attach_session(
             raise outcome
 
 
-async def _copy_output(connection: RawClientConnection, terminal: Terminal, options: SessionOptions) -> None:
+async def _copy_output(
+    connection: RawClientConnection, terminal: AttachedTerminal, options: AttachSessionOptions
+) -> None:
     """Send the program's output to the user, until it ends."""
     async for output in terminal:
         if options.tty:
@@ -117,7 +119,9 @@ async def _copy_output(connection: RawClientConnection, terminal: Terminal, opti
             await connection.write(encode_frame(output) if options.framed else output.data)
 
 
-async def _copy_input(connection: RawClientConnection, terminal: Terminal, options: SessionOptions) -> None:
+async def _copy_input(
+    connection: RawClientConnection, terminal: AttachedTerminal, options: AttachSessionOptions
+) -> None:
     """Send the user's input to the program, until the user detaches or disconnects."""
     keys = DetachKeyScanner(options.detach_keys)
     while data := await connection.read():

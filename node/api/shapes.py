@@ -30,10 +30,10 @@ TEXTS, WORDS, MAPPING = (
 
 def _read_name_set(fields: JsonFieldReader, key: str) -> dict[str, dict[str, Any]]:
     """Read a set of user-defined names, which Go encodes as a map to empty objects."""
-    return {name: {} for name in fields.named_objects(key)}
+    return {name: {} for name in fields.read_object_map(key)}
 
 
-def _read_text_lists(fields: JsonFieldReader, key: str) -> list[list[str]]:
+def _read_string_lists(fields: JsonFieldReader, key: str) -> list[list[str]]:
     """Read a list of lists of strings."""
     lists = fields.read_list(key, list, "lists")
     if not all(isinstance(text, str) for texts in lists for text in texts):
@@ -97,7 +97,7 @@ _MOUNT: Shape = {
         "DriverConfig": {"Name": TEXT, "Options": MAPPING},
     },
     "ImageOptions": {"Subpath": TEXT},
-    "TmpfsOptions": {"SizeBytes": NUMBER, "Mode": NUMBER, "Options": _read_text_lists},
+    "TmpfsOptions": {"SizeBytes": NUMBER, "Mode": NUMBER, "Options": _read_string_lists},
     "ClusterOptions": {},
 }
 
@@ -119,7 +119,7 @@ RESOURCES: Shape = {
             "Driver": TEXT,
             "Count": NUMBER,
             "DeviceIDs": TEXTS,
-            "Capabilities": _read_text_lists,
+            "Capabilities": _read_string_lists,
             "Options": MAPPING,
         },
     ),

@@ -16,14 +16,14 @@ from typing import Any
 from msgspec import structs
 
 from ..errors import InvalidParameter, NotFound
-from ..images.content import ANONYMOUS, CachedBuildStep, Credentials, Folder
-from ..images.transfers import ImageTransfers
+from ..images.content import ANONYMOUS, CachedBuildStep, Folder, RegistryCredentials
+from ..images.transfers import ImageTransferManager
 from ..model.container import ContainerSpec
 from ..model.image import (
     HIGH_IDS,
     OWNER_MAX,
     HistoryEntry,
-    ImageFiles,
+    ImageBaseAndLayers,
     ImageRecord,
     derive_image,
     digest_of,
@@ -31,7 +31,7 @@ from ..model.image import (
     new_image,
     short_digest,
 )
-from ..model.reference import parse_reference
+from ..model.reference import parse_image_reference
 from ..runtime import catalogue
 from . import settings
 from .context import BuildContext
@@ -39,8 +39,8 @@ from .copying import prepare_copy
 from .dockerfile import Instruction, InstructionError, check_flags_supported, parse
 from .mounts import parse_mount_flags
 from .running import RunInstructionExecutor
-from .stages import add_position_to_errors, declared_arguments, split_into_stages
-from .step import PreparedBuildStep, StepContext
+from .stages import add_position_to_errors, evaluate_arg_instruction, split_into_stages
+from .step import BuildStepInputs, PreparedBuildStep
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
 """Predefined build arguments: RUN gets them without an ARG, in upper or lower case."""
@@ -58,7 +58,7 @@ class BuildOptions:
     target: str = ""
     arguments: Mapping[str, str] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=dict)
-    credentials: Mapping[str, Credentials] = field(default_factory=dict)
+    credentials: Mapping[str, RegistryCredentials] = field(default_factory=dict)
     """Registry -> credentials."""
     platform: str = ""
     uses_cache: bool = True
@@ -74,7 +74,7 @@ class DockerfileBuild:
         options: BuildOptions,
         context: BuildContext,
         runner: RunInstructionExecutor,
-        transfers: ImageTransfers,
+        transfers: ImageTransferManager,
         now: Callable[[], datetime],
     ) -> None:
         self._options, self._context, self._runner = options, context.folder, runner
@@ -87,7 +87,7 @@ class DockerfileBuild:
         self._built: dict[int, ImageRecord] = {}
         self._found: dict[tuple[str, str], ImageRecord] = {}
         self._uses_cache = options.uses_cache and (
-            not options.cache_from or any(map(transfers.find_local, options.cache_from))
+            not options.cache_from or any(map(transfers.find_local_image, options.cache_from))
         )
 
     async def run(self) -> ImageRecord:
@@ -186,11 +186,15 @@ class DockerfileBuild:
             if instruction.verb == "ENTRYPOINT" and not has_command:
                 # The inherited CMD was for the old entrypoint.
                 image = _with_config_changes(image, command=())
-            source = partial(self._resolve_onbuild_source if is_trigger else self._resolve_from_flag, number)
-            step = StepContext(instruction, image, arguments, self._files, source, self._report_output_line)
+            source = partial(
+                self._resolve_onbuild_source if is_trigger else self._resolve_copy_or_mount_source, number
+            )
+            step = BuildStepInputs(
+                instruction, image, arguments, self._files, source, self._report_output_line
+            )
             with add_position_to_errors(stage.first if is_trigger else instruction):
                 if instruction.verb == "ARG":
-                    arguments |= declared_arguments(
+                    arguments |= evaluate_arg_instruction(
                         instruction, step.arg_and_env_variables, self._options.arguments, self._outer
                     )
                 else:
@@ -198,25 +202,25 @@ class DockerfileBuild:
         self._built[number] = image
         return image
 
-    async def _resolve_from_flag(self, number: int, name: str) -> Folder | ImageFiles:
+    async def _resolve_copy_or_mount_source(self, number: int, name: str) -> Folder | ImageBaseAndLayers:
         if name and any(name.lower() == stage.name for stage in self._stages[number:]):
             raise InstructionError(f"expected the stage {name} above this one", name)
         return (
             (await self._resolve_image(number, name, "")).root_filesystem_sources if name else self._context
         )
 
-    async def _resolve_onbuild_source(self, number: int, name: str) -> Folder | ImageFiles:
+    async def _resolve_onbuild_source(self, number: int, name: str) -> Folder | ImageBaseAndLayers:
         """Return the files that `--from=NAME` refers to in a base image's ONBUILD instruction.
 
         The base image is untrusted. So InstructionError is raised if NAME is in a registry on the real
         machine, or is based on a built-in image, which contains files of the real machine.
         """
-        if name and self._earlier_stage_index(number, name) is None and parse_reference(name).is_local:
+        if name and self._earlier_stage_index(number, name) is None and parse_image_reference(name).is_local:
             raise InstructionError(
                 f"an ONBUILD of this image is refused: {name} is in a registry of this machine"
             )
-        source = await self._resolve_from_flag(number, name)
-        if isinstance(source, ImageFiles) and source.base:
+        source = await self._resolve_copy_or_mount_source(number, name)
+        if isinstance(source, ImageBaseAndLayers) and source.base:
             raise InstructionError(f"an ONBUILD of this image is refused: {name} has files of this machine")
         return source
 
@@ -235,11 +239,11 @@ class DockerfileBuild:
         return self._found[key]
 
     async def _fetch_image(self, term: str, platform: str) -> ImageRecord:
-        name, image = parse_reference(term), self._transfers.find_local(term)
+        name, image = parse_image_reference(term), self._transfers.find_local_image(term)
         if image is not None and image.id in catalogue.built_in_image_records():
             # Prefer the original to the built-in image: a Dockerfile expects the original's package manager.
             is_good = (
-                catalogue.must_be_built_in_image(name)
+                catalogue.can_only_name_built_in_image(name)
                 or catalogue.find_built_in_image(name.repository_name) is None
             )
         else:
@@ -253,7 +257,7 @@ class DockerfileBuild:
         self._runner.lease.protect_image_layers(image)
         return image
 
-    async def _run_step(self, step: StepContext) -> ImageRecord:
+    async def _run_step(self, step: BuildStepInputs) -> ImageRecord:
         instruction, image = step.instruction, step.image
         work, config, author = PreparedBuildStep(), image.container_defaults, image.parsed_oci_config.author
         if instruction.verb == "RUN":
@@ -281,7 +285,7 @@ class DockerfileBuild:
             await self._report_output_line(" ---> Using cache")
         else:
             built = CachedBuildStep(layer=await work.make() if work.make else None, created=self._now())
-            self._files.cache_step(key, built)
+            self._files.save_step_in_cache(key, built)
         entry = HistoryEntry(created=built.created, created_by=instruction.as_line[:HISTORY_CHARACTERS_MAX])
         image = derive_image(image, entry, built.layer, config=config, author=author)
         await self._report_output_line(f" ---> {short_digest(image.id)}")

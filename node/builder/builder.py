@@ -11,13 +11,13 @@ from msgspec.structs import replace
 
 from ..containers.containers import Containers
 from ..containers.defaults import BUILD_LABEL, image_config_from_spec, with_image_defaults
-from ..containers.programs import ContainerProcesses
+from ..containers.programs import ContainerProcessApi
 from ..errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
 from ..images.content import ImageContentStore, ReportProgress
 from ..images.images import Images, NameCheck
-from ..images.transfers import ImageTransfers
+from ..images.transfers import ImageTransferManager
 from ..interfaces import Clock
-from ..model.access import MachineAccess
+from ..model.access import RealMachinePermissions
 from ..model.container import ContainerSpec
 from ..model.image import (
     HistoryEntry,
@@ -31,7 +31,7 @@ from ..model.image import (
 from .build import PROXIES, BuildOptions, DockerfileBuild
 from .context import open_context
 from .running import RunInstructionExecutor
-from .settings import apply_change_options
+from .settings import apply_dockerfile_changes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,12 +51,12 @@ class ImageBuilder:
     """Builds, commits and imports images. The methods return the new image's id, and raise NodeError."""
 
     images: Images
-    transfers: ImageTransfers
+    transfers: ImageTransferManager
     content: ImageContentStore
     containers: Containers
-    programs: ContainerProcesses
+    programs: ContainerProcessApi
     clock: Clock
-    limit: MachineAccess | None = None
+    limit: RealMachinePermissions | None = None
     """The access limit for the containers of RUN steps, if the caller is itself a container."""
     check_names: NameCheck | None = None
 
@@ -74,7 +74,7 @@ class ImageBuilder:
             )
         proxies = [f"{name}={value}" for name, value in options.arguments.items() if name.upper() in PROXIES]
         template = replace(options.container, environment=tuple(proxies), access_limit=self.limit)
-        async with self.content.open_layer_lease() as lease:
+        async with self.content.open_operation_runner() as lease:
             files = lease.build_files
             context = await open_context(files, await files.unpack_context(archive), options.dockerfile)
             runner = RunInstructionExecutor(
@@ -95,11 +95,11 @@ class ImageBuilder:
         """
         container = self.containers.find(term)
         parent = self.images.find(container.image_id)
-        config = apply_change_options(
+        config = apply_dockerfile_changes(
             image_config_from_spec(with_image_defaults(wanted, image_config_from_spec(container.spec))),
             options.changes,
         )
-        async with self.content.open_layer_lease() as lease, contextlib.AsyncExitStack() as afterwards:
+        async with self.content.open_operation_runner() as lease, contextlib.AsyncExitStack() as afterwards:
             if container.runtime == "simulated":
                 raise InvalidParameter(f"{container.name} is emulated, so it cannot be committed")
             lease.protect_image_layers(parent)
@@ -128,9 +128,9 @@ class ImageBuilder:
         self, archive: AsyncIterator[bytes] | str, options: CommitOptions, report_progress: ReportProgress
     ) -> str:
         """Create an image from a tar archive, which is given as a stream or as a URL."""
-        config = apply_change_options(ImageConfig(), options.changes)
+        config = apply_dockerfile_changes(ImageConfig(), options.changes)
         comment = options.comment or f"Imported from {archive if isinstance(archive, str) else '-'}"
-        async with self.content.open_layer_lease() as lease:
+        async with self.content.open_operation_runner() as lease:
             layer, step = (
                 await lease.import_layer(archive),
                 HistoryEntry(created=self._now(), comment=comment),

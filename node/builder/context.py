@@ -7,9 +7,9 @@ import re
 from dataclasses import dataclass
 
 from ..errors import InvalidParameter
-from ..images.content import BuildFiles, Folder
+from ..images.content import BuildFileManager, Folder
 from ..model.ignore import PathPatterns, parse_dockerignore
-from ..text import NotText, decode_text
+from ..text import TextDecodeError, decode_text
 
 IGNORE_FILE = ".dockerignore"
 _APPENDED = re.compile(rb"\n\.dockerfile\.[0-9a-f]+\n\Z")
@@ -24,7 +24,7 @@ class BuildContext:
     dockerfile: str
 
 
-async def open_context(files: BuildFiles, folder: Folder, path: str) -> BuildContext:
+async def open_context(files: BuildFileManager, folder: Folder, path: str) -> BuildContext:
     """Read the Dockerfile at ``path`` in a build context, and drop the files that .dockerignore excludes.
 
     Raises NodeError, for example if the Dockerfile is missing.
@@ -49,7 +49,7 @@ def _decode_file(name: str, data: bytes) -> str:
     """Decode a file as text. As in Docker, invalid bytes are allowed in comment lines."""
     try:
         return decode_text(data)
-    except NotText as error:
+    except TextDecodeError as error:
         text = decode_text(data, strict=False)
         lines = (line for line in text.split("\n") if not line.lstrip().startswith("#"))
         if "\0" in text or any("\ufffd" in line for line in lines):

@@ -7,11 +7,11 @@ import re
 from collections.abc import Sequence
 
 from ..errors import NotFound
-from ..images.content import FileSelection, Permissions
+from ..images.content import FilesToCopyIntoImage, Permissions
 from .dockerfile import Instruction, InstructionError
 from .settings import absolute_path
-from .step import PreparedBuildStep, StepContext, parse_file_mode
-from .words import expand
+from .step import BuildStepInputs, PreparedBuildStep, parse_file_mode
+from .words import expand_variables_and_quotes
 
 _URL = re.compile(r"https?://[^/?#]*([^?#]*).*")
 _LETTERS = re.compile("[ugoa]*([-+=][rwxXst]*)+")
@@ -28,7 +28,7 @@ def source_and_destination_paths(instruction: Instruction) -> Sequence[str]:
     return paths
 
 
-async def prepare_copy(step: StepContext) -> PreparedBuildStep:
+async def prepare_copy(step: BuildStepInputs) -> PreparedBuildStep:
     """Find the source files of a COPY or ADD instruction, without copying them yet.
 
     Return the step's inputs for the cache key, and a function that builds its layer. Raises NodeError.
@@ -55,12 +55,12 @@ def _parse_permissions(text: str) -> Permissions:
     return parse_file_mode(text) if text else None
 
 
-async def _collect_source_files(step: StepContext, word: str) -> FileSelection:
+async def _collect_source_files(step: BuildStepInputs, word: str) -> FilesToCopyIntoImage:
     files, adds = step.files, step.instruction.verb == "ADD"
     for heredoc in step.instruction.heredocs:
         if heredoc.marker == word:
             text = (
-                expand(heredoc.text, step.arg_and_env_variables, has_quotes=False)
+                expand_variables_and_quotes(heredoc.text, step.arg_and_env_variables, has_quotes=False)
                 if heredoc.expands
                 else heredoc.text
             )
@@ -82,7 +82,9 @@ async def _collect_source_files(step: StepContext, word: str) -> FileSelection:
     return await select_files(step, step.flag_value("from"), path, extracts=adds)
 
 
-async def select_files(step: StepContext, origin: str, path: str, *, extracts: bool = False) -> FileSelection:
+async def select_files(
+    step: BuildStepInputs, origin: str, path: str, *, extracts: bool = False
+) -> FilesToCopyIntoImage:
     """Find the files that match ``path`` in the build stage or image named ``origin``.
 
     An empty ``origin`` means the build context. Raises NodeError, for example if the path is not found.

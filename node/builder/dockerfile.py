@@ -97,7 +97,7 @@ class Instruction:
         except AttributeError:
             raise InstructionError("expected only double-quoted strings in this list", "[") from None
 
-    def with_position(self, error: InstructionError) -> DockerfileError:
+    def add_position_to_error(self, error: InstructionError) -> DockerfileError:
         """Convert an error in this instruction to a DockerfileError that gives the line and column."""
         if error.near:
             for pattern in (rf"(?<!\w){re.escape(error.near)}", re.escape(error.near)):
@@ -129,7 +129,7 @@ def parse(text: str) -> list[Instruction]:
             instruction = _split_verb_and_flags(instruction)
             instructions.append(replace(instruction, heredocs=tuple(_read_heredocs(instruction, numbered))))
         except InstructionError as error:
-            raise instruction.with_position(error) from None
+            raise instruction.add_position_to_error(error) from None
     return instructions
 
 
@@ -144,11 +144,13 @@ def _parse_escape_directive(lines: Sequence[str]) -> str:
             break
         name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
         if name == "syntax" and not _SYNTAX.fullmatch(value):
-            raise where.with_position(
+            raise where.add_position_to_error(
                 InstructionError(f"the syntax {value} is not supported: expected docker/dockerfile", value)
             )
         if name == "escape" and value not in ("\\", "`"):
-            raise where.with_position(InstructionError("expected \\ or ` as the escape character", value))
+            raise where.add_position_to_error(
+                InstructionError("expected \\ or ` as the escape character", value)
+            )
         escape = value if name == "escape" else escape
     return escape
 

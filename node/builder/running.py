@@ -16,19 +16,25 @@ from msgspec.structs import replace
 
 from ..containers.containers import Containers
 from ..containers.defaults import BUILD_LABEL
-from ..containers.programs import ContainerProcesses
+from ..containers.programs import ContainerProcessApi
 from ..errors import Failed, NodeError, NotFound
-from ..images.content import BuildFiles, FileSelection, ImageContentStore, ImageLayerLease, ReportProgress
+from ..images.content import (
+    BuildFileManager,
+    FilesToCopyIntoImage,
+    ImageContentStore,
+    ImageOperationRunner,
+    ReportProgress,
+)
 from ..model.container import ContainerSpec
 from ..model.ids import short
 from ..model.image import ImageConfig, ImageRecord, Layer, new_image
-from ..model.output import STDERR, STDOUT, AttachSpec
+from ..model.output import STDERR, STDOUT, DockerAttachOptions
 from ..tasks import start_task
 from .copying import select_files
 from .dockerfile import InstructionError
 from .mounts import FROM_CLIENT, environment_for_secret_and_ssh_mounts, is_writable, parse_mount_flags
 from .settings import DEFAULT_SHELL, absolute_path, image_environment, instruction_argv
-from .step import PreparedBuildStep, StepContext, parse_file_mode
+from .step import BuildStepInputs, PreparedBuildStep, parse_file_mode
 
 SCRIPT = "/dev/heredoc"
 
@@ -46,14 +52,14 @@ class RunInstructionExecutor:
     """Executes the RUN instructions of one image build, each in a temporary container."""
 
     containers: Containers
-    programs: ContainerProcesses
+    programs: ContainerProcessApi
     content: ImageContentStore
-    lease: ImageLayerLease
+    lease: ImageOperationRunner
     template: ContainerSpec
     """The user's options for all containers of the build: network, limits, proxy variables."""
     report_progress: ReportProgress
 
-    async def prepare_step(self, step: StepContext) -> PreparedBuildStep:
+    async def prepare_step(self, step: BuildStepInputs) -> PreparedBuildStep:
         """Prepare a RUN instruction: find the files that it bind-mounts, without running it yet.
 
         Return the step's inputs for the cache key, and a function that builds its layer. Raises NodeError.
@@ -67,10 +73,10 @@ class RunInstructionExecutor:
 
         async def build_layer() -> Layer | None:
             async with (
-                self.content.open_layer_lease() as brief
+                self.content.open_operation_runner() as brief
             ):  # holds the mount sources for this command only
                 spec = await self._container_spec(step, brief.build_files, mounts, bound)
-                return await self._run_and_commit(spec, _image_for_run(step.image))
+                return await self._run_and_commit(spec, _image_for_run_instruction(step.image))
 
         return PreparedBuildStep(
             (sorted(step.arguments.items()), [selection.digest for selection in bound.values()]), build_layer
@@ -78,10 +84,10 @@ class RunInstructionExecutor:
 
     async def _container_spec(
         self,
-        step: StepContext,
-        files: BuildFiles,
+        step: BuildStepInputs,
+        files: BuildFileManager,
         mounts: Sequence[Mapping[str, str]],
-        bound: Mapping[str, FileSelection],
+        bound: Mapping[str, FilesToCopyIntoImage],
     ) -> ContainerSpec:
         config, heredocs = step.image.container_defaults, step.instruction.heredocs
         binds, memory = [], {}
@@ -138,7 +144,7 @@ class RunInstructionExecutor:
             identity, warnings = await asyncio.shield(creating)
             for line in (*(f"[Warning] {text}" for text in warnings), f"Running in {short(identity)}"):
                 await self.report_progress({"stream": f" ---> {line}\n"})
-            wanted = AttachSpec(stream=True, stdout=True, stderr=True)
+            wanted = DockerAttachOptions(stream=True, stdout=True, stderr=True)
             with contextlib.closing(self.programs.attach(identity, wanted)) as terminal:
                 ended = self.programs.wait_for_exit(identity, "next-exit")
                 starting = start_task(self.containers.start(identity), "build step", raises=(NodeError,))
@@ -172,7 +178,7 @@ def _bind_mount(source: str, target: str, writable: bool) -> dict[str, Any]:
     return {"Type": "bind", "Source": source, "Target": target, "ReadOnly": not writable}
 
 
-def _image_for_run(image: ImageRecord) -> ImageRecord:
+def _image_for_run_instruction(image: ImageRecord) -> ImageRecord:
     """Return the variant of an image in which a RUN instruction is executed.
 
     It keeps only the user, environment and working directory, because RUN ignores other settings such as the

@@ -14,7 +14,7 @@ from ..model.image import Healthcheck, ImageConfig
 from ..model.times import parse_go_duration
 from ..runtime.signals import parse_signal
 from .dockerfile import DockerfileError, Instruction, InstructionError, arguments_with_heredocs, parse
-from .words import expand
+from .words import expand_variables_and_quotes
 
 Expand = Callable[[str], str]
 """A function that expands the variables in a word."""
@@ -91,11 +91,15 @@ def apply_instruction(config: ImageConfig, instruction: Instruction, value_of: E
     raise InstructionError(f"{instruction.verb} is not a valid change command")
 
 
-def apply_change_options(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
+def apply_dockerfile_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
     """Apply `--change` of `docker commit` or `import`. Raises InvalidParameter."""
     for instruction in parse("\n".join(changes)):
         variables = image_environment(config)
-        config = apply_instruction(config, instruction, lambda word: expand(word, variables))  # noqa: B023 - used at once
+        config = apply_instruction(
+            config,
+            instruction,
+            lambda word: expand_variables_and_quotes(word, variables),  # noqa: B023 - used at once
+        )
     return config
 
 

@@ -13,7 +13,7 @@ from . import settings
 from .copying import source_and_destination_paths
 from .dockerfile import Instruction, InstructionError
 from .mounts import UnsupportedMount, parse_mount_flags
-from .words import expand
+from .words import expand_variables_and_quotes
 
 STAGES_MAX = 100
 
@@ -37,10 +37,10 @@ def add_position_to_errors(instruction: Instruction) -> Iterator[None]:
     try:
         yield
     except InstructionError as error:
-        raise instruction.with_position(error) from None
+        raise instruction.add_position_to_error(error) from None
 
 
-def declared_arguments(
+def evaluate_arg_instruction(
     instruction: Instruction, known: Mapping[str, str], given: Mapping[str, str], outer: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the names and values of the variables that an ARG instruction declares.
@@ -56,7 +56,7 @@ def declared_arguments(
         if name in given:
             found[name] = given[name]
         elif equals:
-            found[name] = expand(default, {**known, **found}, instruction.escape)
+            found[name] = expand_variables_and_quotes(default, {**known, **found}, instruction.escape)
         elif name in outer:
             found[name] = outer[name]
     return found
@@ -80,7 +80,7 @@ def split_into_stages(
                 _check_instruction(instruction)
                 stages[-1].instructions.append(instruction)
             elif instruction.verb == "ARG":
-                outer |= declared_arguments(instruction, outer, given, {})
+                outer |= evaluate_arg_instruction(instruction, outer, given, {})
             else:
                 raise InstructionError(f"expected FROM before {instruction.verb}")
     if not stages:
@@ -97,9 +97,14 @@ def _parse_stage(instruction: Instruction, outer: Mapping[str, str], before: Seq
         raise InstructionError(f"expected a new name: another stage is called {name}", rest[1])
     if len(before) == STAGES_MAX:
         raise InstructionError(f"expected at most {STAGES_MAX} stages")
-    if not (image := expand(base, outer, instruction.escape)):
+    if not (image := expand_variables_and_quotes(base, outer, instruction.escape)):
         raise InstructionError(f"{base} is empty: expected an ARG for it before the first FROM", base)
-    return Stage(instruction, image, name, expand(dict(instruction.flags).get("platform", ""), outer))
+    return Stage(
+        instruction,
+        image,
+        name,
+        expand_variables_and_quotes(dict(instruction.flags).get("platform", ""), outer),
+    )
 
 
 def _check_instruction(instruction: Instruction) -> None:
@@ -114,5 +119,5 @@ def _check_instruction(instruction: Instruction) -> None:
             parse_mount_flags(instruction, str)
     elif instruction.verb not in ("ARG", "MAINTAINER") and "$" not in instruction.rest:
         settings.apply_instruction(
-            ImageConfig(), instruction, lambda word: expand(word, {}, instruction.escape)
+            ImageConfig(), instruction, lambda word: expand_variables_and_quotes(word, {}, instruction.escape)
         )

@@ -6,15 +6,15 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 
-from ..images.content import BuildFiles, Folder, Notify
-from ..model.image import ImageFiles, ImageRecord, Layer
+from ..images.content import BuildFileManager, Folder, Notify
+from ..model.image import ImageBaseAndLayers, ImageRecord, Layer
 from .dockerfile import Instruction, InstructionError, parse_boolean_option
 from .settings import image_environment
-from .words import expand
+from .words import expand_variables_and_quotes
 
 
 @dataclass(frozen=True, slots=True)
-class StepContext:
+class BuildStepInputs:
     """The inputs of one build step: its Dockerfile instruction, the image so far, variables and files."""
 
     instruction: Instruction
@@ -22,8 +22,8 @@ class StepContext:
     """The image produced by the previous step."""
     arguments: Mapping[str, str]
     """The variables of ARG."""
-    files: BuildFiles
-    source: Callable[[str], Awaitable[Folder | ImageFiles]]
+    files: BuildFileManager
+    source: Callable[[str], Awaitable[Folder | ImageBaseAndLayers]]
     """Finds the stage or image that `--from` names; for "", the build context."""
     log: Notify
 
@@ -34,7 +34,7 @@ class StepContext:
 
     def value_of(self, word: str) -> str:
         """Expand the variables in a word. Raises InstructionError."""
-        return expand(word, self.arg_and_env_variables, self.instruction.escape)
+        return expand_variables_and_quotes(word, self.arg_and_env_variables, self.instruction.escape)
 
     def flag_value(self, name: str) -> str:
         """Return the value of an instruction's flag, such as `--chown`, with variables expanded.

@@ -19,7 +19,9 @@ _NAME = re.compile(r"\d+|[-@*#?$!]|\w+")
 _OPERATOR = re.compile(r"\}|:?[-+?]|##?|%%?")
 
 
-def expand(text: str, variables: Mapping[str, str], escape: str = "\\", *, has_quotes: bool = True) -> str:
+def expand_variables_and_quotes(
+    text: str, variables: Mapping[str, str], escape: str = "\\", *, has_quotes: bool = True
+) -> str:
     """Expand the variables in ``text`` and remove its quotes. Raises InstructionError.
 
     >>> expand('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})

@@ -28,7 +28,7 @@ class FaultChangeDetector:
         self._table = table
         self._known: dict[str, ActiveFault] = {}
 
-    def take_new_changes(self, now: float) -> tuple[FaultChange, ...]:
+    def changes_since_last_call(self, now: float) -> tuple[FaultChange, ...]:
         """Return the starts and ends of faults since the previous call, in chronological order.
 
         The first call reports every active fault as started. Hidden faults are never reported.
@@ -49,7 +49,7 @@ class FaultChangeDetector:
 async def wait_for_fault_change(table: FaultTable, clock: Clock) -> None:
     """Wait until a fault starts or ends, or a flapping partition switches on or off. There is no timeout."""
     changed, now = asyncio.Event(), clock.now()
-    timer = clock.call_at(max(table.next_change(now), now + CHANGE_S_MIN), changed.set)
+    timer = clock.call_at(max(table.next_fault_change_time(now), now + CHANGE_S_MIN), changed.set)
     table.listeners.append(changed.set)
     try:
         await changed.wait()

@@ -52,7 +52,7 @@ class FaultyClock:
 
     def now(self) -> float:
         """Return the monotonic time in seconds, including the drift that clock faults have caused."""
-        return self._read_time_and_count_hits(self._inner.now())
+        return self._apply_skew_and_count_fault_hits(self._inner.now())
 
     def wall(self) -> float:
         """Return the skewed wall-clock time, in seconds since the epoch."""
@@ -77,7 +77,7 @@ class FaultyClock:
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
         """Call ``callback`` when now() reaches ``when``. A later change of rate does not move the timer."""
         true = self._inner.now()
-        own = self._read_time_and_count_hits(true)
+        own = self._apply_skew_and_count_fault_hits(true)
         if own == true and self._pace.rate == 1.0:
             return self._inner.call_at(when, callback)
 
@@ -87,13 +87,13 @@ class FaultyClock:
 
         return self._inner.call_at(true + max(0.0, when - own) / self._pace.rate, fire_timer)
 
-    def _read_time_and_count_hits(self, true: float) -> float:
+    def _apply_skew_and_count_fault_hits(self, true: float) -> float:
         pace = self._pace
         if true < pace.until and not pace.causes and pace.rate == 1.0 and self._base_own == self._base_true:
             return true  # never skewed
         own = self._skewed_time_at(true)
         for fault in self._pace.causes:
-            fault.count_hit(is_own=not self._container)
+            fault.count_fault_hit(is_own=not self._container)
         return own
 
     def _skewed_time_at(self, true: float) -> float:

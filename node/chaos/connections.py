@@ -54,7 +54,7 @@ class FlowId(NamedTuple):
         )
 
 
-class TrackingState(NamedTuple):
+class PacketConntrackState(NamedTuple):
     """Information about a packet's connection, which faults use to tell new from established traffic."""
 
     after_fault: int
@@ -122,14 +122,14 @@ class ConnectionTracker:
                 return
         self.record_new_connection(self.tracking_state_of_frame(datagram[8:_HEADERS_BYTES], now), now)
 
-    def tracking_state_of_frame(self, frame: bytes, now: float) -> TrackingState | None:
+    def tracking_state_of_frame(self, frame: bytes, now: float) -> PacketConntrackState | None:
         """Return the connection-tracking state of a frame.
 
         Return None if the frame belongs to no connection, like ARP, an ICMP error or a later fragment.
         """
         if frame[12:14] == vlan.TYPE:
             frame = frame[4:_HEADERS_BYTES]
-        head = ip.peek_frame(frame)
+        head = ip.peek_ip_header_in_frame(frame)
         if head is None or not head.is_first:
             return None
         begin = ethernet.HEADER_BYTES + head.payload_at
@@ -137,7 +137,7 @@ class ConnectionTracker:
             head, frame[begin : begin + 20], head.total_bytes - head.payload_at, now
         )
 
-    def tracking_state_of_packet(self, packet: ipv4.Packet, now: float) -> TrackingState | None:
+    def tracking_state_of_packet(self, packet: ipv4.Packet, now: float) -> PacketConntrackState | None:
         """Return the connection-tracking state of an unfragmented IP packet or a first fragment.
 
         Return None if the packet belongs to no tracked connection.
@@ -146,7 +146,7 @@ class ConnectionTracker:
 
     def _look_up_connection(
         self, packet: ip.IpHeaderFields | ipv4.Packet, header: bytes, size: int, now: float
-    ) -> TrackingState | None:
+    ) -> PacketConntrackState | None:
         """Return the connection-tracking state of a packet, and mark its connection as used.
 
         ``header`` is the beginning of the IP payload, and ``size`` is the payload's whole length in bytes.
@@ -160,22 +160,22 @@ class ConnectionTracker:
         key, _ = flow.connection_tracking_keys()
         has_payload = is_tcp and size > 4 * (header[12] >> 4)
         if is_tcp and header[13] & (tcp.SYN | tcp.ACK) == tcp.SYN:
-            return TrackingState(self.newest_fault, has_payload=has_payload, opens=flow)
+            return PacketConntrackState(self.newest_fault, has_payload=has_payload, opens=flow)
         entry = self._tcp.get(key) if is_tcp else self._unexpired_entry(key, now)
         if entry is not None:
             entry.used_at = now
-            return TrackingState(entry.after_fault, key != entry.opening_key, has_payload)
+            return PacketConntrackState(entry.after_fault, key != entry.opening_key, has_payload)
         return (
-            TrackingState(0, has_payload=has_payload)
+            PacketConntrackState(0, has_payload=has_payload)
             if is_tcp
-            else TrackingState(self._complete_until, opens=flow)
+            else PacketConntrackState(self._complete_until, opens=flow)
         )
 
     def _unexpired_entry(self, key: bytes, now: float) -> _ConnectionEntry | None:
         entry = self._others.get(key)
         return entry if entry is not None and now - entry.used_at < IDLE_S else None
 
-    def record_new_connection(self, tracked: TrackingState | None, now: float) -> None:
+    def record_new_connection(self, tracked: PacketConntrackState | None, now: float) -> None:
         """Add a connection to the table, if ``tracked`` describes the first packet of a connection.
 
         Call this only after the packet has passed all faults without being dropped.
@@ -201,7 +201,7 @@ class ConnectionTracker:
         self._complete_until = self.newest_fault
 
     @property
-    def has_all_fast_path_flows(self) -> bool:
+    def are_fast_path_flows_imported(self) -> bool:
         """Whether the flows on the kernel's fast path have been imported since the latest fault started."""
         return self._complete_until == self.newest_fault
 
@@ -216,7 +216,9 @@ class ConnectionTracker:
         for flow, idle_s in flows:
             entry = self._unexpired_entry(flow.connection_tracking_keys()[0], now)
             if entry is None:
-                self.record_new_connection(TrackingState(self._complete_until, opens=flow), now - idle_s)
+                self.record_new_connection(
+                    PacketConntrackState(self._complete_until, opens=flow), now - idle_s
+                )
             else:
                 entry.used_at = max(entry.used_at, now - idle_s)
         self._complete_until = before_fault

@@ -18,15 +18,15 @@ from itertools import product
 
 from msgspec.structs import replace
 
-from ..datapath.intercepted import drop_frame, resume_frame
+from ..datapath.intercepted import drop_frame, resume_forwarding_frame
 from ..datapath.segment import Port
 from ..datapath.switchboard import ETHERNET_BYTES, Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire import arp, discovery, ethernet, ip, ipv4
 from ..wire.super_frame import segment_count
-from .connections import TrackingState
-from .delay_line import DelayLine
+from .connections import PacketConntrackState
+from .delay_line import DelayedCallbackQueue
 from .faults import Direction, Fault, IpProtocol, Scope, TrafficAttributes
 from .impairments import DELIVER, CombinedFaultEffect
 from .kinds import ClockSkew, LostReply, Mode, Plane
@@ -65,9 +65,9 @@ class ContainerFaultInterceptor:
     def __post_init__(self) -> None:
         self.refusal = refusal
         self.listeners: list[Callable[[], None]] = []
-        """Called when faulted_ports() has changed although the faults have not."""
+        """Called when ports_subject_to_faults() has changed although the faults have not."""
         self._senders = self._transit.senders
-        self._line = DelayLine(self._clock)
+        self._line = DelayedCallbackQueue(self._clock)
         self._lost_replies, self._loses_replies = ReplyDropper(), False
         self._end: Timer | None = None
         self._faulted_ports: frozenset[str] = frozenset()
@@ -85,7 +85,7 @@ class ContainerFaultInterceptor:
         self._end = None if end is None else self._clock.call_at(end, self._update_intercept_hook)
         self._board.intercept = self._intercept_frame if faults else None
         self._loses_replies = any(isinstance(fault.kind, LostReply) for fault in faults)
-        self._senders.are_followed = any(fault.scope.selects_both_ends for fault in faults)
+        self._senders.are_followed = any(fault.scope.selects_containers_and_peers for fault in faults)
         if not self._senders.are_followed:
             self._senders.current = None
             self._transit.forget_all_flows()
@@ -94,10 +94,10 @@ class ContainerFaultInterceptor:
         in_force = (seen.fault for seen in self._table.list_active_faults(self._clock.now()))
         return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
 
-    def faulted_ports(self) -> frozenset[str]:
+    def ports_subject_to_faults(self) -> frozenset[str]:
         """Return the ports that must stay off the fast path, because a fault may apply to their frames."""
         named = [set(fault.scope.containers) for fault in self._active_faults()]
-        ports = self._places.names_by_port() if named else {}
+        ports = self._places.container_names_by_port() if named else {}
         self._faulted_ports = frozenset(
             port
             for port, names in ports.items()
@@ -108,7 +108,7 @@ class ContainerFaultInterceptor:
     def on_containers_changed(self) -> None:
         """Notify the listeners if a container change has altered the set of ports that faults affect."""
         before = self._faulted_ports
-        if self.listeners and self._board.intercept is not None and self.faulted_ports() != before:
+        if self.listeners and self._board.intercept is not None and self.ports_subject_to_faults() != before:
             for listener in self.listeners:
                 listener()
 
@@ -132,7 +132,7 @@ class ContainerFaultInterceptor:
             return True
         tracked = self._tracking_state(frame)
         if is_outgoing:
-            sent = self._senders.current = self._outgoing_traffic(place, port, frame)
+            sent = self._senders.current = self._outgoing_frame_attributes(place, port, frame)
             if tracked is not None:
                 sent = replace(sent, tracked=tracked)
             treated = self._table.apply_to_frame(frame, sent, self._clock.now())
@@ -146,7 +146,7 @@ class ContainerFaultInterceptor:
             self._apply_fault_effects(treatment, port, part, is_outgoing=is_outgoing)
         return True
 
-    def _tracking_state(self, frame: bytes) -> TrackingState | None:
+    def _tracking_state(self, frame: bytes) -> PacketConntrackState | None:
         """Return the connection-tracking state of a TCP frame, if a fault needs it; otherwise None.
 
         Other protocols cannot be tracked here, because frames are not intercepted before a fault starts.
@@ -165,31 +165,33 @@ class ContainerFaultInterceptor:
         """
         source, destination = read_addresses_and_ports(frame)[:2]
         callee = self._places.find_by_address(destination if is_outgoing else source, place)
-        faults = self._table.faults_covering(
-            _traffic_of_frame(Direction.OUTGOING, place, callee, port, frame), self._clock.now()
+        faults = self._table.faults_matching_traffic(
+            _frame_traffic_attributes(Direction.OUTGOING, place, callee, port, frame), self._clock.now()
         )
-        resets = self._lost_replies.resets_for_dropped_reply(faults, frame, is_outgoing=is_outgoing)
+        resets = self._lost_replies.tcp_resets_if_reply_dropped(faults, frame, is_outgoing=is_outgoing)
         if resets is None:
             return False
         drop_frame(self._board, port, frame, self._now(), is_outgoing=False)
         self._board.counters.copies += len(resets)
-        self._forward_copies(port, resets[0], REFUSAL, 1, False)
-        self._forward_copies(port, resets[1], REFUSAL, 1, True)
+        self._forward_frame_and_duplicates(port, resets[0], REFUSAL, 1, False)
+        self._forward_frame_and_duplicates(port, resets[1], REFUSAL, 1, True)
         return True
 
-    def _outgoing_traffic(self, place: ContainerLocation, port: Port, frame: bytes) -> TrafficAttributes:
+    def _outgoing_frame_attributes(
+        self, place: ContainerLocation, port: Port, frame: bytes
+    ) -> TrafficAttributes:
         """Return the attributes that faults match on, for a frame that the container ``place`` sends."""
         other = self._places.find_by_address(read_addresses_and_ports(frame)[1], place)
-        return _traffic_of_frame(Direction.OUTGOING, place, other, port, frame)
+        return _frame_traffic_attributes(Direction.OUTGOING, place, other, port, frame)
 
     def _apply_incoming_faults(
-        self, place: ContainerLocation, port: Port, frame: bytes, tracked: TrackingState | None
+        self, place: ContainerLocation, port: Port, frame: bytes, tracked: PacketConntrackState | None
     ) -> TreatedParts:
         source = read_addresses_and_ports(frame)[0]
         arrival = replace(
-            _traffic_of_frame(Direction.INCOMING, place, NO_PLACE, port, frame), tracked=tracked
+            _frame_traffic_attributes(Direction.INCOMING, place, NO_PLACE, port, frame), tracked=tracked
         )
-        applied_by, senders = self._senders_of(
+        applied_by, senders = self._identify_frame_senders(
             self._places.find_by_address(source, place), place, port, frame
         )
         views = []
@@ -206,16 +208,16 @@ class ContainerFaultInterceptor:
         ):  # a fault between containers knows its own by REFUSAL
             arrival = replace(arrival, is_error=True)
 
-        def traffic_covered_by(scope: Scope) -> TrafficAttributes | None:
-            if not scope.selects_both_ends:
+        def traffic_matching_fault_scope(scope: Scope) -> TrafficAttributes | None:
+            if not scope.selects_containers_and_peers:
                 return arrival if scope.applies_to(arrival) else None
             if any(scope.applies_to(sent) for sent in applied_by):
                 return None
             return next((view for view in views if scope.applies_to(view)), None)
 
-        return self._table.apply_to_frame(frame, traffic_covered_by, self._clock.now())
+        return self._table.apply_to_frame(frame, traffic_matching_fault_scope, self._clock.now())
 
-    def _senders_of(
+    def _identify_frame_senders(
         self, addressed: ContainerLocation, receiver: ContainerLocation, port: Port, frame: bytes
     ) -> tuple[Sequence[TrafficAttributes], Sequence[TrafficAttributes]]:
         """Identify the containers that sent an arriving frame, so that faults can match on them.
@@ -230,7 +232,7 @@ class ContainerFaultInterceptor:
             return (), ()
         senders = [] if current is None else [current]
         if addressed.names and (current is None or addressed.names[0] not in current.names):
-            senders.append(self._outgoing_traffic(addressed, port, frame))
+            senders.append(self._outgoing_frame_attributes(addressed, port, frame))
         others = [
             sender for sender in senders if (sender.node, sender.names) != (receiver.node, receiver.names)
         ]
@@ -247,7 +249,7 @@ class ContainerFaultInterceptor:
         if router is None or (piece := transit.flow_of_frame(frame)) is None:
             return NO_PLACE
         transit.record_sender(router, piece)
-        place = self._places.in_host_network() if router is transit.host else NO_PLACE
+        place = self._places.find_host_network_containers() if router is transit.host else NO_PLACE
         return place if place.names and transit.is_for_host_program(piece.flow) else NO_PLACE
 
     def _restore_sender_after_nat(self, port: Port, frame: bytes) -> ContainerLocation:
@@ -264,13 +266,15 @@ class ContainerFaultInterceptor:
         if incoming_flow is None:
             return NO_PLACE
         if router is transit.host and transit.is_from_host(incoming_flow):
-            return self._places.in_host_network()
+            return self._places.find_host_network_containers()
         self._senders.current = transit.sender_of(router, incoming_flow, is_error=piece.is_error)
         if self._senders.current is None and incoming_flow != piece.flow and not piece.is_error:
             # It came from a node without the fault, or a proxy has had it since before the fault began.
             first = self._places.find_by_address(incoming_flow.source[0], NO_PLACE)
             if first.names:
-                self._senders.current = replace(self._outgoing_traffic(first, port, frame), peer="", to=())
+                self._senders.current = replace(
+                    self._outgoing_frame_attributes(first, port, frame), peer="", to=()
+                )
         return NO_PLACE
 
     # -- applying the treatment ---------------------------------------------------------------------
@@ -283,14 +287,14 @@ class ContainerFaultInterceptor:
             drop_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
             if treatment.mode is Mode.REJECT and (answer := self.refusal(frame)) is not None:
                 counters.copies += 1
-                self._forward_copies(port, answer, REFUSAL, 1, not is_outgoing)
+                self._forward_frame_and_duplicates(port, answer, REFUSAL, 1, not is_outgoing)
                 if treatment.resets_receiver and (reset := build_reset_for_receiver(frame)) is not None:
                     counters.copies += 1
-                    self._forward_copies(port, reset, REFUSAL, 1, is_outgoing)
+                    self._forward_frame_and_duplicates(port, reset, REFUSAL, 1, is_outgoing)
             return
         sender = self._senders.current
         forward = partial(
-            self._forward_copies,
+            self._forward_frame_and_duplicates,
             port,
             treatment.apply_corruption(frame),
             sender,
@@ -309,14 +313,14 @@ class ContainerFaultInterceptor:
         self._board.counters.held -= count
         forward()
 
-    def _forward_copies(
+    def _forward_frame_and_duplicates(
         self, port: Port, frame: bytes, sender: TrafficAttributes | None, copies: int, is_outgoing: bool
     ) -> None:
         self._board.counters.copies += copies - 1
         before = self._senders.current  # a flooded frame may still be on its way to further ports
         for _ in range(copies):
             self._senders.current = sender
-            resume_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
+            resume_forwarding_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
         self._senders.current = before
 
 
@@ -330,15 +334,15 @@ def _is_container_address_announcement(
     like a bug in the system under test.
     """
     if frame[12:14] == ethernet.ARP:
-        is_announcement = arp.is_announcement(frame[ETHERNET_BYTES:])
+        is_announcement = arp.is_gratuitous_arp(frame[ETHERNET_BYTES:])
     else:
-        is_announcement = discovery.is_unsolicited(frame)
+        is_announcement = discovery.is_unsolicited_discovery_frame(frame)
     return is_announcement and bool(
         places.find_by_address(read_addresses_and_ports(frame)[0], seen_from).names
     )
 
 
-def _traffic_of_frame(
+def _frame_traffic_attributes(
     direction: Direction, place: ContainerLocation, other: ContainerLocation, port: Port, frame: bytes
 ) -> TrafficAttributes:
     _, _, protocol, ports = read_addresses_and_ports(frame)
@@ -385,9 +389,9 @@ def _read_ipv6_addresses_and_ports(frame: bytes) -> tuple[bytes, bytes, IpProtoc
     Neighbour discovery is treated like ARP rather than ICMP: the addresses returned are those of the
     message's sender and target, and the protocol is None.
     """
-    if discovery.is_link_control(frame):
+    if discovery.is_ipv6_discovery_frame(frame):
         return *discovery.sender_and_target(frame), None, ()
-    if (head := ip.peek_frame(frame)) is None:
+    if (head := ip.peek_ip_header_in_frame(frame)) is None:
         return b"", b"", None, ()
     return head.source, head.destination, _PROTOCOLS.get(head.protocol), head.ports or ()
 

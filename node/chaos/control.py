@@ -11,7 +11,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import TypeVar
 
-from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, Unreachable
+from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeUnreachable
 from .faults import SWARM_PORT, Direction, IpProtocol, TrafficAttributes
 from .kinds import Mode, Plane
 from .table import FaultTable
@@ -19,7 +19,7 @@ from .table import FaultTable
 Answer = TypeVar("Answer")
 
 
-class CallDropped(Unreachable):
+class RpcDroppedByFault(NodeUnreachable):
     """A fault dropped a call: the server sends no response, and the caller waits until its timeout."""
 
 
@@ -57,7 +57,7 @@ class FaultyControlChannel:
     def serve_control_calls(self, answers: ControlRpcHandler) -> None:
         """Serve control calls from other nodes with the handler ``answers``, subject to faults.
 
-        If a fault prevents a response, the call raises Unreachable or CallDropped.
+        If a fault prevents a response, the call raises Unreachable or RpcDroppedByFault.
         """
         self._inner.serve_control_calls(FaultyControlHandler(answers, self._table, self._clock))
 
@@ -77,7 +77,7 @@ class FaultyControlChannel:
         if self._table.is_empty:
             return
         now, peer = self._clock.now(), self._name_of(address)
-        treatment = self._table.apply_to_traffic(_control_traffic(self._table, direction, peer), now)
+        treatment = self._table.apply_to_traffic(_control_rpc_attributes(self._table, direction, peer), now)
         late = treatment.delay_s > max(0.0, deadline - now)
         if treatment.mode is None and not late:
             if treatment.delay_s > 0:
@@ -85,13 +85,13 @@ class FaultyControlChannel:
             return
         if treatment.mode is not Mode.REJECT:
             await self._clock.sleep(max(0.0, deadline - now))
-        raise Unreachable(f"{peer or 'the node'} cannot be reached: a fault cuts it off")
+        raise NodeUnreachable(f"{peer or 'the node'} cannot be reached: a fault cuts it off")
 
 
 class FaultyControlHandler:
     """Applies faults to the control calls that arrive from other nodes, and to their responses.
 
-    A method raises CallDropped if a fault drops the call, and Unreachable if a fault rejects the call.
+    A method raises RpcDroppedByFault if a fault drops the call, and Unreachable if a fault rejects the call.
     """
 
     def __init__(self, inner: ControlRpcHandler, table: FaultTable, clock: Clock) -> None:
@@ -117,16 +117,16 @@ class FaultyControlHandler:
     def _apply_faults(self, direction: Direction, peer: str) -> None:
         if self._table.is_empty:
             return
-        traffic = _control_traffic(self._table, direction, peer)
+        traffic = _control_rpc_attributes(self._table, direction, peer)
         mode = self._table.apply_to_traffic(
             traffic, self._clock.now(), can_wait=False
         ).mode  # only callers delay
         if mode is not None:
-            refusal = CallDropped if mode is Mode.DROP else Unreachable
+            refusal = RpcDroppedByFault if mode is Mode.DROP else NodeUnreachable
             raise refusal(f"a fault cuts {peer} off")
 
 
-def _control_traffic(table: FaultTable, direction: Direction, peer: str) -> TrafficAttributes:
+def _control_rpc_attributes(table: FaultTable, direction: Direction, peer: str) -> TrafficAttributes:
     return TrafficAttributes(
         Plane.CONTROL, direction, peer, node=table.node, protocol=IpProtocol.TCP, ports=(SWARM_PORT,)
     )

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from ..interfaces import Clock, Timer
 
 
-class DelayLine:
+class DelayedCallbackQueue:
     """A queue that runs callbacks at their due times, in insertion order if the times are equal.
 
     A timer per callback could not guarantee this order: an event loop rounds times, and fires simultaneous
@@ -33,7 +33,7 @@ class DelayLine:
         """Whether no callback is waiting."""
         return not self._waiting
 
-    def may_bypass(self, due: float) -> bool:
+    def can_skip_queue(self, due: float) -> bool:
         """Return whether a packet can skip the queue, because it is already due and nothing is waiting."""
         return not self._waiting and due <= self._clock.now()
 

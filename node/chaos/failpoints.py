@@ -11,19 +11,19 @@ from collections.abc import Callable
 
 from ..interfaces import Clock
 from ..model.address import format_ip
-from ..model.failpoint import OPEN, Disruption
+from ..model.failpoint import OPEN, PacketFaultEffect
 from ..wire.ipv4 import Packet
-from .connections import TrackingState
+from .connections import PacketConntrackState
 from .faults import Direction, TrafficAttributes
 from .impairments import CombinedFaultEffect
 from .kinds import Mode, Plane
 from .table import FaultTable
 
-LOST = Disruption(lost=True)
-REFUSED = Disruption(refused=True)
+LOST = PacketFaultEffect(lost=True)
+REFUSED = PacketFaultEffect(refused=True)
 
 
-def apply_dns_faults(table: FaultTable, clock: Clock, lost: Callable[[], None]) -> Disruption:
+def apply_dns_faults(table: FaultTable, clock: Clock, lost: Callable[[], None]) -> PacketFaultEffect:
     """Apply faults to a DNS query and its response. ``lost`` is called if one of them is dropped."""
     if table.is_empty:
         return OPEN
@@ -35,12 +35,12 @@ def apply_dns_faults(table: FaultTable, clock: Clock, lost: Callable[[], None]) 
     if treatment.mode is Mode.DROP:
         lost()
         return LOST
-    return REFUSED if treatment.mode is Mode.REJECT else Disruption(delay_s=treatment.delay_s)
+    return REFUSED if treatment.mode is Mode.REJECT else PacketFaultEffect(delay_s=treatment.delay_s)
 
 
 def apply_published_port_faults(
     table: FaultTable, clock: Clock, node_at_lan_address: Callable[[str], str], packet: Packet
-) -> Disruption:
+) -> PacketFaultEffect:
     """Decide whether faults drop, reject or pass a packet that arrives at a published port.
 
     ``node_at_lan_address`` returns the name of the node with a given LAN address, or "".
@@ -58,7 +58,7 @@ def apply_published_port_faults(
     return REFUSED if treatment.mode is Mode.REJECT else OPEN
 
 
-def apply_table_update_faults(table: FaultTable, clock: Clock, plane: Plane) -> Disruption:
+def apply_stale_entry_faults(table: FaultTable, clock: Clock, plane: Plane) -> PacketFaultEffect:
     """Decide whether a fault prevents the removal of a stale entry from one of the host's tables.
 
     ``plane`` selects the table: TRACKING for tracked connections, BALANCERS for the balancers' tasks.
@@ -73,7 +73,7 @@ def apply_table_update_faults(table: FaultTable, clock: Clock, plane: Plane) -> 
 
 
 def fault_effects_at_published_port(
-    table: FaultTable, now: float, tracked: TrackingState | None, peer: str = ""
+    table: FaultTable, now: float, tracked: PacketConntrackState | None, peer: str = ""
 ) -> CombinedFaultEffect:
     """Return the effect of the active faults on a packet or connection that arrives at a published port."""
     traffic = TrafficAttributes(Plane.PORTS, Direction.INCOMING, peer, tracked=tracked)

@@ -21,11 +21,11 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import NamedTuple
 
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..datapath.segment import Segment
 from ..datapath.switchboard import Switchboard
 from ..interfaces import Channel, Clock, Timer
-from ..stack.balancing_sandbox import INTERFACE, BalancingSandbox
+from ..stack.balancing_sandbox import INTERFACE, LoadBalancerSandbox
 from ..stack.translation.balancer import TrackedConnection
 from .connections import ConnectionTracker, FlowId
 from .container_ports import ContainerFaultInterceptor
@@ -33,7 +33,7 @@ from .faults import Direction, IpProtocol, TrafficAttributes, is_plain_loss
 from .impairments import FaultApplier
 from .kinds import Loss, Plane
 from .table import FaultTable
-from .underlay import NameLookup
+from .underlay import NodeAndNetworkNameLookup
 
 
 class LinkLossRates(NamedTuple):
@@ -50,7 +50,7 @@ class LinkLossRates(NamedTuple):
 class OffloadedConnection(NamedTuple):
     """A balancer's connection that is offloaded to the kernel, with its segment, node and MAC addresses."""
 
-    sandbox: BalancingSandbox
+    sandbox: LoadBalancerSandbox
     connection: TrackedConnection
     segment: str
     task_node: str
@@ -92,12 +92,12 @@ class FastPathPolicy:
     _faults: FaultTable
     _of_containers: ContainerFaultInterceptor
     _clock: Clock
-    _names: NameLookup
+    _names: NodeAndNetworkNameLookup
     address: str
 
     def __post_init__(self) -> None:
         self.listeners: list[Callable[[], None]] = []
-        self.balancers: Callable[[], Iterable[BalancingSandbox]] = tuple
+        self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
         self._end: Timer | None = None
         self._faults.listeners.append(self._on_faults_changed)
@@ -115,7 +115,7 @@ class FastPathPolicy:
             self._end.cancel()
             self._end = None
         # Arm the timer first: listeners may block on the kernel, and a fault may expire meanwhile.
-        end = self._faults.next_change(self._clock.now())
+        end = self._faults.next_fault_change_time(self._clock.now())
         if end < math.inf:
             self._end = self._clock.call_at(end, self._on_faults_changed)
         self._notify_listeners()
@@ -124,25 +124,25 @@ class FastPathPolicy:
         for listener in self.listeners:
             listener()
 
-    def set_faults_bypassed(self, is_bypassed: bool) -> None:
+    def set_frames_may_escape_faults(self, is_bypassed: bool) -> None:
         """Record whether the fast path is out of date, so that frames on it may escape the newest faults."""
         self._faults.is_bypassed = is_bypassed
 
-    def count_losses(self, number: int, matched: int, hits: int) -> None:
+    def record_kernel_packet_losses(self, number: int, matched: int, hits: int) -> None:
         """Add the kernel's frame counts to the counters of the loss fault with sequence number ``number``.
 
         ``matched`` frames were in the fault's scope, and ``hits`` of them were dropped.
         """
-        self._faults.add_counts(number, matched, hits)
+        self._faults.add_match_and_hit_counts(number, matched, hits)
         if hits:
-            self._board.counters.count_segment_drops(Drop.UNDERLAY_FAULT, "", hits)
+            self._board.counters.count_segment_drops(DropReason.UNDERLAY_FAULT, "", hits)
 
     @property
     def connection_tracker(self) -> ConnectionTracker:
         """The connection-tracking table that the node's faults use."""
         return self._faults.connections
 
-    def add_flows(self, flows: Iterable[tuple[FlowId, float]], before_fault: int) -> None:
+    def track_fast_path_flows(self, flows: Iterable[tuple[FlowId, float]], before_fault: int) -> None:
         """Pass the fast path's flows to the connection tracker, so a new fault treats them as established.
 
         ``before_fault`` is that fault's sequence number. ``flows`` pairs each flow with its idle time in
@@ -184,20 +184,24 @@ class FastPathPolicy:
                 if segment is not None and client is not None and task is not None:
                     node = self._node_address_of_mac(segment, task)
                     yield OffloadedConnection(
-                        sandbox, connection, self._shared_segment_name(segment), node, (client, own, task)
+                        sandbox,
+                        connection,
+                        self._cluster_wide_segment_name(segment),
+                        node,
+                        (client, own, task),
                     )
                 else:
-                    sandbox.balancer.end_offload(connection)
+                    sandbox.balancer.remove_from_fast_path(connection)
 
     def current_allowlist(self) -> FastPathAllowlist:
         """Return the ports and peers that may use the fast path now."""
         if self._board.observers.need_all:
             return NONE
-        ports, nodes, lossy, disturbed = {}, {}, {}, self._of_containers.faulted_ports()
+        ports, nodes, lossy, disturbed = {}, {}, {}, self._of_containers.ports_subject_to_faults()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the hosts' LAN, where the switchboard must see frames to learn addresses
-            name = self._shared_segment_name(segment)
+            name = self._cluster_wide_segment_name(segment)
             for port in segment.bridge.ports.values():
                 has_parent = port.macvlan is not None or port.ipvlan is not None
                 if port.up and not port.isolated and not has_parent and port.name not in disturbed:
@@ -225,7 +229,7 @@ class FastPathPolicy:
             return self.address
         return segment.vtep.static.get(mac, "") if segment.vtep is not None else ""
 
-    def _shared_segment_name(self, segment: Segment) -> str:
+    def _cluster_wide_segment_name(self, segment: Segment) -> str:
         vtep, ring = segment.vtep, self._board.encryption.ring
         if vtep is not None and not vtep.is_encrypted:
             return f"vni {vtep.vni}"
@@ -252,7 +256,10 @@ class FastPathPolicy:
             return [(), ()]
         assert segment.vtep is not None, "it has peers"
         vni = segment.vtep.vni
-        node, network = self._names.node_at(address), self._names.network_of(Channel.DATA, vni)
+        node, network = (
+            self._names.node_at_underlay_address(address),
+            self._names.network_name_for_vni(Channel.DATA, vni),
+        )
         is_esp = segment.vtep.is_encrypted
         protocol, ports = (IpProtocol.ESP, ()) if is_esp else (IpProtocol.UDP, (self._board.data_port,))
         ways = [
@@ -261,7 +268,7 @@ class FastPathPolicy:
             )
             for direction in (Direction.OUTGOING, Direction.INCOMING)
         ]
-        return [self._faults.faults_covering(way, self._clock.now()) for way in ways]
+        return [self._faults.faults_matching_traffic(way, self._clock.now()) for way in ways]
 
 
 def _plain_losses(faults: Sequence[FaultApplier]) -> tuple[tuple[int, float], ...]:

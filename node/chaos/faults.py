@@ -12,7 +12,7 @@ from enum import StrEnum
 import msgspec
 
 from ..errors import InvalidParameter
-from .connections import TrackingState
+from .connections import PacketConntrackState
 from .kinds import BETWEEN_NODES, Kind, Loss, Plane, needs_connection_tracking
 
 FAULT_S_MAX = 3600.0
@@ -60,7 +60,7 @@ class TrafficAttributes(msgspec.Struct, frozen=True, gc=False):
     network: str = ""
     """The name of its network, if that is known."""
     vni: int = 0
-    tracked: TrackingState | None = None
+    tracked: PacketConntrackState | None = None
     """The connection-tracking state; None if the traffic has no connection, or if no fault selects flows."""
     node: str = ""
     """The node that sends or receives it."""
@@ -99,7 +99,10 @@ class Scope:
     ports: tuple[int, ...] = ()
     """Ports of TCP or UDP, at either end."""
     hosts: tuple[str, ...] = ()
-    """Restricts ``containers`` to those on these nodes; none means all. See ``selects_both_ends``."""
+    """Restricts ``containers`` to those on these nodes; none means all.
+
+    See ``selects_containers_and_peers``.
+    """
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:
@@ -147,7 +150,7 @@ class Scope:
         return bool(self.containers or self.to or self.protocols or self.ports)
 
     @property
-    def selects_both_ends(self) -> bool:
+    def selects_containers_and_peers(self) -> bool:
         """Whether the fault selects containers, and also names the containers or nodes that they talk to.
 
         Such a fault must be injected on every node, because any node may receive or forward a packet after
@@ -156,7 +159,7 @@ class Scope:
         return Plane.CONTAINERS in self.planes and bool(self.to or self.peers)
 
     @property
-    def is_like_firewall_rule(self) -> bool:
+    def selects_host_wide_port_or_esp(self) -> bool:
         """Whether the fault acts like a firewall rule: it selects a port or IPsec ESP, but no container.
 
         Such a fault applies to the hosts' own traffic as well as to the containers' traffic.
@@ -170,7 +173,10 @@ class Scope:
     def applies_to(self, traffic: TrafficAttributes) -> bool:
         """Return whether the fault applies to this traffic."""
         return (
-            (traffic.plane in self.planes or (traffic.plane in BETWEEN_NODES and self.is_like_firewall_rule))
+            (
+                traffic.plane in self.planes
+                or (traffic.plane in BETWEEN_NODES and self.selects_host_wide_port_or_esp)
+            )
             and self.direction in (Direction.BOTH, traffic.direction)
             and (not self.peers or traffic.peer in self.peers or traffic.plane is Plane.STORE)
             and (not self.networks or traffic.network in self.networks or str(traffic.vni) in self.networks)

@@ -42,7 +42,7 @@ class CombinedFaultEffect(msgspec.Struct, frozen=True, gc=False):
     resets_receiver: bool = False
     """Whether a rejection at a container's port also resets the receiver's end of the connection."""
 
-    def delayed_until(self, due: float, now: float) -> CombinedFaultEffect:
+    def with_delivery_time(self, due: float, now: float) -> CombinedFaultEffect:
         """Return a copy of these fault effects in which the packet is delayed until the time ``due``."""
         return CombinedFaultEffect(self.mode, due - now, self.copies, self.flipped_bit, due)
 
@@ -80,7 +80,7 @@ def _corruptible_offsets(frame: bytes) -> range:
 DELIVER = CombinedFaultEffect()
 
 
-class ConsecutiveSegments(NamedTuple):
+class TcpSegmentRange(NamedTuple):
     """A range of TCP segments within a super-frame, all of which the faults affect in the same way."""
 
     segments: int
@@ -108,7 +108,7 @@ class FaultApplier:
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 
-    def count_hit(self, *, is_own: bool, times: int = 1) -> None:
+    def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
         """Add ``times`` to the fault's counters for an effect applied elsewhere, such as clock skew.
 
         ``is_own`` is True if the fault affected the node itself rather than a container.
@@ -157,7 +157,7 @@ class FaultApplier:
         traffic: TrafficAttributes,
         now: float,
         rng: random.Random,
-        run: ConsecutiveSegments | None = None,
+        run: TcpSegmentRange | None = None,
     ) -> CombinedFaultEffect:
         """Add this fault's effect on a packet or call to ``treatment``, the effects of earlier faults.
 
@@ -173,13 +173,13 @@ class FaultApplier:
                 due = math.nextafter(now, math.inf)
             due = max(due, self._links.get(link, 0.0))  # jitter must not reorder
             self._store_link_state(link, due)
-            return treatment.delayed_until(due, now)
+            return treatment.with_delivery_time(due, now)
         match kind:
             case kinds.Partition(mode, flows):
                 is_spared = traffic.is_error and mode is Mode.REJECT
                 if (
                     not is_spared
-                    and self._selects_connection(flows, traffic)
+                    and self._applies_to_connection(flows, traffic)
                     and self.next_blocking_time(now) <= now
                 ):
                     return replace(treatment, mode=mode, resets_receiver=flows is not Flows.ALL)
@@ -202,17 +202,17 @@ class FaultApplier:
                     return replace(treatment, mode=Mode.DROP)
                 leaves = comes + wait + size * 8 / bits_per_s
                 self._store_link_state(self._link_key(traffic), leaves)
-                return treatment.delayed_until(leaves, now)
+                return treatment.with_delivery_time(leaves, now)
             case kinds.Reorder(rate, hold_s):
                 if self in run.hit_by if run else rng.random() < rate:
-                    return treatment.delayed_until(comes + hold_s, now)
+                    return treatment.with_delivery_time(comes + hold_s, now)
             case kinds.StalledWatch() | kinds.ClockSkew() | kinds.LostReply():
                 pass  # watches, clocks and lost_replies.py query the fault table themselves
             case unknown:
                 assert_never(unknown)
         return treatment
 
-    def _selects_connection(self, flows: Flows, traffic: TrafficAttributes) -> bool:
+    def _applies_to_connection(self, flows: Flows, traffic: TrafficAttributes) -> bool:
         tracked = traffic.tracked
         if flows is Flows.ALL or tracked is None:
             return flows is Flows.ALL
@@ -247,12 +247,12 @@ class FaultApplier:
     def _link_key(self, traffic: TrafficAttributes) -> LinkKey:
         if not traffic.names:
             return traffic.plane, traffic.direction, (traffic.peer,)
-        other = traffic.to[:1] if self.fault.scope.selects_both_ends else ()
+        other = traffic.to[:1] if self.fault.scope.selects_containers_and_peers else ()
         return traffic.plane, traffic.direction, (traffic.node, traffic.names[0], *other)
 
     # -- flapping partitions ----------------------------------------------------------------------
 
-    def next_change(self, now: float) -> float:
+    def next_fault_change_time(self, now: float) -> float:
         """Return the next time at which a flapping partition switches on or off; inf for other faults."""
         period_s = getattr(self.fault.kind, "period_s", 0.0)
         return self._next_period_start(now, period_s) if period_s else math.inf
@@ -279,7 +279,7 @@ def apply_faults_in_order(
     rng: random.Random,
     *,
     can_wait: bool = True,
-    run: ConsecutiveSegments | None = None,
+    run: TcpSegmentRange | None = None,
 ) -> CombinedFaultEffect:
     """Return the combined effect of faults on one packet, call or store operation; update their counters.
 

@@ -139,7 +139,7 @@ class Loss:
             raise InvalidParameter(f"a burst of losses is 1 to {BURST_MAX:g} long, not {self.burst:g}")
         if self.burst > 1 and self.rate >= 1:
             raise InvalidParameter("everything is lost already: a burst needs a loss rate below 1")
-        if self.rate > (most := self.rate_max(self.burst)) + _ROUNDING:
+        if self.rate > (most := self.max_rate_for_burst_length(self.burst)) + _ROUNDING:
             needed = math.ceil(self.rate / (1 - self.rate) - _ROUNDING)
             advice = f"give a burst of at least {needed}" if needed <= BURST_MAX else "leave out the burst"
             raise InvalidParameter(
@@ -148,7 +148,7 @@ class Loss:
             )
 
     @staticmethod
-    def rate_max(burst: float) -> float:
+    def max_rate_for_burst_length(burst: float) -> float:
         """Return the highest loss rate that is possible with bursts of mean length ``burst``.
 
         The rate is limited because at least one packet passes between two bursts.

@@ -15,8 +15,8 @@ from ..interfaces import Clock, ProgramConnection
 from ..swarm.address_book import LAN
 from ..tasks import start_task
 from ..wire.super_frame import SuperFrame
-from .connections import TrackingState
-from .delay_line import DelayLine
+from .connections import PacketConntrackState
+from .delay_line import DelayedCallbackQueue
 from .faults import Direction, TrafficAttributes
 from .impairments import CombinedFaultEffect
 from .kinds import Plane
@@ -41,11 +41,11 @@ class FaultyLanLink:
     def __init__(self, table: FaultTable, clock: Clock) -> None:
         self._table = table
         self.clock = clock
-        self.line = DelayLine(clock)
+        self.line = DelayedCallbackQueue(clock)
         self._held = 0
 
     def apply_faults_to_packet(
-        self, direction: Direction, size: int, tracked: TrackingState | None
+        self, direction: Direction, size: int, tracked: PacketConntrackState | None
     ) -> CombinedFaultEffect:
         """Return the effect of the LAN's faults on a packet of ``size`` bytes, headers included.
 
@@ -85,7 +85,9 @@ class FaultyLanLink:
         else:
             release()
 
-    async def wait_for_transfer(self, direction: Direction, count: int, tracked: TrackingState) -> None:
+    async def sleep_for_tcp_transfer_time(
+        self, direction: Direction, count: int, tracked: PacketConntrackState
+    ) -> None:
         """Sleep for as long as sending ``count`` bytes over TCP would take under the LAN's faults.
 
         Lost segments add retransmission timeouts. A ``count`` of 0 stands for one empty segment, such as a
@@ -117,7 +119,7 @@ def _is_lost(treatment: CombinedFaultEffect) -> bool:
     return treatment.mode is not None or treatment.flipped_bit is not None
 
 
-PassPort = Callable[[TrackingState], Awaitable[None]]
+PassPort = Callable[[PacketConntrackState], Awaitable[None]]
 """Waits until the host's port lets traffic of a connection pass. Raises OSError ECONNREFUSED."""
 
 
@@ -128,7 +130,11 @@ class FaultyStream:
     """
 
     def __init__(
-        self, inner: ProgramConnection, link: FaultyLanLink, pass_port: PassPort, request: TrackingState
+        self,
+        inner: ProgramConnection,
+        link: FaultyLanLink,
+        pass_port: PassPort,
+        request: PacketConntrackState,
     ) -> None:
         self._inner = inner
         self._link = link
@@ -137,11 +143,11 @@ class FaultyStream:
 
     async def read(self) -> bytes:
         if data := await self._inner.read():
-            await self._link.wait_for_transfer(Direction.OUTGOING, len(data), self._reply)
+            await self._link.sleep_for_tcp_transfer_time(Direction.OUTGOING, len(data), self._reply)
         return data
 
     async def write(self, data: bytes) -> None:
-        await self._link.wait_for_transfer(Direction.INCOMING, len(data), self._request)
+        await self._link.sleep_for_tcp_transfer_time(Direction.INCOMING, len(data), self._request)
         await self._pass_port(self._request)
         await self._inner.write(data)
 
@@ -152,14 +158,18 @@ class FaultyStream:
         self._inner.close()
 
 
-class FaultyDatagrams:
+class FaultyUdpRelay:
     """A UDP exchange between a program of the real machine and a host, subject to the LAN's faults.
 
     A delayed datagram does not hold up later datagrams.
     """
 
     def __init__(
-        self, inner: ProgramConnection, link: FaultyLanLink, pass_port: PassPort, request: TrackingState
+        self,
+        inner: ProgramConnection,
+        link: FaultyLanLink,
+        pass_port: PassPort,
+        request: PacketConntrackState,
     ) -> None:
         self._inner = inner
         self._link = link

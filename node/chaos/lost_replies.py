@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from ..wire import ipv4, tcp
-from ..wire.tcp_head import End, TcpHeaderFields, peek_tcp
+from ..wire.tcp_head import End, TcpHeaderFields, peek_tcp_header
 from .impairments import FaultApplier
 from .kinds import LostReply
 
@@ -49,7 +49,7 @@ class ReplyDropper:
     def __init__(self) -> None:
         self._requests: WeakKeyDictionary[FaultApplier, _LostReplyState] = WeakKeyDictionary()
 
-    def resets_for_dropped_reply(
+    def tcp_resets_if_reply_dropped(
         self, faults: Sequence[FaultApplier], frame: bytes, *, is_outgoing: bool
     ) -> tuple[bytes, bytes] | None:
         """Decide whether a frame is a reply that a LostReply fault must drop.
@@ -57,7 +57,7 @@ class ReplyDropper:
         If so, return the TCP resets to send to the client and the server instead; otherwise return None. Pass
         in the client's outgoing frames too, so that matching requests can be noted.
         """
-        head = peek_tcp(frame)
+        head = peek_tcp_header(frame)
         if head is None or not head.data:
             return None
         for active in faults:
@@ -70,7 +70,7 @@ class ReplyDropper:
                 _mark_request_for_reply_loss(requests, head)
             elif (head.destination, head.source) in requests.unanswered:
                 del requests.unanswered[head.destination, head.source]
-                active.count_hit(is_own=False)
+                active.count_fault_hit(is_own=False)
                 to_caller = frame[:14] + _build_reset_packet(head.source, head.destination, head.sequence)
                 back = frame[6:12] + frame[:6] + frame[12:14]
                 return to_caller, back + _build_reset_packet(

@@ -12,14 +12,21 @@ from __future__ import annotations
 import errno
 from collections.abc import Awaitable, Callable
 
-from ..interfaces import Clock, HostPort, OutsidePortPublisher, ProgramConnection, RealPort, Telemetry
+from ..interfaces import (
+    Clock,
+    HostPort,
+    ProgramConnection,
+    RealMachinePortHandle,
+    RealMachinePortPublisher,
+    Telemetry,
+)
 from .changes import wait_for_fault_change
-from .connections import TrackingState
-from .delay_line import DelayLine
+from .connections import PacketConntrackState
+from .delay_line import DelayedCallbackQueue
 from .failpoints import fault_effects_at_published_port
 from .faults import Direction, TrafficAttributes
 from .kinds import Mode, Plane
-from .lan_link import FaultyDatagrams, FaultyLanLink, FaultyStream
+from .lan_link import FaultyLanLink, FaultyStream, FaultyUdpRelay
 from .table import FaultTable
 
 HELD_MAX = 1000
@@ -27,34 +34,38 @@ HELD_MAX = 1000
 OUTWARD = TrafficAttributes(Plane.TELEMETRY, Direction.OUTGOING)
 
 
-class FaultyExternalPorts:
+class FaultyPortPublisher:
     """Applies faults of the LAN and of published ports to connections from the real machine to a host."""
 
-    def __init__(self, inner: OutsidePortPublisher, table: FaultTable, clock: Clock) -> None:
+    def __init__(self, inner: RealMachinePortPublisher, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
         self._table = table
         self._clock = clock
         self._link = FaultyLanLink(table, clock)
 
-    def open_real_port(self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]) -> RealPort:
+    def open_real_port(
+        self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
+    ) -> RealMachinePortHandle:
 
-        async def wait_if_port_blocked(tracked: TrackingState) -> None:
+        async def wait_if_port_blocked(tracked: PacketConntrackState) -> None:
             if port.is_published:
                 await self.wait_until_port_open(tracked)
 
         async def connect_stream() -> ProgramConnection:
-            opening = TrackingState(self._table.connections.newest_fault)
-            await self._link.wait_for_transfer(Direction.INCOMING, 0, opening)
-            await self._link.wait_for_transfer(Direction.OUTGOING, 0, opening._replace(is_reply=True))
+            opening = PacketConntrackState(self._table.connections.newest_fault)
+            await self._link.sleep_for_tcp_transfer_time(Direction.INCOMING, 0, opening)
+            await self._link.sleep_for_tcp_transfer_time(
+                Direction.OUTGOING, 0, opening._replace(is_reply=True)
+            )
             await wait_if_port_blocked(opening)
             return FaultyStream(
                 await connect(), self._link, wait_if_port_blocked, opening._replace(has_payload=True)
             )
 
         async def connect_datagrams() -> ProgramConnection:
-            opening = TrackingState(self._table.connections.newest_fault)
+            opening = PacketConntrackState(self._table.connections.newest_fault)
             await wait_if_port_blocked(opening)
-            return FaultyDatagrams(await connect(), self._link, wait_if_port_blocked, opening)
+            return FaultyUdpRelay(await connect(), self._link, wait_if_port_blocked, opening)
 
         return self._inner.open_real_port(
             port, connect_stream if port.protocol == "tcp" else connect_datagrams
@@ -66,7 +77,7 @@ class FaultyExternalPorts:
     def list_open_ports(self) -> tuple[HostPort, ...]:
         return self._inner.list_open_ports()
 
-    async def wait_until_port_open(self, tracked: TrackingState) -> None:
+    async def wait_until_port_open(self, tracked: PacketConntrackState) -> None:
         """Wait until no fault drops traffic to the port. Raises OSError ECONNREFUSED if one rejects it."""
         while True:
             treatment = fault_effects_at_published_port(self._table, self._clock.now(), tracked)
@@ -84,7 +95,7 @@ class FaultyTelemetry:
         self._inner = inner
         self._table = table
         self._clock = clock
-        self._line = DelayLine(clock)
+        self._line = DelayedCallbackQueue(clock)
         self._held = 0
 
     def emit(self, event: str, **fields: object) -> None:

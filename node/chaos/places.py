@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from ..model.address import is_within, parse_cidr, parse_ip
+from ..model.address import is_in_subnet, parse_cidr, parse_ip
 from ..model.container import ContainerRecord
 from ..model.ids import short
 from ..model.network import NetworkRecord
@@ -80,7 +80,7 @@ class ContainerLocator:
         place = self._ports.get(port)
         return None if place is None else self._with_containers_sharing_namespace(place)
 
-    def in_host_network(self) -> ContainerLocation:
+    def find_host_network_containers(self) -> ContainerLocation:
         """Return the containers that use this host's network namespace; ``names`` is empty if none do."""
         self._rebuild_if_stale()
         return self._with_containers_sharing_namespace(ContainerLocation((), self._node, HOST, owner=HOST))
@@ -96,7 +96,7 @@ class ContainerLocator:
             place = next(iter(holders.values()))  # outside the own subnet, so reached through a router
         return NO_PLACE if place is None else self._with_containers_sharing_namespace(place)
 
-    def names_by_port(self) -> dict[str, tuple[str, ...]]:
+    def container_names_by_port(self) -> dict[str, tuple[str, ...]]:
         """Map each switchboard port to the names of its containers, including those not yet started."""
         self._rebuild_if_stale()
         return {
@@ -156,4 +156,4 @@ def _selectable_container_names(containers: list[ContainerRecord]) -> tuple[str,
 def _network_contains(network: NetworkRecord | None, address: bytes) -> bool:
     """Return whether an address is in a subnet of a network."""
     subnets = () if network is None else network.used_subnets
-    return any(is_within(address, *parse_cidr(pool.subnet)) for pool in subnets)
+    return any(is_in_subnet(address, *parse_cidr(pool.subnet)) for pool in subnets)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..wire import ethernet, icmp, ip, ipv4, tcp, vlan
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import first_segment
 
 
@@ -22,7 +22,7 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
         packet = ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :])
         is_tcp = packet.protocol == ipv4.PROTOCOL_TCP and not packet.is_fragment
         segment = tcp.parse(packet.payload, packet.source, packet.destination) if is_tcp else None
-    except Malformed:
+    except MalformedPacket:
         return None
     return None if only_tcp and segment is None else build_rejection(frame, packet, segment)
 
@@ -31,7 +31,7 @@ def is_reset_or_icmp_error(frame: bytes) -> bool:
     """Return whether a frame carries a reset or an ICMP error."""
     if frame[12:14] == vlan.TYPE:
         frame = frame[vlan.TAG_BYTES :]
-    head = ip.peek_frame(frame)
+    head = ip.peek_ip_header_in_frame(frame)
     if head is None or not head.is_first:
         return False
     begin = ethernet.HEADER_BYTES + head.payload_at
@@ -49,7 +49,7 @@ def build_reset_for_receiver(frame: bytes) -> bytes | None:
     try:
         packet = ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :])
         segment = tcp.parse(packet.payload, packet.source, packet.destination)
-    except Malformed:
+    except MalformedPacket:
         return None
     if segment.flags & tcp.SYN:
         return None
@@ -60,7 +60,7 @@ def build_reset_for_receiver(frame: bytes) -> bytes | None:
 
 def build_rejection(frame: bytes, packet: ipv4.Packet, segment: tcp.Segment | None) -> bytes | None:
     """Return the reset or ICMP error for a parsed frame; None if no error may be sent."""
-    if _is_unanswerable(packet, segment):
+    if _must_not_get_error_reply(packet, segment):
         return None
     if segment is not None and segment.flags & tcp.ACK:  # RFC 9293 section 3.5.2
         reset = tcp.Segment(
@@ -75,7 +75,7 @@ def build_rejection(frame: bytes, packet: ipv4.Packet, segment: tcp.Segment | No
     return frame[6:12] + frame[0:6] + frame[12:14] + answer.emit()
 
 
-def _is_unanswerable(packet: ipv4.Packet, segment: tcp.Segment | None) -> bool:
+def _must_not_get_error_reply(packet: ipv4.Packet, segment: tcp.Segment | None) -> bool:
     """Return whether a packet must not be answered with an error (RFC 1122 section 3.2.2).
 
     This holds for TCP resets, ICMP messages other than echo requests, and fragments after the first.

@@ -14,8 +14,8 @@ from .faults import TrafficAttributes
 from .impairments import (
     DELIVER,
     CombinedFaultEffect,
-    ConsecutiveSegments,
     FaultApplier,
+    TcpSegmentRange,
     apply_faults_in_order,
 )
 
@@ -51,7 +51,7 @@ def apply_faults_to_super_frame(
             for active, traffic in per_segment:
                 count = active.count_segments_with_same_effect(traffic, count, headers + size, now)
         carried = min(count * size, payload - first * size)
-        run = ConsecutiveSegments(
+        run = TcpSegmentRange(
             count, headers + min(size, carried), count * headers + carried, hit.pop(first, ())
         )
         part = frame if count == frame.segments else frame.slice_segments(first, count)

@@ -1,7 +1,8 @@
 """Wraps a node's store client, so that faults can cut the node off from the store.
 
-A lost request raises StoreUnavailable, and changes nothing. A lost response to a write raises OutcomeUnknown:
-the change was made, but the node does not know. A partition in either direction breaks open watches.
+A lost request raises StoreUnavailable, and changes nothing. A lost response to a write raises
+WriteOutcomeUnknown: the change was made, but the node does not know. A partition in either direction breaks
+open watches.
 
 Whether a partition drops or rejects, calls fail at once, because an etcd client gives up quickly, too. A
 delay applies to both the request and the response. A StalledWatch fault withholds watch events.
@@ -14,8 +15,8 @@ import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
-from shoal.kvstore.store import Batch, Store
+from shoal.kvstore.errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
+from shoal.kvstore.store import Store, WatchEventBatch
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 
 from ..interfaces import Clock, Timer
@@ -46,12 +47,12 @@ class FaultyStore(StoreWrapper):
     ) -> Answer:
         await self._apply_faults(Direction.OUTGOING, StoreUnavailable)
         answer = await operation(argument)
-        unheard = OutcomeUnknown if operation.__name__ in CHANGES else StoreUnavailable
+        unheard = WriteOutcomeUnknown if operation.__name__ in CHANGES else StoreUnavailable
         await self._apply_faults(Direction.INCOMING, unheard)
         return answer
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
         """Open a watch that partitions can break and StalledWatch faults can stall."""
         async with AsyncExitStack() as stack:
             watching = self._inner.watch(prefix, revision)
@@ -87,28 +88,30 @@ class FaultyStore(StoreWrapper):
         if self._next is not None:
             self._next.cancel()
             self._next = None
-        cuts = self._table.partitions_of(Plane.STORE, now)
+        cuts = self._table.partitions_blocking_plane(Plane.STORE, now)
         cut_at = min((cut.next_blocking_time(now) for cut in cuts), default=math.inf)
         if cut_at <= now:
             cutting = next(cut for cut in cuts if cut.next_blocking_time(now) <= now)
             for watch in [watch for watch in self._watches if not watch.is_broken]:
-                cutting.count_hit(is_own=True)
+                cutting.count_fault_hit(is_own=True)
                 watch.break_watch()
         elif cut_at < math.inf:
             self._next = self._clock.call_at(cut_at, self._break_watches)
 
     async def _wait_until_unstalled(self) -> None:
         """Wait until no fault stalls the watches."""
-        for stall in self._table.watch_stalling_faults(self._clock.now()):
-            stall.count_hit(is_own=True)
-        while self._table.watch_stalling_faults(self._clock.now()):
+        for stall in self._table.faults_that_stall_store_watches(self._clock.now()):
+            stall.count_fault_hit(is_own=True)
+        while self._table.faults_that_stall_store_watches(self._clock.now()):
             await wait_for_fault_change(self._table, self._clock)
 
 
 class BreakableWatch:
     """Wraps a watch, so that it can be broken from outside, even while its reader is waiting."""
 
-    def __init__(self, batches: AsyncIterator[Batch], may_come: Callable[[], Awaitable[None]]) -> None:
+    def __init__(
+        self, batches: AsyncIterator[WatchEventBatch], may_come: Callable[[], Awaitable[None]]
+    ) -> None:
         self._batches = batches
         self._may_come = may_come
         self._waiting: asyncio.Timeout | None = None
@@ -123,7 +126,7 @@ class BreakableWatch:
     def __aiter__(self) -> BreakableWatch:
         return self
 
-    async def __anext__(self) -> Batch:
+    async def __anext__(self) -> WatchEventBatch:
         if self.is_broken:
             raise StoreUnavailable(CUT_OFF)
         try:

@@ -68,14 +68,14 @@ class ClockRateAndOffset:
     """The ClockSkew faults in effect; each counts a reading of the clock as a hit."""
 
 
-def _counters_of(active: FaultApplier, *, is_over: bool) -> FaultCount:
+def _fault_hit_counts(active: FaultApplier, *, is_over: bool) -> FaultCount:
     own = active.own_hits, active.own_matched
     return FaultCount(active.fault.id, active.hits, active.matched, is_over, active.number, *own)
 
 
 def _planes_and_directions(scope: Scope) -> list[tuple[Plane, Direction]]:
     both = Direction.OUTGOING, Direction.INCOMING
-    planes = (*scope.planes, *BETWEEN_NODES) if scope.is_like_firewall_rule else scope.planes
+    planes = (*scope.planes, *BETWEEN_NODES) if scope.selects_host_wide_port_or_esp else scope.planes
     return list(product(planes, both if scope.direction is Direction.BOTH else (scope.direction,)))
 
 
@@ -166,15 +166,15 @@ class FaultTable:
         """Return the counters of the active faults and of recently ended faults, oldest first."""
         self.catch_up()
         self._remove_expired_faults(now)
-        in_force = (_counters_of(active, is_over=False) for active in self._active.values())
+        in_force = (_fault_hit_counts(active, is_over=False) for active in self._active.values())
         return tuple(sorted((*self._ended, *in_force), key=lambda count: count.number))
 
-    def faults_covering(self, traffic: TrafficAttributes, now: float) -> Sequence[FaultApplier]:
+    def faults_matching_traffic(self, traffic: TrafficAttributes, now: float) -> Sequence[FaultApplier]:
         """Return the faults whose scope covers this traffic, in the order in which they were injected."""
         self._remove_expired_faults(now)
         return [active for active in self._active.values() if active.fault.scope.applies_to(traffic)]
 
-    def add_counts(self, number: int, matched: int, hits: int) -> None:
+    def add_match_and_hit_counts(self, number: int, matched: int, hits: int) -> None:
         """Add frame counts from the kernel's fast path to the fault with sequence number ``number``.
 
         This also works for a fault that has already ended.
@@ -240,7 +240,7 @@ class FaultTable:
             return apply_faults_to_super_frame(applying, frame, now, self._rng)
         return [(frame, apply_faults_in_order(applying, now, self._rng))]
 
-    def partitions_of(self, plane: Plane, now: float) -> Sequence[FaultApplier]:
+    def partitions_blocking_plane(self, plane: Plane, now: float) -> Sequence[FaultApplier]:
         """Return the partitions that block all connections on ``plane``, in one direction or both.
 
         A flapping partition is included even while it lets traffic pass.
@@ -252,15 +252,17 @@ class FaultTable:
             if plane in active.fault.scope.planes and getattr(active.fault.kind, "flows", None) is Flows.ALL
         ]
 
-    def next_change(self, now: float) -> float:
+    def next_fault_change_time(self, now: float) -> float:
         """Return the next time at which a fault expires, or a flapping partition switches on or off.
 
         Return inf if no fault is active.
         """
         self._remove_expired_faults(now)
-        return min([self._next_end, *(active.next_change(now) for active in self._active.values())])
+        return min(
+            [self._next_end, *(active.next_fault_change_time(now) for active in self._active.values())]
+        )
 
-    def watch_stalling_faults(self, now: float) -> Sequence[FaultApplier]:
+    def faults_that_stall_store_watches(self, now: float) -> Sequence[FaultApplier]:
         """Return the faults that stall the watches of the store."""
         self._remove_expired_faults(now)
         return [active for active in self._active.values() if isinstance(active.fault.kind, StalledWatch)]
@@ -289,7 +291,7 @@ class FaultTable:
 
     def _remove_faults(self, ids: tuple[str, ...]) -> None:
         for identity in ids:
-            self._ended.append(_counters_of(self._active.pop(identity), is_over=True))
+            self._ended.append(_fault_hit_counts(self._active.pop(identity), is_over=True))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
         self.ways = {
             way for active in self._active.values() for way in _planes_and_directions(active.fault.scope)

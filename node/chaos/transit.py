@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple, TypeVar
 
 from ..drivers.firewall import Firewall
-from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..stack.sandbox import Sandbox
 from ..stack.translation.flow import End, Flow, flow_in_icmp_error, flow_of
 from ..wire import discovery, ip
@@ -69,7 +69,7 @@ class NatSenderTracker:
         its packet's first fragment.
         """
         packet = ip.parse_frame(frame)  # the router drops a malformed one, and counts that
-        if packet is None or (len(packet.source) != 4 and discovery.is_link_control(frame)):
+        if packet is None or (len(packet.source) != 4 and discovery.is_ipv6_discovery_frame(frame)):
             return None
         whole = packet.source, packet.destination, packet.protocol, packet.identification
         if packet.fragment_offset:
@@ -94,7 +94,7 @@ class NatSenderTracker:
 
         Return None if the flow does not originate from a container.
         """
-        if isinstance(router, BalancingSandbox):
+        if isinstance(router, LoadBalancerSandbox):
             return router.balancer.original_flow(flow)
         flow = self._firewall.translator.original_flow(flow)
         if not self.is_from_host(flow):

@@ -15,13 +15,13 @@ from functools import partial
 from typing import Protocol
 
 from ..config import DATA_PORT
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..datapath.encryption import Encryption
 from ..interfaces import Channel, Clock, ScheduledDeliveryUnderlay, Underlay
 from ..wire import esp, ethernet, ipv4
-from ..wire.super_frame import segment_count, strip_header
-from .connections import TrackingState
-from .delay_line import DelayLine
+from ..wire.super_frame import segment_count, strip_outer_header
+from .connections import PacketConntrackState
+from .delay_line import DelayedCallbackQueue
 from .faults import SWARM_PORT, Direction, IpProtocol, TrafficAttributes
 from .impairments import CombinedFaultEffect
 from .kinds import PLANE_OF, Mode
@@ -44,16 +44,16 @@ LostArriving = Callable[[Channel, str, str, bytes, float], None]
 """A callback for a datagram dropped on arrival. It takes the channel, network, source, datagram and time."""
 
 
-class NameLookup(Protocol):
+class NodeAndNetworkNameLookup(Protocol):
     """Looks up the names of nodes and networks.
 
     An unknown name is "", which matches only faults that do not filter by node or network.
     """
 
-    def node_at(self, underlay_address: str) -> str:
+    def node_at_underlay_address(self, underlay_address: str) -> str:
         """Return the name of the node with this underlay address; "" if it is unknown."""
 
-    def network_of(self, channel: Channel, vni: int) -> str:
+    def network_name_for_vni(self, channel: Channel, vni: int) -> str:
         """Return the name of the network with this VXLAN network identifier; "" if it is unknown."""
 
 
@@ -68,7 +68,7 @@ class FaultyUnderlay:
     _inner: Underlay
     _table: FaultTable
     _clock: Clock
-    _names: NameLookup
+    _names: NodeAndNetworkNameLookup
     _lost: Callable[[], None]
     _lost_arriving: LostArriving
     _encryption: Encryption = field(default_factory=Encryption)
@@ -79,7 +79,7 @@ class FaultyUnderlay:
         self._encryption.accepted = lambda datagram: self._connections.track_datagram(
             datagram, self._clock.now()
         )
-        self._line = DelayLine(self._clock)
+        self._line = DelayedCallbackQueue(self._clock)
         self._timed = self._inner if isinstance(self._inner, ScheduledDeliveryUnderlay) else None
         self.senders = FrameSenderTracker()
         self._receive: Callable[[Channel, str, bytes], None] | None = None
@@ -111,7 +111,7 @@ class FaultyUnderlay:
         if len(refused) == len(treated):
             return False
         for part in refused:
-            self._count_lost(part)
+            self._count_lost_segments(part)
         return True
 
     def _send_with_fault_effects(
@@ -128,11 +128,13 @@ class FaultyUnderlay:
                 )
             return False  # the caller counts refused datagrams
         if treatment.mode is Mode.DROP:
-            self._count_lost(datagram)
+            self._count_lost_segments(datagram)
             return True
         self._track_sent_datagram(datagram)
         carried = treatment.apply_corruption(datagram, ENCAPSULATION_BYTES)
-        if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
+        if self.senders.are_followed and self._names.node_at_underlay_address(
+            destination
+        ):  # a kernel would refuse the mark
             carried = append_sender_trailer(carried, self.senders.encode_sender_trailer())
         if treatment.delay_s > 0:
             return self._schedule_delayed_send(flow, carried, treatment)
@@ -154,9 +156,9 @@ class FaultyUnderlay:
         due = treatment.due
         if self._timed is not None:
             leaves = due - self._timed.lead_s
-            if treatment.copies == 1 and self._line.may_bypass(leaves):
+            if treatment.copies == 1 and self._line.can_skip_queue(leaves):
                 return self._timed.send_at(*flow, datagram, due)
-            treatment = treatment.delayed_until(leaves, self._clock.now())
+            treatment = treatment.with_delivery_time(leaves, self._clock.now())
         return self._call_after_delay(treatment, datagram, partial(self._send_after_delay, flow, due))
 
     def _send_after_delay(self, flow: tuple[Channel, str, int], due: float, datagram: bytes) -> None:
@@ -165,9 +167,9 @@ class FaultyUnderlay:
         else:
             is_sent = self._timed.send_at(*flow, datagram, due)
         if not is_sent:
-            self._count_lost(datagram)
+            self._count_lost_segments(datagram)
 
-    def _count_lost(self, datagram: bytes) -> None:
+    def _count_lost_segments(self, datagram: bytes) -> None:
         for _ in range(segment_count(datagram)):
             self._lost()
 
@@ -197,7 +199,7 @@ class FaultyUnderlay:
                 return
             for part, treatment in self._apply_faults(channel, Direction.INCOMING, source, datagram):
                 if treatment.mode is not None:
-                    network = self._names.network_of(channel, int.from_bytes(part[4:7], "big"))
+                    network = self._names.network_name_for_vni(channel, int.from_bytes(part[4:7], "big"))
                     self._lost_arriving(channel, network, source, part, self._clock.now())
                     if treatment.mode is Mode.REJECT and (answer := self.refusal(part)) is not None:
                         self.copied += self._inner.send(channel, source, 0, answer)
@@ -222,7 +224,7 @@ class FaultyUnderlay:
         If a fault has duplicated the datagram, ``act`` is called once per copy.
         """
         if self.held >= HELD_MAX:
-            self._count_lost(datagram)
+            self._count_lost_segments(datagram)
             return True
         count = segment_count(datagram)
         self.held += count
@@ -236,9 +238,11 @@ class FaultyUnderlay:
         self._line.schedule_callback(treatment.due, release)
         return True
 
-    def _tracking_state(self, direction: Direction, address: str, datagram: bytes) -> TrackingState | None:
+    def _tracking_state(
+        self, direction: Direction, address: str, datagram: bytes
+    ) -> PacketConntrackState | None:
         """Return the connection-tracking state of the frame in a VXLAN datagram, which may be encrypted."""
-        clear: bytes | Drop = datagram
+        clear: bytes | DropReason = datagram
         if datagram.startswith(esp.LABEL):
             is_sent = direction is Direction.OUTGOING
             clear = (
@@ -246,7 +250,7 @@ class FaultyUnderlay:
                 if is_sent
                 else self._encryption.decrypt_packet(address, datagram)
             )
-        if isinstance(clear, Drop):
+        if isinstance(clear, DropReason):
             return None
         return self._connections.tracking_state_of_frame(clear[ENCAPSULATION_BYTES:], self._clock.now())
 
@@ -261,9 +265,9 @@ class FaultyUnderlay:
         traffic = TrafficAttributes(
             PLANE_OF[channel],
             direction,
-            self._names.node_at(address),
+            self._names.node_at_underlay_address(address),
             len(datagram) + headers_bytes,
-            self._names.network_of(channel, vni),
+            self._names.network_name_for_vni(channel, vni),
             vni,
             self._tracking_state(direction, address, datagram) if self._connections.are_selected else None,
             self._table.node,
@@ -303,5 +307,5 @@ def _rejection_datagram(datagram: bytes) -> bytes | None:
     """
     if datagram.startswith(esp.LABEL):
         return None
-    answer = refusal(strip_header(datagram, ENCAPSULATION_BYTES), only_tcp=True)
+    answer = refusal(strip_outer_header(datagram, ENCAPSULATION_BYTES), only_tcp=True)
     return None if answer is None else datagram[:ENCAPSULATION_BYTES] + answer

@@ -15,13 +15,13 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from ..errors import Forbidden, NodeError
-from ..model.access import ALL_VOLUMES, MachineAccess, is_below, volume_write_permission
+from ..model.access import ALL_VOLUMES, RealMachinePermissions, is_path_in_folders, volume_write_permission
 from ..model.container import ContainerRecord, ContainerSpec
-from ..model.image import ImageFiles
+from ..model.image import ImageBaseAndLayers
 from ..model.mount import DOCKER_ROOT, RUN, SOCKET, VOLUMES_ROOT, MountPoint
 from ..runtime import capabilities, catalogue
 from ..runtime.security_options import BUILT_IN, UNCONFINED, parse_security_options
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .defaults import BUILD_LABEL, find_namespace_owner
 from .mounts import requested_mounts
 from .volumes import Volumes
@@ -55,41 +55,46 @@ def access_denied_error(what: str) -> Forbidden:
     return Forbidden(f"{what}: {RULE}. Use the docker command of your machine for this")
 
 
-def check_image_within_limit(files: ImageFiles, limit: MachineAccess) -> None:
+def check_image_within_access_limit(files: ImageBaseAndLayers, limit: RealMachinePermissions) -> None:
     """Raise Forbidden if an image exposes files of the real machine that ``limit`` does not allow."""
-    _check_within_limit(MachineAccess(rights=_access_granted_by_image(files)), limit)
+    _check_within_access_limit(RealMachinePermissions(rights=_access_granted_by_image(files)), limit)
 
 
-def _check_within_limit(needed: MachineAccess, limit: MachineAccess) -> None:
-    if excess := needed.first_access_beyond(limit):
+def _check_within_access_limit(needed: RealMachinePermissions, limit: RealMachinePermissions) -> None:
+    if excess := needed.describe_limit_violation(limit):
         raise access_denied_error(f"refused: {excess}")
 
 
 @dataclass(frozen=True, slots=True)
-class MachineAccessChecker:
+class AccessLimitChecker:
     """Works out a container's access to the real machine, and checks it against an access limit."""
 
-    records: ContainerRecords
+    records: ContainerRecordStore
     volumes: Volumes
-    next_tasks: Callable[[str], Iterable[tuple[ContainerSpec, ImageFiles]]] = lambda _volume: ()
+    next_tasks: Callable[[str], Iterable[tuple[ContainerSpec, ImageBaseAndLayers]]] = lambda _volume: ()
     """Returns the tasks that services could start on this host with a volume. Raises NodeError."""
 
-    def limit_for(self, caller: ContainerRecord) -> MachineAccess:
+    def access_limit_of_container(self, caller: ContainerRecord) -> RealMachinePermissions:
         """Return the access limit that applies to a container's requests through docker.sock."""
         spec, mounts = caller.spec, caller.mounts
         written = [mount for mount in _writable_volumes(mounts, self.volumes) if not mount.subpath]
         rights = (
-            *_rights_of_any_user(spec, _image_files(caller), mounts),
+            *_access_rights_without_root(spec, _image_files(caller), mounts),
             *map(_volume_write_permission, written),
         )
         is_full_root = spec.user.partition(":")[0] in ("", "0", "root") and "CapDrop" not in spec.host_config
         if not is_full_root:  # its own mounts and capabilities would give root more than they give it
-            return MachineAccess(rights=rights)
-        whole = [mount for mount in mounts if _exposes_whole_source(mount, mounts)]
+            return RealMachinePermissions(rights=rights)
+        whole = [mount for mount in mounts if _exposes_whole_source_directory(mount, mounts)]
         return self._access_granted_by_mounts(whole, (*rights, *_kernel_privileges(spec)))
 
     def check_and_confine_mounts(
-        self, spec: ContainerSpec, files: ImageFiles, mounts: Sequence[MountPoint], *, is_build: bool = False
+        self,
+        spec: ContainerSpec,
+        files: ImageBaseAndLayers,
+        mounts: Sequence[MountPoint],
+        *,
+        is_build: bool = False,
     ) -> tuple[MountPoint, ...]:
         """Check a new container against the access limit in its spec, and return the mounts that it may use.
 
@@ -99,8 +104,8 @@ class MachineAccessChecker:
         limit = spec.access_limit
         if limit is None:
             return tuple(mounts)
-        _check_within_limit(self._needed_access(spec, files, () if is_build else mounts), limit)
-        _check_within_limit(self._shared_volume_access(mounts, limit), limit)
+        _check_within_access_limit(self._needed_access(spec, files, () if is_build else mounts), limit)
+        _check_within_access_limit(self._access_needed_for_shared_volumes(mounts, limit), limit)
         for identity in _joined_container_ids(spec):
             other = self.records.get(identity)
             if other is None:  # at the start, it could be the name of any container
@@ -111,14 +116,14 @@ class MachineAccessChecker:
                 raise access_denied_error(f"the volume {mount.name} would be a name for {mount.source}")
         return tuple(self._confine_mount(mount, limit) for mount in mounts)
 
-    def _confine_mount(self, mount: MountPoint, limit: MachineAccess) -> MountPoint:
+    def _confine_mount(self, mount: MountPoint, limit: RealMachinePermissions) -> MountPoint:
         if self._mounts_real_machine(mount):
             return replace(mount, follows_links=False, copy_up=False)
         if mount.copy_up and mount.read_only and self._is_used_by_privileged_container(mount, limit):
             return replace(mount, copy_up=False)  # filling an empty volume writes to it
         return mount
 
-    def check_task(self, spec: ContainerSpec, files: ImageFiles) -> None:
+    def check_task_within_access_limit(self, spec: ContainerSpec, files: ImageBaseAndLayers) -> None:
         """Raise Forbidden if a task's container would exceed its access limit when created on this host.
 
         This is an early check. The host that later runs the task repeats it.
@@ -128,15 +133,15 @@ class MachineAccessChecker:
     def _mounts_of(self, spec: ContainerSpec) -> tuple[MountPoint, ...]:
         return self.volumes.resolve_mounts(requested_mounts(spec, self.records.find))[0]
 
-    def check_may_control_container(self, container: ContainerRecord, limit: MachineAccess) -> None:
+    def check_may_control_container(self, container: ContainerRecord, limit: RealMachinePermissions) -> None:
         """Check that a docker.sock client with the access limit ``limit`` may control a container.
 
         Raises Forbidden if running programs in that container could give the client more access to the real
         machine than its limit allows.
         """
-        excess = self.describe_excess_access(container, limit) or self._shared_volume_access(
+        excess = self.describe_excess_access(container, limit) or self._access_needed_for_shared_volumes(
             container.mounts, limit
-        ).first_access_beyond(limit)
+        ).describe_limit_violation(limit)
         for other in self._containers_in_pid_namespace(container):
             if not excess and self.describe_excess_access(other, limit):
                 excess = f"the processes of {other.name}"
@@ -145,8 +150,8 @@ class MachineAccessChecker:
         if excess:
             raise access_denied_error(f"the container {container.name} has {excess}")
 
-    def check_restart(
-        self, container: ContainerRecord, caller: ContainerRecord, limit: MachineAccess
+    def check_may_restart_container(
+        self, container: ContainerRecord, caller: ContainerRecord, limit: RealMachinePermissions
     ) -> None:
         """Check that the container ``caller`` may restart another container through docker.sock.
 
@@ -183,7 +188,7 @@ class MachineAccessChecker:
         ):
             self.check_may_control_container(container, limit)
 
-    def describe_excess_access(self, container: ContainerRecord, limit: MachineAccess) -> str:
+    def describe_excess_access(self, container: ContainerRecord, limit: RealMachinePermissions) -> str:
         """Describe one way in which a container exceeds an access limit; "" if it is within the limit."""
         if BUILD_LABEL in container.spec.labels:
             return "the build cache"
@@ -192,20 +197,20 @@ class MachineAccessChecker:
                 return mount.source
         return self._needed_access(
             container.spec, _image_files(container), container.mounts
-        ).first_access_beyond(limit)
+        ).describe_limit_violation(limit)
 
     def _needed_access(
-        self, spec: ContainerSpec, files: ImageFiles, mounts: Sequence[MountPoint]
-    ) -> MachineAccess:
+        self, spec: ContainerSpec, files: ImageBaseAndLayers, mounts: Sequence[MountPoint]
+    ) -> RealMachinePermissions:
         return self._access_granted_by_mounts(
-            mounts, (*_kernel_privileges(spec), *_rights_of_any_user(spec, files, mounts))
+            mounts, (*_kernel_privileges(spec), *_access_rights_without_root(spec, files, mounts))
         )
 
     def _access_granted_by_mounts(
         self, mounts: Sequence[MountPoint], rights: tuple[str, ...]
-    ) -> MachineAccess:
+    ) -> RealMachinePermissions:
         found = [mount for mount in mounts if self._mounts_real_machine(mount)]
-        return MachineAccess(
+        return RealMachinePermissions(
             readable=tuple(mount.source for mount in found if mount.read_only),
             writable=tuple(mount.source for mount in found if not mount.read_only),
             rights=rights,
@@ -214,7 +219,9 @@ class MachineAccessChecker:
     def _mounts_real_machine(self, mount: MountPoint) -> bool:
         return bool(mount.source) and not mount.host_path and not self.volumes.is_stored_on_node(mount)
 
-    def _shared_volume_access(self, mounts: Sequence[MountPoint], limit: MachineAccess) -> MachineAccess:
+    def _access_needed_for_shared_volumes(
+        self, mounts: Sequence[MountPoint], limit: RealMachinePermissions
+    ) -> RealMachinePermissions:
         """Return the extra rights that these mounts require because they share volumes with other containers.
 
         Writing to a volume requires a right of its own if a container that exceeds ``limit`` also uses it.
@@ -224,9 +231,9 @@ class MachineAccessChecker:
             for mount in _writable_volumes(mounts, self.volumes)
             if self._is_used_by_privileged_container(mount, limit)
         ]
-        return MachineAccess(rights=tuple(map(_volume_write_permission, shared)))
+        return RealMachinePermissions(rights=tuple(map(_volume_write_permission, shared)))
 
-    def _is_used_by_privileged_container(self, volume: MountPoint, limit: MachineAccess) -> bool:
+    def _is_used_by_privileged_container(self, volume: MountPoint, limit: RealMachinePermissions) -> bool:
         """Return whether a volume is mounted by a container that exceeds the given access limit.
 
         Tasks that a service could start later count too. Writing to such a volume could escalate privileges,
@@ -237,7 +244,8 @@ class MachineAccessChecker:
         folder = f"{VOLUMES_ROOT}/{volume.name}"
         for other in self.records.all_newest_first():
             is_user = any(
-                mount.name == volume.name or is_below(mount.host_path, folder) for mount in other.mounts
+                mount.name == volume.name or is_path_in_folders(mount.host_path, folder)
+                for mount in other.mounts
             )
             if is_user and self.describe_excess_access(other, limit):
                 return True
@@ -247,10 +255,14 @@ class MachineAccessChecker:
         except NodeError:  # an invalid spec: what its tasks have is not known
             return True
 
-    def _task_exceeds_limit(self, spec: ContainerSpec, files: ImageFiles, limit: MachineAccess) -> bool:
+    def _task_exceeds_limit(
+        self, spec: ContainerSpec, files: ImageBaseAndLayers, limit: RealMachinePermissions
+    ) -> bool:
         mounts = self._mounts_of(spec)
         has_users_folder = spec.access_limit is None and any(map(self._mounts_real_machine, mounts))
-        return has_users_folder or bool(self._needed_access(spec, files, mounts).first_access_beyond(limit))
+        return has_users_folder or bool(
+            self._needed_access(spec, files, mounts).describe_limit_violation(limit)
+        )
 
     def _containers_in_pid_namespace(self, container: ContainerRecord) -> list[ContainerRecord]:
         """Return all containers that share a PID namespace with ``container``, including itself.
@@ -267,7 +279,7 @@ class MachineAccessChecker:
         return [other for other in every if other.id in group]
 
 
-def _has_host_network(container: ContainerRecord, records: ContainerRecords) -> bool:
+def _has_host_network(container: ContainerRecord, records: ContainerRecordStore) -> bool:
     """Return whether a container uses the host's network, directly or via `--network container:NAME`."""
     mode, seen = container.spec.network_mode, set()
     while mode.startswith("container:") and mode not in seen:
@@ -289,7 +301,11 @@ def _can_write_to_mounts_of(writer: ContainerRecord, container: ContainerRecord)
     """Return whether ``writer`` has a writable mount that overlaps with a mount of ``container``."""
     written = [path for mount in writer.mounts if not mount.read_only for path in _source_paths(mount)]
     mounted = [path for mount in container.mounts for path in _source_paths(mount)]
-    return any(is_below(path, other) or is_below(other, path) for path in written for other in mounted)
+    return any(
+        is_path_in_folders(path, other) or is_path_in_folders(other, path)
+        for path in written
+        for other in mounted
+    )
 
 
 def _is_tamper_proof_path(host_path: str) -> bool:
@@ -297,7 +313,9 @@ def _is_tamper_proof_path(host_path: str) -> bool:
 
     This holds for immutable files such as /etc/hostname, and for volumes, whose access is checked separately.
     """
-    return host_path in (SOCKET, "/etc/hostname", "/etc/machine-id") or is_below(host_path, VOLUMES_ROOT)
+    return host_path in (SOCKET, "/etc/hostname", "/etc/machine-id") or is_path_in_folders(
+        host_path, VOLUMES_ROOT
+    )
 
 
 def _source_paths(mount: MountPoint) -> list[str]:
@@ -306,25 +324,25 @@ def _source_paths(mount: MountPoint) -> list[str]:
     Paths on the emulated host are ignored unless they are inside Docker's data directory.
     """
     if mount.host_path:
-        return [mount.host_path] if is_below(mount.host_path, DOCKER_ROOT) else []
+        return [mount.host_path] if is_path_in_folders(mount.host_path, DOCKER_ROOT) else []
     return [path for path in (mount.source, mount.name and f"{VOLUMES_ROOT}/{mount.name}") if path]
 
 
-def _image_files(container: ContainerRecord) -> ImageFiles:
-    return catalogue.image_of(container).root_filesystem_sources
+def _image_files(container: ContainerRecord) -> ImageBaseAndLayers:
+    return catalogue.image_of_container(container).root_filesystem_sources
 
 
 def _volume_write_permission(mount: MountPoint) -> str:
     return volume_write_permission(mount.name)
 
 
-def _exposes_whole_source(mount: MountPoint, mounts: Sequence[MountPoint]) -> bool:
+def _exposes_whole_source_directory(mount: MountPoint, mounts: Sequence[MountPoint]) -> bool:
     """Return whether a container can see every file under a mount's source directory.
 
     It cannot if the mount is non-recursive, uses a subpath, or is partly hidden by another mount.
     """
     others = (other for other in mounts if other is not mount)
-    is_covered = any(is_below(other.destination, mount.destination) for other in others)
+    is_covered = any(is_path_in_folders(other.destination, mount.destination) for other in others)
     return mount.recursive and not mount.subpath and not is_covered
 
 
@@ -334,14 +352,14 @@ def _joined_container_ids(spec: ContainerSpec) -> list[str]:
     return [mode.partition(":")[2] for mode in modes if mode.startswith("container:")]
 
 
-def _access_granted_by_image(files: ImageFiles) -> tuple[str, ...]:
+def _access_granted_by_image(files: ImageBaseAndLayers) -> tuple[str, ...]:
     if files.base in _SELF_CONTAINED:
         return ()
     return (_PROGRAMS, _PYTHON) if files.base == "python" else (_PROGRAMS,)
 
 
-def _rights_of_any_user(
-    spec: ContainerSpec, files: ImageFiles, mounts: Sequence[MountPoint]
+def _access_rights_without_root(
+    spec: ContainerSpec, files: ImageBaseAndLayers, mounts: Sequence[MountPoint]
 ) -> Iterator[str]:
     """Yield the access rights that every user in a container has, whether root or not."""
     yield from _access_granted_by_image(files)
@@ -350,7 +368,7 @@ def _rights_of_any_user(
     for path in (mount.host_path for mount in mounts if not mount.read_only):
         if path in (DOCKER_ROOT, VOLUMES_ROOT):
             yield ALL_VOLUMES
-        elif is_below(path, VOLUMES_ROOT):
+        elif is_path_in_folders(path, VOLUMES_ROOT):
             yield f"write access to {path}"
 
 

@@ -16,9 +16,9 @@ from ..errors import Conflict, Failed, Forbidden, InvalidParameter, NodeError, N
 from ..interfaces import Clock
 from ..model.container import ContainerRecord
 from ..model.network import EndpointSpec, NetworkRecord
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..networks.validate_endpoint import check_endpoint
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .sandbox_builder import SandboxBuilder
 
@@ -26,14 +26,14 @@ SHARED_MODES = ("host", "container:")
 
 
 @dataclass(eq=False, repr=False)
-class ContainerNetworks:
+class ContainerNetworkConnector:
     """Connects containers to networks and disconnects them.
 
     The ``_find_network`` callback looks up a network by name or id, or raises NotFound.
     """
 
     _find_network: Callable[[str], NetworkRecord]
-    _records: ContainerRecords
+    _records: ContainerRecordStore
     _instances: ContainerInstanceRegistry
     _sandboxes: SandboxBuilder
     _clock: Clock
@@ -56,9 +56,9 @@ class ContainerNetworks:
             if instance.running_sandbox is not None:
                 await self._sandboxes.connect_network(container, instance.running_sandbox, network, spec)
             else:
-                spec = msgspec.structs.replace(spec, connected=rfc3339(self._clock.wall()))
+                spec = msgspec.structs.replace(spec, connected=format_rfc3339(self._clock.wall()))
             await self._records.update_record(
-                container.id, lambda c: self._with_networks(c, {**c.networks, network.name: spec})
+                container.id, lambda c: self._copy_record_with_networks(c, {**c.networks, network.name: spec})
             )
 
     async def disconnect(self, network_term: str, term: str, *, force: bool) -> None:
@@ -88,7 +88,9 @@ class ContainerNetworks:
                 if running is not None and network.name in running.attachments:
                     await self._sandboxes.disconnect_network(container, running, network)
             finally:
-                await self._records.update_record(container.id, lambda c: self._with_networks(c, left))
+                await self._records.update_record(
+                    container.id, lambda c: self._copy_record_with_networks(c, left)
+                )
 
     async def leave_swarm(self) -> None:
         """Disconnect all containers from swarm-scoped networks, because the node is leaving the swarm.
@@ -101,7 +103,7 @@ class ContainerNetworks:
                     if self._find_network(name).scope == "swarm":
                         await self.disconnect(name, container.id, force=True)
 
-    def _with_networks(
+    def _copy_record_with_networks(
         self, container: ContainerRecord, networks: dict[str, EndpointSpec]
     ) -> ContainerRecord:
         """Return a copy of a container's record with new networks and its current published ports."""

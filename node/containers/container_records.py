@@ -25,7 +25,7 @@ CONTAINERS_MAX = 10_000
 """The maximum number of containers on one node."""
 
 
-class ContainerRecords:
+class ContainerRecordStore:
     """Finds, adds, changes and removes container records."""
 
     def __init__(self, cache: StoreCache) -> None:
@@ -141,7 +141,7 @@ class ContainerRecords:
             stopped_by_user=False,
         )
 
-    async def share_hostname(self, identity: str, hostname: str) -> ContainerRecord:
+    async def save_inherited_hostname(self, identity: str, hostname: str) -> ContainerRecord:
         """Record the hostname that a container with `--network container:OTHER` inherits from OTHER."""
         return await self.update_record(
             identity,

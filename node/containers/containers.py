@@ -25,25 +25,25 @@ from ..images.images import Images
 from ..interfaces import Clock
 from ..model.choices import new_id
 from ..model.container import ContainerRecord, ContainerSpec, RestartPolicy
-from ..model.ids import local_id
+from ..model.ids import random_local_object_id
 from ..model.image import ImageRecord
 from ..model.network import EndpointRecord, NetworkRecord
-from ..model.reference import parse_reference
-from ..model.times import rfc3339
+from ..model.reference import parse_image_reference
+from ..model.times import format_rfc3339
 from ..runtime import catalogue
 from ..runtime.signals import SIGKILL
-from .access import MachineAccessChecker
-from .container_records import ContainerRecords, check_name
+from .access import AccessLimitChecker
+from .container_records import ContainerRecordStore, check_name
 from .defaults import (
     arguments_of,
     check_spec,
     find_namespace_owner,
     generate_unused_name,
     networks_of,
-    resolve_joined_containers,
     resolve_link_targets,
-    with_defaults,
+    resolve_namespace_owner_ids,
     with_image_defaults,
+    with_log_and_swap_defaults,
 )
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .mounts import requested_mounts
@@ -65,7 +65,7 @@ class Containers:
     The ``_find_network`` callback looks up a network by name or id, or raises NotFound.
     """
 
-    _records: ContainerRecords
+    _records: ContainerRecordStore
     _instances: ContainerInstanceRegistry
     _supervisor: ContainerSupervisor
     _sandboxes: SandboxBuilder
@@ -77,7 +77,7 @@ class Containers:
 
     def __post_init__(self) -> None:
         self.check_spec, self.check_resources, self.arguments_of = check_spec, check_resources, arguments_of
-        self.access = MachineAccessChecker(self._records, self._volumes)
+        self.access = AccessLimitChecker(self._records, self._volumes)
         """Enforces the access limits of containers. The agent replaces it with rules that know services."""
         self._shown_notices: set[str] = set()
         """The notices already returned to users; each is shown only once."""
@@ -98,7 +98,9 @@ class Containers:
         running = self._instances.get_or_create(container).running_sandbox
         if running is None:
             return {}
-        return {attachment.network.name: attachment.endpoint for attachment in running.user_attachments}
+        return {
+            attachment.network.name: attachment.endpoint for attachment in running.attachments_except_gwbridge
+        }
 
     async def create(
         self, name: str, spec: ContainerSpec, unlisted: ImageRecord | None = None
@@ -110,12 +112,12 @@ class Containers:
         """
         self.check_spec(spec, self._find_network)
         record = unlisted or self._images.find(spec.image)
-        image = catalogue.image_for_files(record.root_filesystem_sources, spec.image)
+        image = catalogue.image_from_base_and_layers(record.root_filesystem_sources, spec.image)
         if name:
             check_name(name.removeprefix("/"))
         links = resolve_link_targets(spec, self._records)
-        spec = resolve_joined_containers(
-            with_defaults(with_image_defaults(spec, record.container_defaults)), self._records
+        spec = resolve_namespace_owner_ids(
+            with_log_and_swap_defaults(with_image_defaults(spec, record.container_defaults)), self._records
         )
         requests = requested_mounts(spec, self._records.find)
         mounts, volumes = self._volumes.resolve_mounts(requests)
@@ -125,11 +127,11 @@ class Containers:
         joined = find_namespace_owner(spec.network_mode, self._records)
         runtime, notice = await self._instances.runtimes.choose_for_container(spec, image, mounts, joined)
         spec, warnings = runtime.drop_unsupported_options(spec)
-        identity = new_id(self._rng, local_id, f"container {name or 'without a name'}")
+        identity = new_id(self._rng, random_local_object_id, f"container {name or 'without a name'}")
         container = ContainerRecord(
             id=identity,
             name=name.removeprefix("/") or generate_unused_name(self._records, self._rng, identity),
-            created=rfc3339(self._clock.wall()),
+            created=format_rfc3339(self._clock.wall()),
             spec=spec,
             image_id=record.id,
             files=record.root_filesystem_sources,
@@ -142,7 +144,7 @@ class Containers:
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.create_volume_directories(new_volumes)
         self._supervisor.emit(container, "create")
-        notices = _take_unseen_notices(
+        notices = _deduplicate_user_notices(
             self._shown_notices, _built_in_substitute_warning(spec.image, image), notice
         )
         return container.id, [*notices, *warnings, *self._sandboxes.port_warnings(container)]
@@ -233,7 +235,7 @@ class Containers:
 
         Raises NotModified if the container is already stopped.
         """
-        container, instance = await self._instances.find_after_state_change(term)
+        container, instance = await self._instances.find_when_state_is_stable(term)
         if instance.restart is not None:
             await self._supervisor.stop_restarting(container, instance, stopped_by_user=True)
         elif instance.is_running:
@@ -245,7 +247,7 @@ class Containers:
 
     async def kill(self, term: str, signal: int) -> None:
         """Send a signal to a container's main program. For SIGKILL, wait until it exits."""
-        container, instance = await self._instances.find_after_state_change(term)
+        container, instance = await self._instances.find_when_state_is_stable(term)
         for_good = cancels_restart_policy(container, signal)
         if instance.restart is not None:
             if for_good:
@@ -342,7 +344,7 @@ def _built_in_substitute_warning(reference: str, image: catalogue.Image) -> str:
 
     Otherwise return "".
     """
-    name = parse_reference(reference)
+    name = parse_image_reference(reference)
     return (
         image.imitation_warning
         if name.repository_name == image.name and name.digest_or_tag not in ("latest", catalogue.TAG)
@@ -350,7 +352,7 @@ def _built_in_substitute_warning(reference: str, image: catalogue.Image) -> str:
     )
 
 
-def _take_unseen_notices(shown: set[str], *notices: str) -> Sequence[str]:
+def _deduplicate_user_notices(shown: set[str], *notices: str) -> Sequence[str]:
     """Return the non-empty messages that the user has not seen yet, and add them to the set ``shown``."""
     new = [notice for notice in notices if notice and notice not in shown]
     shown.update(new)

@@ -14,7 +14,7 @@ import msgspec
 
 from ..errors import InvalidParameter, NotFound
 from ..model.choices import record_choice
-from ..model.container import ContainerRecord, ContainerSpec, LinkRecord
+from ..model.container import ContainerRecord, ContainerSpec, LegacyLinkRecord
 from ..model.ids import container_name
 from ..model.image import Healthcheck, ImageConfig, without_nulls
 from ..model.link import parse_link
@@ -23,7 +23,7 @@ from ..networks.validate_endpoint import check_endpoints
 from ..runtime.capabilities import effective_capabilities
 from ..runtime.security_options import parse_security_options
 from ..runtime.signals import parse_signal
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .health import validate_health_check
 from .log_drivers import check_log_config, with_default_log_driver
 from .resources import check_resources, with_default_swap_limit
@@ -40,7 +40,7 @@ IMAGE_PORTS_MAX = 65_536
 _PORTS = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
-def generate_unused_name(records: ContainerRecords, rng: random.Random, identity: str) -> str:
+def generate_unused_name(records: ContainerRecordStore, rng: random.Random, identity: str) -> str:
     """Generate a random name for a container, which no other container on this node has."""
     taken = {container.name for container in records.all_newest_first()}
     attempt = 0
@@ -70,14 +70,14 @@ def _check_process_settings(spec: ContainerSpec) -> None:
         parse_signal(spec.stop_signal)
 
 
-def resolve_link_targets(spec: ContainerSpec, records: ContainerRecords) -> tuple[LinkRecord, ...]:
+def resolve_link_targets(spec: ContainerSpec, records: ContainerRecordStore) -> tuple[LegacyLinkRecord, ...]:
     """Resolve the `--link` options to container ids (moby: registerLinks). Raises InvalidParameter.
 
     This applies only to the default bridge: on user-defined networks, links are endpoint options.
     """
     if _resolve_default_network(spec.network_mode) not in LINKING_MODES:
         return ()
-    links: dict[str, LinkRecord] = {}
+    links: dict[str, LegacyLinkRecord] = {}
     for text in spec.links:
         try:
             name, alias = parse_link(text)
@@ -86,11 +86,11 @@ def resolve_link_targets(spec: ContainerSpec, records: ContainerRecords) -> tupl
         target = _find_link_target(name, records)
         if target.spec.network_mode == "host":
             raise InvalidParameter(HOST_AND_LINKS)
-        links.setdefault(alias, LinkRecord(target=target.id, name=target.name, alias=alias))
+        links.setdefault(alias, LegacyLinkRecord(target=target.id, name=target.name, alias=alias))
     return tuple(links.values())
 
 
-def _find_link_target(name: str, records: ContainerRecords) -> ContainerRecord:
+def _find_link_target(name: str, records: ContainerRecordStore) -> ContainerRecord:
     """Find the container that a `--link` points to.
 
     If it runs with `--network container:OTHER`, return OTHER instead. A missing container raises
@@ -106,14 +106,14 @@ def _find_link_target(name: str, records: ContainerRecords) -> ContainerRecord:
     return target
 
 
-def with_defaults(spec: ContainerSpec) -> ContainerSpec:
+def with_log_and_swap_defaults(spec: ContainerSpec) -> ContainerSpec:
     """Return a container's spec with the default log driver and swap limit filled in where unset."""
     return msgspec.structs.replace(
         spec, host_config=with_default_log_driver(with_default_swap_limit(spec.host_config))
     )
 
 
-def resolve_joined_containers(spec: ContainerSpec, records: ContainerRecords) -> ContainerSpec:
+def resolve_namespace_owner_ids(spec: ContainerSpec, records: ContainerRecordStore) -> ContainerSpec:
     """Replace the names in `--network container:NAME` and `--pid container:NAME` with container ids.
 
     Unlike names, ids never change. If `--pid` names a missing container, InvalidParameter is raised, because
@@ -132,7 +132,7 @@ def resolve_joined_containers(spec: ContainerSpec, records: ContainerRecords) ->
     return msgspec.structs.replace(spec, network_mode=mode, host_config=host)
 
 
-def find_namespace_owner(mode: str, records: ContainerRecords) -> ContainerRecord | None:
+def find_namespace_owner(mode: str, records: ContainerRecordStore) -> ContainerRecord | None:
     """Return the container that a namespace mode of the form "container:NAME" refers to.
 
     Return None if there is no such container, or if the mode has another form.
@@ -260,7 +260,7 @@ def validate_container_options(spec: ContainerSpec) -> None:
     if mode == "host" and spec.links:
         raise InvalidParameter(HOST_AND_LINKS)
     if spec.uts_mode == "host":
-        _reject_if_set(spec.hostname, "hostname and the UTS mode")
+        _reject_conflicting_option(spec.hostname, "hostname and the UTS mode")
 
 
 def _check_namespaces(spec: ContainerSpec) -> None:
@@ -284,19 +284,19 @@ def _check_shared_network_options(spec: ContainerSpec, other: str) -> None:
     """Reject network options on a container that joins another container's network namespace."""
     if not other:
         raise InvalidParameter("invalid network mode: invalid container format container:<name|id>")
-    _reject_if_set(spec.hostname, "hostname and the network mode")
+    _reject_conflicting_option(spec.hostname, "hostname and the network mode")
     if spec.links:
         raise InvalidParameter(
             "conflicting options: container type network can't be used with links. "
             "This would result in undefined behavior"
         )
-    _reject_if_set(spec.dns, "dns and the network mode")
-    _reject_if_set(spec.extra_hosts, "custom host-to-IP mapping and the network mode")
+    _reject_conflicting_option(spec.dns, "dns and the network mode")
+    _reject_conflicting_option(spec.extra_hosts, "custom host-to-IP mapping and the network mode")
     published = spec.port_bindings or spec.publish_all
-    _reject_if_set(published, "port publishing and the container type network mode")
-    _reject_if_set(spec.exposed_ports, "port exposing and the container type network mode")
+    _reject_conflicting_option(published, "port publishing and the container type network mode")
+    _reject_conflicting_option(spec.exposed_ports, "port exposing and the container type network mode")
 
 
-def _reject_if_set(given: object, options: str) -> None:
+def _reject_conflicting_option(given: object, options: str) -> None:
     if given:
         raise InvalidParameter(f"conflicting options: {options}")

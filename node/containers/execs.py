@@ -13,13 +13,13 @@ from ..errors import Conflict, NodeError, NotFound
 from ..interfaces import Clock
 from ..model.choices import new_id
 from ..model.container import ContainerRecord, ExecRecord, ExecSpec
-from ..model.ids import local_id
-from ..model.output import AttachSpec, Output
+from ..model.ids import random_local_object_id
+from ..model.output import DockerAttachOptions, Output
 from ..runtime.console import LOG_BYTES_MAX, Console, ConsoleReader
 from ..runtime.runtime import Task, exit_code_for_start_error
 from ..runtime.users import User
 from ..tasks import TaskScope
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .instances import ContainerInstanceRegistry
 from .supervisor import ContainerSupervisor
 
@@ -57,10 +57,10 @@ class ExecTerminal:
 
 
 @dataclass(eq=False, repr=False)
-class Execs:
+class ContainerExecManager:
     """Creates and starts exec instances, and keeps their exit codes."""
 
-    _records: ContainerRecords
+    _records: ContainerRecordStore
     _instances: ContainerInstanceRegistry
     _supervisor: ContainerSupervisor
     _clock: Clock
@@ -93,7 +93,7 @@ class Execs:
         if spec.user:  # the container's own is looked up only at the start, which saves a call of the keeper
             await _resolve_user(container, main, spec)
         self._evict_old_execs()
-        identity = new_id(self._rng, local_id, f"an exec in {container.name}")
+        identity = new_id(self._rng, random_local_object_id, f"an exec in {container.name}")
         record = ExecRecord(id=identity, container=container.id, spec=spec)
         self._execs[record.id] = record
         self._containers.add(container.id)
@@ -141,7 +141,7 @@ class Execs:
         size = console_size if any(console_size) else record.spec.console_size
         spec = msgspec.structs.replace(record.spec, console_size=size)
         console = self._consoles[identity] = Console(self._clock)
-        reader = console.attach_reader(AttachSpec(stream=True, stdout=True, stderr=True))
+        reader = console.attach_reader(DockerAttachOptions(stream=True, stdout=True, stderr=True))
         reader.backlog_bytes_max = LOG_BYTES_MAX  # on virtual time, all output can arrive at once
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)
         self._update_record(identity, running=True)  # set before awaiting, to reject a concurrent start
@@ -162,7 +162,7 @@ class Execs:
         code = await task.wait()
         del self._running[identity], self._consoles[identity]
         self._update_record(identity, running=False, exit_code=code, pid=0)
-        console.handle_program_exit()
+        console.flush_and_close_readers()
         self._supervisor.emit(container, "exec_die", execID=identity, exitCode=str(code))
 
     def _update_record(self, identity: str, **fields: object) -> None:
@@ -170,7 +170,7 @@ class Execs:
         if record is not None:
             self._execs[identity] = msgspec.structs.replace(record, **fields)
 
-    def running_consoles(self, container: str) -> list[tuple[Console, bool]]:
+    def consoles_of_running_execs(self, container: str) -> list[tuple[Console, bool]]:
         """Return the console of each running exec in a container, and whether it has a TTY."""
         running = ((self._execs[identity], console) for identity, console in self._consoles.items())
         return [(console, record.spec.tty) for record, console in running if record.container == container]

@@ -14,7 +14,7 @@ from ..errors import NotFound, Unavailable
 from ..interfaces import Clock
 from ..model.container import ContainerExit, ContainerRecord
 from ..tasks import TaskScope
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .instances import ContainerInstance
 
 RETRY_S = 1.0
@@ -28,7 +28,7 @@ class ContainerExitRecorder:
     Callers must hold the container's lock. The ``remove`` callback deletes an exited `--rm` container.
     """
 
-    def __init__(self, records: ContainerRecords, remove: Remove, clock: Clock, tasks: TaskScope) -> None:
+    def __init__(self, records: ContainerRecordStore, remove: Remove, clock: Clock, tasks: TaskScope) -> None:
         self._records = records
         self._remove = remove
         self._clock = clock
@@ -44,7 +44,7 @@ class ContainerExitRecorder:
         try:
             return await self._records.change_state(container.id, **state)
         except Unavailable:
-            self._write_later(container, instance, state)
+            self._queue_exit_state_write(container, instance, state)
             return msgspec.structs.replace(container, state=msgspec.structs.replace(container.state, **state))
 
     async def auto_remove_container(self, container: ContainerRecord, instance: ContainerInstance) -> None:
@@ -53,10 +53,10 @@ class ContainerExitRecorder:
             try:
                 return await self._remove(container, instance)
             except Unavailable:
-                self._write_later(container, instance, {})
+                self._queue_exit_state_write(container, instance, {})
         return instance.notify_exit_waiters(ContainerExit(container.state.exit_code), "removed")
 
-    def _write_later(
+    def _queue_exit_state_write(
         self, container: ContainerRecord, instance: ContainerInstance, state: dict[str, object]
     ) -> None:
         if container.id in self._unwritten:

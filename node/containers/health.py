@@ -15,9 +15,9 @@ import msgspec
 
 from ..errors import InvalidParameter, NodeError
 from ..interfaces import Clock
-from ..model.container import ContainerRecord, ExecSpec, Health, HealthProbe
-from ..model.ids import local_id
-from ..model.times import NANOSECONDS, rfc3339
+from ..model.container import ContainerRecord, ExecSpec, Health, HealthCheckResult
+from ..model.ids import random_local_object_id
+from ..model.times import NANOSECONDS, format_rfc3339
 from ..runtime.console import Console
 from ..runtime.runtime import Task
 from ..runtime.signals import SIGKILL
@@ -53,7 +53,7 @@ def validate_health_check(config: Mapping[str, Any]) -> None:
         raise InvalidParameter("Retries in Healthcheck cannot be negative")
 
 
-def health_check(container: ContainerRecord) -> HealthCheck | None:
+def configured_health_check(container: ContainerRecord) -> HealthCheck | None:
     """Return a container's health check with defaults filled in; None if it has none."""
     return health_check_from_config(container.spec.config)
 
@@ -76,7 +76,9 @@ def health_check_from_config(config: Mapping[str, Any]) -> HealthCheck | None:
     )
 
 
-def health_after_probe(health: Health, probe: HealthProbe, check: HealthCheck, *, running_s: float) -> Health:
+def health_after_probe(
+    health: Health, probe: HealthCheckResult, check: HealthCheck, *, running_s: float
+) -> Health:
     """Compute a container's new health status from the result of one health check.
 
     ``running_s`` is the container's uptime when the check began. While the status is "starting", failures
@@ -125,19 +127,21 @@ class HealthMonitor:
                 for listener in instance.health_listeners:
                     listener()
 
-    async def _run_probe(self, container: ContainerRecord, main: Task, check: HealthCheck) -> HealthProbe:
+    async def _run_probe(
+        self, container: ContainerRecord, main: Task, check: HealthCheck
+    ) -> HealthCheckResult:
         """Run a container's health check command once, as `docker exec` would, and return the result."""
         clock = self._clock
-        started = rfc3339(clock.wall())
+        started = format_rfc3339(clock.wall())
         console = Console(clock)
-        spec, identity = ExecSpec(command=check.command), local_id(self._rng)
+        spec, identity = ExecSpec(command=check.command), random_local_object_id(self._rng)
         for action in ("exec_create", "exec_start"):
             self._emit(container, f"{action}: {spec.command_line}", execID=identity)
         late = ""
         try:
             task = await main.exec(spec, main.user, console)
         except NodeError as error:
-            return HealthProbe(started, rfc3339(clock.wall()), -1, str(error))
+            return HealthCheckResult(started, format_rfc3339(clock.wall()), -1, str(error))
         try:
             async with asyncio.timeout(check.timeout_s):
                 code = await task.wait()
@@ -146,7 +150,7 @@ class HealthMonitor:
             await task.wait()
             code, late = -1, f"Health check exceeded timeout ({check.timeout_s:g}s)"
         self._emit(container, "exec_die", execID=identity, exitCode=str(code))
-        console.handle_program_exit()
+        console.flush_and_close_readers()
         written = b"".join(line.data for line in console.log_lines_from(0))[:OUTPUT_BYTES_MAX]
         output = ": ".join(text for text in (late, written.decode(errors="replace")) if text)
-        return HealthProbe(started, rfc3339(clock.wall()), code, output)
+        return HealthCheckResult(started, format_rfc3339(clock.wall()), code, output)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 
 from ..config import NodeConfig
-from ..model.access import is_below
+from ..model.access import is_path_in_folders
 from ..model.mount import DEVICES, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET, VOLUMES_ROOT, MountPoint
 
 _OWN = ("/", "/etc/hostname", "/etc/machine-id", RUN, SOCKET, SHARED_MEMORY)
@@ -22,15 +22,15 @@ def emulated_host_path(source: str) -> str:
 
 def is_emulated_host_path(source: str) -> bool:
     """Return whether a normalized path refers to the emulated host rather than to the real machine."""
-    return _ALSO_CALLED.get(source, source) in _OWN or is_below(source, DOCKER_ROOT)
+    return _ALSO_CALLED.get(source, source) in _OWN or is_path_in_folders(source, DOCKER_ROOT)
 
 
-def host_path_of(mount: MountPoint, config: NodeConfig) -> str:
+def mount_source_on_emulated_host(mount: MountPoint, config: NodeConfig) -> str:
     """Translate a bind mount's source to a path on the emulated host; "" if it refers to the real machine."""
     path = "/" + posixpath.normpath(mount.source).lstrip("/")
     path = _ALSO_CALLED.get(path, path)
     volumes = str(config.directory.absolute() / "volumes")
-    if is_below(path, volumes):  # as `inspect` shows it
+    if is_path_in_folders(path, volumes):  # as `inspect` shows it
         return VOLUMES_ROOT + path.removeprefix(volumes)
     if is_emulated_host_path(path) or path == mount.destination == DEVICES:
         return path

@@ -16,10 +16,10 @@ from ..model.container import ContainerExit, ContainerRecord, Health, WaitCondit
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime import catalogue
 from ..runtime.console import Console
-from ..runtime.runtime import ContainerFiles, PrivateFile, Task
-from .container_records import ContainerRecords
+from ..runtime.runtime import ContainerFileSystem, MemoryOnlyFile, Task
+from .container_records import ContainerRecordStore
 from .runtimes import Runtimes
-from .writable_layers import WritableLayers
+from .writable_layers import WritableLayerStore
 
 
 @dataclass(slots=True, eq=False)
@@ -27,7 +27,7 @@ class ContainerInstance:
     """Holds one container's lock, sandbox and program, and the clients that wait for it."""
 
     console: Console
-    files: ContainerFiles
+    files: ContainerFileSystem
     """The container's filesystem, which outlives its program."""
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Serializes state changes: held while the container starts, stops or is removed."""
@@ -51,7 +51,7 @@ class ContainerInstance:
     """The result of its health check; None without one."""
     health_listeners: list[Callable[[], None]] = field(default_factory=list)
     """Callbacks that run when the health status changes."""
-    private_files: Sequence[PrivateFile] = ()
+    private_files: Sequence[MemoryOnlyFile] = ()
     """The secrets and configs of the container's service, kept while its program needs them."""
     cpu_s: float = 0.0
     """The most CPU time that `docker stats` has shown for this run."""
@@ -107,7 +107,7 @@ class ContainerInstanceRegistry:
     """Holds the in-memory state of every container on a node, and creates that state on first use."""
 
     def __init__(
-        self, records: ContainerRecords, layers: WritableLayers, runtimes: Runtimes, clock: Clock
+        self, records: ContainerRecordStore, layers: WritableLayerStore, runtimes: Runtimes, clock: Clock
     ) -> None:
         self._records = records
         self.runtimes = runtimes
@@ -125,10 +125,10 @@ class ContainerInstanceRegistry:
         instance = self.by_id.get(container.id)
         if instance is None:
             files = self.runtimes.for_container(container).container_file_system(
-                container, catalogue.image_of(container)
+                container, catalogue.image_of_container(container)
             )
             instance = self.by_id[container.id] = ContainerInstance(Console(self._clock), files)
-            self._layers.restore_and_track(container.id, instance.console, files)
+            self._layers.restore_layer_and_autosave(container.id, instance.console, files)
             for listener in self.listeners:
                 listener(container, instance)
         return instance
@@ -160,7 +160,7 @@ class ContainerInstanceRegistry:
             raise Conflict("failed to join PID namespace: real programs and stub programs cannot share one")
         return instance.task
 
-    async def find_after_state_change(self, term: str) -> tuple[ContainerRecord, ContainerInstance]:
+    async def find_when_state_is_stable(self, term: str) -> tuple[ContainerRecord, ContainerInstance]:
         """Look up a container, waiting first if it is in the middle of starting, exiting or being removed.
 
         Returns the container's record and its in-memory state.

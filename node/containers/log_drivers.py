@@ -64,7 +64,7 @@ def check_log_config(host_config: Mapping[str, Any]) -> None:
             raise InvalidParameter(_UNKNOWN[driver].format(name))
 
 
-def log_rotation(host_config: Mapping[str, Any]) -> LogRotation | None:
+def parse_log_rotation(host_config: Mapping[str, Any]) -> LogRotation | None:
     """Return a container's log rotation settings; None if the log option `max-size` is not set.
 
     Raises Failed if `max-size` or `max-file` is invalid.

@@ -12,21 +12,21 @@ from functools import partial
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter, NotFound
-from ..model.container import ContainerRecord, LinkRecord
+from ..model.container import ContainerRecord, LegacyLinkRecord
 from ..model.link import parse_link
 from ..runtime import catalogue
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .defaults import LINKING_MODES, with_image_defaults
 
 
-async def migrate_containers(records: ContainerRecords) -> None:
+async def migrate_containers(records: ContainerRecordStore) -> None:
     """Rewrite each old record in the current format. Raises Unavailable."""
     for container in records.all_newest_first():
-        if container.files is None and (image := _image_of(container)) is not None:
+        if container.files is None and (image := _find_legacy_built_in_image(container)) is not None:
             await records.update_record(container.id, partial(_migrate_record, image, records))
 
 
-def _image_of(container: ContainerRecord) -> catalogue.Image | None:
+def _find_legacy_built_in_image(container: ContainerRecord) -> catalogue.Image | None:
     """Find the built-in image of a container that Shoal 0.1.0 or 0.2.0 stored; None if there is none.
 
     The search uses the image ids of those releases, because the user may have given an id instead of a name.
@@ -38,7 +38,7 @@ def _image_of(container: ContainerRecord) -> catalogue.Image | None:
 
 
 def _migrate_record(
-    image: catalogue.Image, records: ContainerRecords, old: ContainerRecord
+    image: catalogue.Image, records: ContainerRecordStore, old: ContainerRecord
 ) -> ContainerRecord:
     record = catalogue.built_in_image_records()[image.id]
     return replace(
@@ -50,14 +50,14 @@ def _migrate_record(
     )
 
 
-def _resolve_links(old: ContainerRecord, records: ContainerRecords) -> tuple[LinkRecord, ...]:
+def _resolve_links(old: ContainerRecord, records: ContainerRecordStore) -> tuple[LegacyLinkRecord, ...]:
     """Resolve the `--link` options in an old container record to container ids.
 
     A link to a missing container is kept, so that starting fails just as it did before the migration.
     """
     if old.spec.network_mode not in ("default", *LINKING_MODES):
         return ()
-    links: dict[str, LinkRecord] = {}
+    links: dict[str, LegacyLinkRecord] = {}
     for text in old.spec.links:
         try:
             name, alias = parse_link(text)
@@ -65,7 +65,7 @@ def _resolve_links(old: ContainerRecord, records: ContainerRecords) -> tuple[Lin
             name, _, alias = text.partition(":")
         try:
             target = records.find(name)
-            links.setdefault(alias, LinkRecord(target=target.id, name=target.name, alias=alias))
+            links.setdefault(alias, LegacyLinkRecord(target=target.id, name=target.name, alias=alias))
         except (NotFound, InvalidParameter):
-            links.setdefault(alias, LinkRecord(target="", name=name, alias=alias))
+            links.setdefault(alias, LegacyLinkRecord(target="", name=name, alias=alias))
     return tuple(links.values())

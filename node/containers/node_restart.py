@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import asyncio
 
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..runtime.signals import SIGKILL
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .instances import ContainerInstanceRegistry
 from .restart_policy import should_start_on_node_boot, stop_signal
 from .supervisor import ContainerSupervisor
@@ -21,7 +21,7 @@ KILLED_BY_CRASH = 255
 
 
 async def stop_containers(
-    records: ContainerRecords, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor
+    records: ContainerRecordStore, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor
 ) -> None:
     """Stop all containers concurrently, as `docker stop` does, and record their exits."""
     supervisor.shut_down()
@@ -32,7 +32,7 @@ async def stop_containers(
 async def _stop_container(
     identity: str, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor
 ) -> None:
-    container, instance = await instances.find_after_state_change(identity)
+    container, instance = await instances.find_when_state_is_stable(identity)
     if instance.restart is not None:
         await supervisor.stop_restarting(container, instance)
     if instance.task is not None:
@@ -53,7 +53,7 @@ def kill_containers(instances: ContainerInstanceRegistry) -> None:
 
 
 async def restore_containers(
-    records: ContainerRecords,
+    records: ContainerRecordStore,
     instances: ContainerInstanceRegistry,
     supervisor: ContainerSupervisor,
     wall_s: float,
@@ -65,7 +65,12 @@ async def restore_containers(
     for container in reversed(records.all_newest_first()):
         current = container
         if container.state.status in ("running", "paused", "restarting"):
-            ended = {"status": "exited", "exit_code": KILLED_BY_CRASH, "pid": 0, "finished": rfc3339(wall_s)}
+            ended = {
+                "status": "exited",
+                "exit_code": KILLED_BY_CRASH,
+                "pid": 0,
+                "finished": format_rfc3339(wall_s),
+            }
             current = await records.change_state(container.id, **ended)
         instance = instances.get_or_create(current)
         if should_start_on_node_boot(current):

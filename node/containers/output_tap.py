@@ -9,7 +9,7 @@ from ..model.container import ContainerRecord
 from ..model.event import EngineEvent
 from ..model.output_events import Ended, Healthy, Named, OutputEvent, Started, Wrote
 from ..state.engine_events import EngineEventBus
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .defaults import BUILD_LABEL
 from .instances import ContainerInstance, ContainerInstanceRegistry
 
@@ -17,9 +17,9 @@ HARMLESS_SIGNALS = (SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH)
 """Signals that ask a server to do something other than exit, such as to reload its configuration."""
 
 
-def tap_output(
+def subscribe_to_container_output(
     instances: ContainerInstanceRegistry,
-    records: ContainerRecords,
+    records: ContainerRecordStore,
     events: EngineEventBus,
     now: Callable[[], float],
     report: Callable[[OutputEvent], None],
@@ -30,7 +30,7 @@ def tap_output(
     """
     signalled: set[str] = set()
 
-    def tap_container(container: ContainerRecord, instance: ContainerInstance) -> None:
+    def subscribe_to_container(container: ContainerRecord, instance: ContainerInstance) -> None:
         if BUILD_LABEL not in container.spec.labels:
             identity = container.id
             report(container_name_event(container))
@@ -55,7 +55,7 @@ def tap_output(
         elif event.action == "rename" and (container := records.get(event.actor)) is not None:
             report(container_name_event(container))
 
-    instances.listeners.append(tap_container)
+    instances.listeners.append(subscribe_to_container)
     events.taps.append(on_engine_event)
 
 

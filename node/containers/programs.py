@@ -11,21 +11,21 @@ from ..errors import Conflict
 from ..model.container import (
     ContainerExit,
     ContainerRecord,
+    ContainerResourceUsage,
+    DockerTopRow,
     Health,
     InterfaceTraffic,
-    ProcessRow,
-    Usage,
     WaitCondition,
 )
-from ..model.output import AttachSpec, LogSpec, Output
+from ..model.output import DockerAttachOptions, DockerLogsOptions, Output
 from ..runtime.console import ConsoleReader
-from ..runtime.runtime import ContainerFiles
+from ..runtime.runtime import ContainerFileSystem
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .log_drivers import check_log_readable
 from .supervisor import ContainerSupervisor
 
 
-class Terminal:
+class MainProcessTerminal:
     """A client attached to a main program: iterate over it for output, and call ``write`` for input."""
 
     def __init__(self, reader: ConsoleReader, instance: ContainerInstance, *, stdin_once: bool) -> None:
@@ -55,7 +55,7 @@ class Terminal:
             self._instance.close_stdin()
 
 
-class ContainerProcesses:
+class ContainerProcessApi:
     """Implements attach, logs, wait, top, stats and resize for containers' main programs."""
 
     def __init__(self, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor) -> None:
@@ -73,7 +73,7 @@ class ContainerProcesses:
             )
         return future
 
-    async def find_after_restart(self, term: str) -> ContainerRecord:
+    async def find_container_after_restart(self, term: str) -> ContainerRecord:
         """Look up a container by name or id, waiting for any `docker restart` in progress to finish.
 
         Compose relies on this: after a "die" event, it inspects the container to tell a restart from an exit.
@@ -87,10 +87,10 @@ class ContainerProcesses:
         if instance.restarts_asked:
             if not instance.is_running:
                 await instance.restart_over.wait()
-            container, _ = await self._instances.find_after_state_change(container.id)
+            container, _ = await self._instances.find_when_state_is_stable(container.id)
         return container
 
-    def attach(self, term: str, spec: AttachSpec) -> Terminal:
+    def attach(self, term: str, spec: DockerAttachOptions) -> MainProcessTerminal:
         """Attach a client to a container's main program, which need not have started yet."""
         container, instance = self._instances.find_record_and_instance(term)
         if container.state.status == "paused":
@@ -99,9 +99,11 @@ class ContainerProcesses:
             raise Conflict(f"container {term} is restarting, wait until the container is running")
         self._supervisor.emit(container, "attach")
         reader = instance.console.attach_reader(spec)
-        return Terminal(reader, instance, stdin_once=container.spec.stdin_once or container.spec.tty)
+        return MainProcessTerminal(
+            reader, instance, stdin_once=container.spec.stdin_once or container.spec.tty
+        )
 
-    def open_log_reader(self, term: str, spec: LogSpec) -> ConsoleReader:
+    def open_log_reader(self, term: str, spec: DockerLogsOptions) -> ConsoleReader:
         """Read a container's log."""
         container, instance = self._instances.find_record_and_instance(term)
         check_log_readable(container)
@@ -113,18 +115,18 @@ class ContainerProcesses:
         instance.require_main_process(container.id).resize_terminal(height, width)
         self._supervisor.emit(container, "resize", height=str(height), width=str(width))
 
-    async def list_processes(self, term: str) -> Sequence[ProcessRow]:
+    async def list_processes(self, term: str) -> Sequence[DockerTopRow]:
         """List the processes of a container."""
         container, instance = self._instances.find_record_and_instance(term)
         task = instance.require_main_process(container.id)
         self._supervisor.emit(container, "top")
         return await task.list_processes()
 
-    def container_file_system(self, term: str) -> ContainerFiles:
+    def container_file_system(self, term: str) -> ContainerFileSystem:
         """Return a container's filesystem."""
         return self._instances.find_record_and_instance(term)[1].files
 
-    def emit_file_event(self, term: str, action: str) -> None:
+    def emit_file_access_event(self, term: str, action: str) -> None:
         """Emit a Docker event, such as "export", to report that a container's files were accessed."""
         self._supervisor.emit(self._instances.find_record_and_instance(term)[0], action)
 
@@ -137,7 +139,7 @@ class ContainerProcesses:
         runs = container.state.status == "running"
         return health if health is None or runs else msgspec.structs.replace(health, status="unhealthy")
 
-    async def resource_usage(self, term: str) -> Usage | None:
+    async def resource_usage(self, term: str) -> ContainerResourceUsage | None:
         """Return a container's resource usage; None if it is not running."""
         _, instance = self._instances.find_record_and_instance(term)
         if instance.task is None or instance.running_sandbox is None:
@@ -161,7 +163,7 @@ class ContainerProcesses:
         if instance.task is task:  # the sum can fall: a parent that ignores SIGCHLD inherits no CPU time
             cpu_s = ended_s + sum(row.cpu_s + row.children_cpu_s for row in rows)
             instance.cpu_s = max(instance.cpu_s, cpu_s)
-        return Usage(
+        return ContainerResourceUsage(
             processes=len(rows),
             traffic=traffic,
             cpu_s=instance.cpu_s,

@@ -49,6 +49,6 @@ def _policy_allows_restart(container: ContainerRecord, exit_code: int) -> bool:
     return policy.name in ("always", "unless-stopped")
 
 
-def backoff_s(restarts_in_a_row: int) -> float:
+def restart_delay_seconds(restarts_in_a_row: int) -> float:
     """Return the restart delay in seconds: exponential back-off from 0.1 up to 60."""
     return min(BACKOFF_MIN_S * (1 << min(restarts_in_a_row, 16)), BACKOFF_MAX_S)

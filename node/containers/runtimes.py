@@ -8,7 +8,7 @@ from ..errors import InvalidParameter
 from ..model.container import ContainerRecord, ContainerSpec
 from ..model.mount import DEVICES, SHARED_MEMORY, MountPoint
 from ..runtime.catalogue import Image
-from ..runtime.runtime import Runtime, VolumeFiles
+from ..runtime.runtime import Runtime, VolumeStorage
 
 ENGINE_RUNTIMES = ("runc", "io.containerd.runc.v2")
 """Docker's runtime names, which Compose files use. Here they mean any suitable runtime."""
@@ -33,7 +33,7 @@ class Runtimes:
         return next(iter(self._runtimes.values()))
 
     @property
-    def volume_files(self) -> Sequence[VolumeFiles]:
+    def volume_storage_backends(self) -> Sequence[VolumeStorage]:
         """The volume storage backends, one for each container runtime."""
         return [runtime.volumes for runtime in self._runtimes.values()]
 

@@ -105,7 +105,7 @@ class SandboxBuilder:
             host = self._instances.runtimes.for_container(container).host_sandbox(
                 self._host, short(container.id)
             )
-            host.expose = self._port_mapper.make_port_exposer(container.id)
+            host.expose = self._port_mapper.make_real_port_opener(container.id)
             return RunningSandbox(host, container.id, self._rng, shared=True)
         sandbox = self._instances.runtimes.for_container(container).new_sandbox(short(container.id))
         running = RunningSandbox(
@@ -176,7 +176,7 @@ class SandboxBuilder:
         in_host = spec.network_mode == "host"
         named_as_host = in_host or spec.uts_mode == "host"
         hostname = spec.hostname or (self._host.hostname if named_as_host else short(container.id))
-        attachments = running.user_attachments
+        attachments = running.attachments_except_gwbridge
         addresses = [
             ip
             for attachment in attachments
@@ -193,7 +193,7 @@ class SandboxBuilder:
         elif any(attachment.zone is not None for attachment in attachments):
             mode = files.ResolverMode.INTERNAL
         settings = files.DnsSettings(spec.dns, spec.dns_search, spec.dns_options)
-        resolver = files.resolver_file(self.host_names.resolver_file, mode, settings)
+        resolver = files.build_resolv_conf(self.host_names.resolver_file, mode, settings)
         running.resolver.upstream = resolver.upstream_servers if spec.dns else ()
         running.resolver.host_servers = partial(self.host_names.upstream_servers_for, running)
         running.resolver.ndots_given = any(option.startswith("ndots:") for option in spec.dns_options)
@@ -241,7 +241,7 @@ class SandboxBuilder:
         """
         await self._endpoints.disconnect_container(running, network)
         self.write_files(container, running)
-        await self._endpoints.update_gateway_bridge(running)
+        await self._endpoints.update_gwbridge_connection(running)
         await running.apply_pending_changes()
         await self._port_mapper.publish_ports(container, running)
 

@@ -20,19 +20,19 @@ from ..errors import NodeError, Unavailable
 from ..interfaces import Clock
 from ..model import times
 from ..model.container import ContainerExit, ContainerRecord, Health
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime import catalogue
 from ..runtime.runtime import CANNOT_START_CODE, ProgramSpec, Task, exit_code_for_start_error
 from ..runtime.signals import SIGKILL
 from ..state.engine_events import EngineEventBus
 from ..tasks import TaskScope
-from .container_records import ContainerRecords
+from .container_records import ContainerRecordStore
 from .exit_records import ContainerExitRecorder
-from .health import HealthMonitor, health_check
+from .health import HealthMonitor, configured_health_check
 from .instances import ContainerInstance, ContainerInstanceRegistry
-from .log_drivers import log_rotation
-from .restart_policy import BACKOFF_RESET_S, backoff_s, should_restart
+from .log_drivers import parse_log_rotation
+from .restart_policy import BACKOFF_RESET_S, restart_delay_seconds, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
 
@@ -41,7 +41,7 @@ from .volumes import Volumes
 class ContainerSupervisor:
     """Runs each container's main program, waits for its exit, and applies the restart policy."""
 
-    _records: ContainerRecords
+    _records: ContainerRecordStore
     _instances: ContainerInstanceRegistry
     _sandboxes: SandboxBuilder
     _volumes: Volumes
@@ -71,17 +71,17 @@ class ContainerSupervisor:
         _cancel_restart(instance)
         try:
             running = instance.running_sandbox = await self._sandboxes.build(container)
-            instance.console.enable_rotation(log_rotation(container.spec.host_config))
+            instance.console.enable_rotation(parse_log_rotation(container.spec.host_config))
             for listener in self.before_start:
                 listener(container.id)
             instance.task = await self._start_program(container, instance, running)
             if container.spec.network_mode.startswith(JOINED_PREFIX):
-                container = await self._records.share_hostname(container.id, running.hostname)
+                container = await self._records.save_inherited_hostname(container.id, running.hostname)
             container = await self._records.record_start(
                 container.id,
                 pid=instance.task.pid,
                 ports=self._sandboxes.published_ports(container),
-                started=rfc3339(self._clock.wall()),
+                started=format_rfc3339(self._clock.wall()),
                 restarts=restarts,
             )
         except Exception as error:  # even after a bug, waiting clients must not hang
@@ -97,7 +97,7 @@ class ContainerSupervisor:
         self._tasks.start(
             self._wait_for_exit(container, instance, instance.task), f"container {container.name}"
         )
-        check = health_check(container)
+        check = configured_health_check(container)
         instance.health = Health() if check is not None else None
         if check is not None:
             checking = self._health_monitor.probe_until_exit(container, instance, check)
@@ -109,7 +109,7 @@ class ContainerSupervisor:
         """Start the container's main program in its sandbox. Raises NodeError."""
         program = ProgramSpec(
             container=container,
-            image=catalogue.image_of(container),
+            image=catalogue.image_of_container(container),
             environment=(*running.environment, *container.spec.environment),
             hostname=running.hostname,
             etc_files=running.files,
@@ -118,11 +118,11 @@ class ContainerSupervisor:
             sandbox=running.sandbox,
             console=instance.console,
             pid_namespace_of=self._instances.pid_namespace_owner(container),
-            on_oom_kill=lambda: self._tasks.start(self._note_oom_kill(container.id, instance), "OOM kill"),
+            on_oom_kill=lambda: self._tasks.start(self._record_oom_kill(container.id, instance), "OOM kill"),
         )
         return await self._instances.runtimes.for_container(container).start(program)
 
-    async def _note_oom_kill(self, identity: str, instance: ContainerInstance) -> None:
+    async def _record_oom_kill(self, identity: str, instance: ContainerInstance) -> None:
         async with instance.lock:
             if instance.is_running:
                 with contextlib.suppress(Unavailable):  # the exit records it again
@@ -148,7 +148,7 @@ class ContainerSupervisor:
             )
         finally:
             # Clients that attached before the start get EOF; those waiting for an exit keep waiting.
-            instance.console.handle_program_exit()
+            instance.console.flush_and_close_readers()
             instance.starting.set()
         if container.spec.auto_remove:
             await self.remove_container(container, instance)
@@ -209,7 +209,7 @@ class ContainerSupervisor:
             status="restarting" if again else "exited",
             exit_code=exit_code,
             out_of_memory=out_of_memory,
-            finished=rfc3339(self._clock.wall()),
+            finished=format_rfc3339(self._clock.wall()),
             restarts=current.state.restarts + again,
         )
         ran_s = times.parse_rfc3339(current.state.finished) - times.parse_rfc3339(current.state.started)
@@ -219,7 +219,7 @@ class ContainerSupervisor:
         if is_new_oom:
             self.emit(current, "oom")
         self.emit(current, "die", execDuration=str(int(ran_s)), exitCode=str(exit_code))
-        instance.console.handle_program_exit()
+        instance.console.flush_and_close_readers()
         instance.notify_exit_waiters(ContainerExit(exit_code), "next-exit", "not-running")
         if again:
             self.restart_later(current, instance)
@@ -236,7 +236,7 @@ class ContainerSupervisor:
         ``with_node`` means that the restart is due to node startup. A failed start is then retried, because
         the container's dependencies may still be starting.
         """
-        delay = backoff_s(instance.restarts_in_a_row)
+        delay = restart_delay_seconds(instance.restarts_in_a_row)
         instance.restarts_in_a_row += 1
         instance.restart = self._tasks.start(
             self._restart_after_delay(container.id, instance, delay, with_node=with_node),
@@ -294,7 +294,7 @@ class ContainerSupervisor:
         await instance.files.delete_container_directory()
         self._instances.remove(container.id)
         await self._volumes.delete_files(removed)
-        instance.console.handle_program_exit()
+        instance.console.flush_and_close_readers()
         self.emit(container, "destroy")
         instance.notify_exit_waiters(
             ContainerExit(container.state.exit_code), "removed", "not-running", "next-exit"

@@ -22,13 +22,13 @@ from ..errors import Conflict, NotFound
 from ..interfaces import Clock
 from ..model.choices import new_id
 from ..model.container import ContainerRecord
-from ..model.ids import local_id
+from ..model.ids import random_local_object_id
 from ..model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..state.engine_events import EngineEventBus
 from ..state.store_cache import StoreCache
 from ..state.view import View
-from .host_paths import host_path_of
+from .host_paths import mount_source_on_emulated_host
 from .mounts import MountRequest
 from .runtimes import Runtimes
 from .volume_records import (
@@ -72,7 +72,7 @@ class Volumes:
 
     async def size_in_bytes(self, volume: VolumeRecord) -> int:
         """Return the total size of a volume's files in bytes."""
-        return sum([await files.size_in_bytes(volume) for files in self._runtimes.volume_files])
+        return sum([await files.size_in_bytes(volume) for files in self._runtimes.volume_storage_backends])
 
     async def create(self, spec: VolumeSpec) -> VolumeRecord:
         """Create a volume and return its record. If the name is taken, return the existing volume."""
@@ -139,7 +139,7 @@ class Volumes:
                     mount, name=volume.name, source=volume.source_directory, options=volume.tmpfs_options
                 )
             if mount.source and not self.is_stored_on_node(mount):
-                mount = structs.replace(mount, host_path=host_path_of(mount, self._config))
+                mount = structs.replace(mount, host_path=mount_source_on_emulated_host(mount, self._config))
             mounts.append(mount)
         return tuple(mounts), tuple(volumes.values())
 
@@ -160,21 +160,21 @@ class Volumes:
         known = self._cache.view.volumes.get(spec.name)
         if known is not None and spec.driver in ("", VOLUME_DRIVER):
             return known
-        created = rfc3339(self._clock.wall())
-        name = spec.name or new_id(self._rng, local_id, "a volume")
+        created = format_rfc3339(self._clock.wall())
+        name = spec.name or new_id(self._rng, random_local_object_id, "a volume")
         return new_volume(spec, name, created, self._directory)
 
     async def create_volume_directories(self, volumes: Iterable[VolumeRecord]) -> None:
         """Create the directories of new volumes, whose records are already stored."""
         for volume in volumes:
-            for files in self._runtimes.volume_files:
+            for files in self._runtimes.volume_storage_backends:
                 await files.create(volume)
             self._events.emit("volume", "create", volume.name, {"driver": VOLUME_DRIVER})
 
     async def delete_files(self, volumes: Iterable[VolumeRecord]) -> None:
         """Delete the files of volumes whose records are gone."""
         for volume in volumes:
-            for files in self._runtimes.volume_files:
+            for files in self._runtimes.volume_storage_backends:
                 await files.remove(volume)
             self._events.emit("volume", "destroy", volume.name, {"driver": VOLUME_DRIVER})
 

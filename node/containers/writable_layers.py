@@ -22,7 +22,7 @@ from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Delete, Put, St
 from ..interfaces import Clock
 from ..model.output import Output
 from ..runtime.console import Console
-from ..runtime.runtime import SavedFiles
+from ..runtime.runtime import PersistableFiles
 from ..state import keys
 from ..tasks import TaskScope
 
@@ -46,7 +46,7 @@ class WritableLayer:
     """A container's current files and log, together with the copy that was last saved in the node's store."""
 
     console: Console
-    files: SavedFiles
+    files: PersistableFiles
     saved: dict[str, bytes]
     """The values currently in the store, by key suffix."""
     segments: dict[int, bytes] = field(default_factory=dict)
@@ -91,7 +91,7 @@ class WritableLayer:
             self.console.preload_saved_log(min(self.segments), lines)
 
 
-class WritableLayers:
+class WritableLayerStore:
     """Loads, saves and removes the writable layers of a node's containers."""
 
     def __init__(self, store: Store, clock: Clock, tasks: TaskScope) -> None:
@@ -121,7 +121,7 @@ class WritableLayers:
         if self._removed:
             self._schedule_flush()
 
-    def restore_and_track(self, identity: str, console: Console, files: SavedFiles) -> None:
+    def restore_layer_and_autosave(self, identity: str, console: Console, files: PersistableFiles) -> None:
         """Restore a container's files and log from the store, and save their changes from now on."""
         layer = self._layers[identity] = WritableLayer(console, files, self._loaded.pop(identity, {}))
         layer.load_saved_state()
@@ -168,7 +168,7 @@ class WritableLayers:
                     await self._save_layer(next(iter(self._changed)))
                 while self._removed:
                     identity, saved = next(iter(self._removed.items()))
-                    await self._commit_difference(identity, saved, {})
+                    await self._write_changed_keys(identity, saved, {})
                     del self._removed[identity]
             except StoreError:
                 return False
@@ -178,20 +178,20 @@ class WritableLayers:
         layer = self._layers[identity]
         del self._changed[identity]
         try:
-            await self._commit_difference(identity, layer.saved, layer.serialize_for_store())
+            await self._write_changed_keys(identity, layer.saved, layer.serialize_for_store())
         except StoreError:
             if identity in self._layers:
                 self._changed[identity] = None
             raise
 
-    async def _commit_difference(
+    async def _write_changed_keys(
         self, identity: str, saved: dict[str, bytes], content: Mapping[str, bytes]
     ) -> None:
         """Save a container's files and log in the store, writing only the keys that have changed.
 
         ``content`` is the new data. The dict ``saved`` mirrors the store, and is updated after each write.
         """
-        for names in transaction_batches(saved, content):
+        for names in changed_keys_in_batches(saved, content):
             changes = [
                 Put(keys.disk(identity) + name, content[name])
                 if name in content
@@ -210,7 +210,7 @@ class WritableLayers:
                 await self._store.compact(result.revision)
 
 
-def transaction_batches(saved: Mapping[str, bytes], content: Mapping[str, bytes]) -> Iterator[list[str]]:
+def changed_keys_in_batches(saved: Mapping[str, bytes], content: Mapping[str, bytes]) -> Iterator[list[str]]:
     """Yield the store keys that must be written or deleted to turn ``saved`` into ``content``.
 
     The keys come in batches, each small enough for one transaction.

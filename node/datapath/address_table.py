@@ -29,7 +29,7 @@ class LearnedAddress(Generic[Destination]):
     seen: float
 
 
-class AddressTable(Generic[Destination]):
+class MacAddressTable(Generic[Destination]):
     """Maps MAC addresses to destinations: ports of a bridge, or remote tunnel endpoints of a VTEP."""
 
     def __init__(self) -> None:
@@ -48,7 +48,7 @@ class AddressTable(Generic[Destination]):
         entry.destination, entry.seen = destination, now
         self.learned[mac] = entry  # reinserted, so the dict stays in LRU order
 
-    def remove_addresses_at(self, destination: Destination) -> None:
+    def forget_macs_of_destination(self, destination: Destination) -> None:
         """Forget all MAC addresses that were learned at this bridge port or tunnel endpoint."""
         for mac in [mac for mac, entry in self.learned.items() if entry.destination == destination]:
             del self.learned[mac]

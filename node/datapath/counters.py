@@ -17,9 +17,9 @@ from dataclasses import dataclass, field
 from ..interfaces import Channel
 from ..model.status import DropCount
 from ..wire.super_frame import segment_count
-from .drops import SWITCHBOARD_DROPS, Drop
+from .drops import SWITCHBOARD_DROPS, DropReason
 from .hop import ObservationPoint
-from .observers import FrameObservers
+from .observers import FrameObserverRegistry
 from .segment import Segment
 from .tunnels import Outer
 
@@ -51,12 +51,12 @@ class Counters:
     """Frames received on the fast path. Both are included in ``transmitted`` and ``delivered``."""
     held: int = 0
     """Frames that a container fault is currently delaying."""
-    drops: dict[tuple[str, Drop], int] = field(default_factory=dict)
-    first_drop_listeners: list[Callable[[Drop, str], None]] = field(
+    drops: dict[tuple[str, DropReason], int] = field(default_factory=dict)
+    first_drop_listeners: list[Callable[[DropReason, str], None]] = field(
         default_factory=list, repr=False, compare=False
     )
     """Called with the reason and the segment when a reason is counted on a segment for the first time."""
-    observers: FrameObservers = field(default_factory=FrameObservers, repr=False, compare=False)
+    observers: FrameObserverRegistry = field(default_factory=FrameObserverRegistry, repr=False, compare=False)
     """The observers that see every hop of these frames."""
 
     def count_fast_path_frames(self, sent: int, sent_bytes: int, received: int) -> None:
@@ -67,7 +67,7 @@ class Counters:
         self.delivered += received
         self.passed_in += received
 
-    def record_drop(self, name: Drop, frames: int = 1) -> None:
+    def record_drop(self, name: DropReason, frames: int = 1) -> None:
         """Count a frame that was dropped after it left the switchboard, and notify the packet observers.
 
         Such drops are made by a sandbox's network stack or by a fault. ``name`` is the reason.
@@ -76,27 +76,33 @@ class Counters:
         self.observers.report_current_frame_dropped(name)
 
     def drop_frame(
-        self, name: Drop, segment: Segment | None, port: str, frame: bytes, now: float, outer: Outer = PLAIN
+        self,
+        name: DropReason,
+        segment: Segment | None,
+        port: str,
+        frame: bytes,
+        now: float,
+        outer: Outer = PLAIN,
     ) -> None:
         """Count a frame that the switchboard drops, and notify the observers."""
         name_of_segment = segment.name if segment is not None else ""
         self.count_segment_drops(name, name_of_segment, segment_count(frame))
         if self.observers.emit is not None:
             point = ObservationPoint("drop", name_of_segment, port, *outer, name)
-            self.observers.report_drop_at(now, point, frame)
+            self.observers.report_switchboard_drop(now, point, frame)
 
     def count_fault_drop(self) -> None:
         """Count a frame that was sent to another node, but dropped by a fault before it left this node."""
-        self.record_drop(Drop.UNDERLAY_FAULT)
+        self.record_drop(DropReason.UNDERLAY_FAULT)
 
     def count_incoming_fault_drop(
         self, channel: Channel, network: str, source: str, datagram: bytes, now: float
     ) -> None:
         """Count a datagram from the node at ``source`` that a fault drops on arrival."""
-        self.count_segment_drops(Drop.UNDERLAY_FAULT, "", segment_count(datagram))
+        self.count_segment_drops(DropReason.UNDERLAY_FAULT, "", segment_count(datagram))
         self.observers.report_incoming_fault_drop(channel, network, source, datagram, now)
 
-    def count_segment_drops(self, name: Drop, segment: str = "", frames: int = 1) -> None:
+    def count_segment_drops(self, name: DropReason, segment: str = "", frames: int = 1) -> None:
         """Add ``frames`` to the drop counter for the reason ``name`` on a network segment ("" for none)."""
         key = (segment, name)
         if key not in self.drops:
@@ -112,7 +118,7 @@ class Counters:
             for (segment, drop), count in sorted(self.drops.items())
         )
 
-    def total_dropped(self, name: Drop) -> int:
+    def total_dropped(self, name: DropReason) -> int:
         """Return how many frames were dropped for this reason, in all segments."""
         return sum(count for (_, drop), count in self.drops.items() if drop is name)
 

@@ -17,8 +17,8 @@ from ..config import DATA_PORT
 from ..model.address import parse_ipv4
 from ..model.encryption import KeyRing
 from ..wire import esp, ethernet, udp, vxlan
-from ..wire.malformed import Malformed
-from .drops import Drop
+from ..wire.malformed import MalformedPacket
+from .drops import DropReason
 from .vtep import PEERS_MAX, SOURCE_PORT_MIN, SOURCE_PORTS
 
 _UDP_HEADER = Struct("!HHHH").pack
@@ -69,16 +69,16 @@ class Encryption:
 
     def encrypt_datagram(
         self, peer: str, flow_hash: int, datagram: bytes, udp_port: int = DATA_PORT
-    ) -> bytes | Drop:
+    ) -> bytes | DropReason:
         """Encrypt a VXLAN datagram for ``peer``. Return the ESP packet, or the reason to drop the datagram.
 
         The packet is prefixed with a label that tells it apart from plain VXLAN on the underlay.
         """
         association = self._sending.get(peer) or self._new_sending_association(peer)
         if association is None:
-            return Drop.NO_KEY
+            return DropReason.NO_KEY
         if len(datagram) > _LONGEST_DATAGRAM:
-            return Drop.FRAME_TOO_BIG
+            return DropReason.FRAME_TOO_BIG
         self.last_sealed = datagram
         # The checksum is 0, as RFC 7348 prefers: the ICV covers the datagram.
         header = _UDP_HEADER(
@@ -86,7 +86,7 @@ class Encryption:
         )
         return esp.LABEL + datagram[2:_LABEL_BYTES] + association.encrypt_datagram(header + datagram)
 
-    def decrypt_packet(self, peer: str, labelled: bytes) -> bytes | Drop:
+    def decrypt_packet(self, peer: str, labelled: bytes) -> bytes | DropReason:
         """Decrypt an ESP packet from ``peer``. Return its VXLAN datagram, or the reason to drop the packet.
 
         ``labelled`` is the packet with the prefix that marks it as ESP on the underlay.
@@ -94,14 +94,14 @@ class Encryption:
         association = self._receiving_association(peer, labelled)
         if association is None:
             if len(labelled) < _LABEL_BYTES + esp.SHORTEST_BYTES:
-                return Drop.ESP_DAMAGED
-            return Drop.NO_KEY if self.ring is None else Drop.ESP_UNKNOWN_KEY
+                return DropReason.ESP_DAMAGED
+            return DropReason.NO_KEY if self.ring is None else DropReason.ESP_UNKNOWN_KEY
         try:
             plain = association.decrypt_packet(labelled[_LABEL_BYTES:])
-        except Malformed:
-            return Drop.ESP_DAMAGED
+        except MalformedPacket:
+            return DropReason.ESP_DAMAGED
         if len(plain) < _SHORTEST_PLAIN or not plain[_UDP_BYTES] & 0x08:
-            return Drop.MALFORMED_VXLAN
+            return DropReason.MALFORMED_VXLAN
         return plain[_UDP_BYTES:]
 
     def sent_frame_for_capture(self, peer: str, labelled: bytes, frame: bytes) -> FrameWithEspPacket:
@@ -109,7 +109,7 @@ class Encryption:
 
         ``labelled`` is the ESP packet as it is sent on the underlay.
         """
-        return _make_sealed_frame(frame, labelled, self._sending[peer])
+        return _bundle_frame_with_esp_packet(frame, labelled, self._sending[peer])
 
     def received_frame_for_capture(
         self, peer: str, labelled: bytes, frame: bytes | None = None
@@ -121,8 +121,8 @@ class Encryption:
         """
         if frame is None:
             opened = self.decrypt_packet(peer, labelled)
-            frame = b"" if isinstance(opened, Drop) else opened[vxlan.HEADER_BYTES :]
-        return _make_sealed_frame(frame, labelled, self._receiving_association(peer, labelled))
+            frame = b"" if isinstance(opened, DropReason) else opened[vxlan.HEADER_BYTES :]
+        return _bundle_frame_with_esp_packet(frame, labelled, self._receiving_association(peer, labelled))
 
     def _new_sending_association(self, peer: str) -> esp.SecurityAssociation | None:
         if self.ring is None:
@@ -147,7 +147,7 @@ class Encryption:
         return by_spi.get(labelled[_LABEL_BYTES : _LABEL_BYTES + 4])
 
 
-def _make_sealed_frame(
+def _bundle_frame_with_esp_packet(
     frame: bytes, labelled: bytes, association: esp.SecurityAssociation | None
 ) -> FrameWithEspPacket:
     made = FrameWithEspPacket(frame)

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from ..interfaces import Channel
 from ..wire import ethernet
-from .observers import FrameObservers
+from .observers import FrameObserverRegistry
 from .segment import Port, Segment
 from .vtep import Vtep
 
@@ -47,7 +47,7 @@ class FlowCache:
 
     __slots__ = ("_observers", "incoming", "outgoing")
 
-    def __init__(self, observers: FrameObservers) -> None:
+    def __init__(self, observers: FrameObserverRegistry) -> None:
         self._observers = observers
         observers.listeners.append(self.clear)
         self.outgoing: dict[bytes, CachedFlow] = {}

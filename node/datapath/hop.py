@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from ..interfaces import Channel
-from .drops import Drop
+from .drops import DropReason
 
 
 class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):
@@ -28,7 +28,7 @@ class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):
     channel: Channel = Channel.DATA
     vlan: int = 0
     """The VLAN that the frame is tagged with in the tunnel; frames are shown without the tag."""
-    drop: Drop | None = None
+    drop: DropReason | None = None
     reached: str = ""
     """If a stack or a fault dropped the frame: the stage that it had reached."""
 
@@ -37,7 +37,7 @@ class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):
         """Whether frames at this point are being sent (by a sandbox, or into a tunnel), not received."""
         if self.drop is None:
             return self.stage in ("transmit", "encapsulate")
-        if self.drop is Drop.UNDERLAY_REFUSED:
+        if self.drop is DropReason.UNDERLAY_REFUSED:
             return True
         return self.reached in ("transmit", "encapsulate") if self.reached else bool(self.port)
 
@@ -45,7 +45,7 @@ class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):
 NOWHERE = ObservationPoint("", "")
 
 
-class Hop(msgspec.Struct, frozen=True, gc=False):
+class ObservedFrameHop(msgspec.Struct, frozen=True, gc=False):
     """One step on a frame's path through a node: the frame, and where and when it was observed."""
 
     at: float
@@ -79,6 +79,6 @@ class Hop(msgspec.Struct, frozen=True, gc=False):
         return self.point.vni
 
     @property
-    def drop_reason(self) -> Drop | None:
+    def drop_reason(self) -> DropReason | None:
         """Why the frame was dropped, or None."""
         return self.point.drop

@@ -16,7 +16,7 @@ from enum import StrEnum
 from typing import Generic, TypeVar
 
 from ..wire import discovery, ethernet, ip
-from .drops import Drop
+from .drops import DropReason
 
 LEARNED_MAX = 4096
 """The most learned addresses. A full table evicts the least recently seen."""
@@ -24,7 +24,7 @@ LEARNED_MAX = 4096
 AnyPort = TypeVar("AnyPort")
 
 
-class IpvlanFlag(StrEnum):
+class IpvlanIsolationMode(StrEnum):
     """How ipvlan containers on the same host interface reach each other.
 
     They communicate directly (bridge), not at all (private), or through the external switch (vepa).
@@ -45,7 +45,7 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
     parent: AnyPort
     mac: bytes
     is_l3: bool
-    flag: IpvlanFlag
+    flag: IpvlanIsolationMode
     hairpin: bool
     """Whether the external switch reflects frames back to this host."""
     is_host_address: Callable[[bytes], bool]
@@ -60,7 +60,7 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
             for address in [address for address, owner in table.items() if owner is port]:
                 del table[address]
 
-    def floods_to(self, port: AnyPort) -> bool:
+    def port_receives_broadcasts(self, port: AnyPort) -> bool:
         """Return whether a port gets broadcast and multicast frames."""
         return not self.is_l3 or port is self.parent
 
@@ -68,13 +68,13 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
         """Choose the port, a container's or the host's, for a frame that arrives at the parent interface."""
         if frame[0] & 1 or self.must_be_routed_by_host(frame):
             return self.parent
-        return self._port_of_address(ip_addresses(frame)[1])
+        return self._port_of_address(source_and_destination_ips(frame)[1])
 
     def must_be_routed_by_host(self, frame: bytes) -> bool:
         """Return whether the host must route this frame: a unicast from a container in ipvlan mode l3."""
         return self.is_l3 and frame[6:12] == self.mac and not frame[0] & 1
 
-    def choose_destination_port(self, port: AnyPort, frame: bytes) -> AnyPort | Drop | None:
+    def choose_destination_port(self, port: AnyPort, frame: bytes) -> AnyPort | DropReason | None:
         """Decide where a frame sent from ``port`` goes.
 
         Return the local port to deliver it to, a reason to drop it, or None to send it out on the LAN.
@@ -85,30 +85,36 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
             self._learn_container_address(port, frame)
         if frame[0:6] != frame[6:12]:
             return None
-        out = self._port_of_address(ip_addresses(frame)[1])
+        out = self._port_of_address(source_and_destination_ips(frame)[1])
         if port is self.parent or out is self.parent:
-            return out if self.hairpin else Drop.IPVLAN_PARENT
-        if self.flag is IpvlanFlag.PRIVATE:
-            return Drop.PORT_ISOLATED
-        return out if self.flag is IpvlanFlag.BRIDGE or self.hairpin else Drop.HAIRPIN
+            return out if self.hairpin else DropReason.IPVLAN_PARENT
+        if self.flag is IpvlanIsolationMode.PRIVATE:
+            return DropReason.PORT_ISOLATED
+        return out if self.flag is IpvlanIsolationMode.BRIDGE or self.hairpin else DropReason.HAIRPIN
 
-    def drop_reason(self, port: AnyPort, out: AnyPort) -> Drop | None:
+    def drop_reason(self, port: AnyPort, out: AnyPort) -> DropReason | None:
         """Return why a broadcast cannot pass from ``port`` to ``out``; None if it can.
 
         The ipvlan flag (bridge, private or vepa) has no effect on broadcasts.
         """
         with_host = port is self.parent or out is self.parent
-        return Drop.IPVLAN_PARENT if with_host and not self.hairpin else None
+        return DropReason.IPVLAN_PARENT if with_host and not self.hairpin else None
 
-    def _choose_port_in_l3_mode(self, frame: bytes) -> AnyPort | Drop:
+    def _choose_port_in_l3_mode(self, frame: bytes) -> AnyPort | DropReason:
         if not self.must_be_routed_by_host(frame) or frame[12:14] not in ip.ETHERTYPES:
             # A kernel keeps soliciting routers. The host ignores that, so it is not counted as a drop.
-            return self.parent if frame[0] & 1 and discovery.is_unsolicited(frame) else Drop.IPVLAN_L3
-        destination = ip_addresses(frame)[1]
+            return (
+                self.parent
+                if frame[0] & 1 and discovery.is_unsolicited_discovery_frame(frame)
+                else DropReason.IPVLAN_L3
+            )
+        destination = source_and_destination_ips(frame)[1]
         out = self._port_of_address(destination)
-        if out is self.parent or self.flag is IpvlanFlag.VEPA:
-            return Drop.IPVLAN_PARENT if destination and self.is_host_address(destination) else self.parent
-        return Drop.PORT_ISOLATED if self.flag is IpvlanFlag.PRIVATE else out
+        if out is self.parent or self.flag is IpvlanIsolationMode.VEPA:
+            return (
+                DropReason.IPVLAN_PARENT if destination and self.is_host_address(destination) else self.parent
+            )
+        return DropReason.PORT_ISOLATED if self.flag is IpvlanIsolationMode.PRIVATE else out
 
     def _port_of_address(self, address: bytes) -> AnyPort:
         return self.static.get(address) or self.learned.get(address) or self.parent
@@ -119,7 +125,9 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
         Linux's ipvlan driver is notified when a container adds an address, but Shoal sees only the frames.
         """
         address, _ = (
-            ip_addresses(frame) if frame[12:14] == ethernet.ARP else discovery.sender_and_target(frame)
+            source_and_destination_ips(frame)
+            if frame[12:14] == ethernet.ARP
+            else discovery.sender_and_target(frame)
         )
         if any(address) and address not in self.static:
             if self.learned.pop(address, None) is None and len(self.learned) >= LEARNED_MAX:
@@ -127,7 +135,7 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
             self.learned[address] = port
 
 
-def ip_addresses(frame: bytes) -> tuple[bytes, bytes]:
+def source_and_destination_ips(frame: bytes) -> tuple[bytes, bytes]:
     """Return a frame's source and destination IP address; for ARP, the sender's and the target's address.
 
     Both are empty for any other frame.

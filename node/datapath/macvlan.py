@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from .drops import Drop
+from .drops import DropReason
 
 
 class MacvlanPortRole(StrEnum):
@@ -27,7 +27,7 @@ class MacvlanPortRole(StrEnum):
 
 def drop_reason(
     source: MacvlanPortRole, target: MacvlanPortRole, *, hairpin: bool, to_all: bool = False
-) -> Drop | None:
+) -> DropReason | None:
     """Return why a frame cannot pass between two macvlan ports on one host interface; None if it can.
 
     ``hairpin`` means that the external switch sends frames back to the host that they came from. ``to_all``
@@ -39,9 +39,9 @@ def drop_reason(
         return None
     with_host = MacvlanPortRole.PARENT in (source, target)
     if not with_host and MacvlanPortRole.PRIVATE in (source, target):
-        return Drop.PORT_ISOLATED
+        return DropReason.PORT_ISOLATED
     if source is MacvlanPortRole.PRIVATE and to_all:
-        return Drop.MACVLAN_PARENT
+        return DropReason.MACVLAN_PARENT
     if hairpin:
         return None
-    return Drop.MACVLAN_PARENT if with_host else Drop.HAIRPIN
+    return DropReason.MACVLAN_PARENT if with_host else DropReason.HAIRPIN

@@ -15,14 +15,14 @@ from msgspec.structs import replace
 from ..interfaces import Channel
 from ..wire import esp, vxlan
 from ..wire.super_frame import cut
-from .drops import Drop
+from .drops import DropReason
 from .hop import ObservationPoint
 
 Observer = Callable[[float, ObservationPoint, bytes], None]
 """Takes (time, point, frame). Allocating a Hop for each call would be too slow (hop.py)."""
 
 
-class FrameObservers:
+class FrameObserverRegistry:
     """The callbacks, such as packet captures, that are told of each step of a frame's path through a node."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class FrameObservers:
 
         return stop
 
-    def report_frame_handoff(self, at: float, point: ObservationPoint, frame: bytes) -> None:
+    def report_frame_leaving_switchboard(self, at: float, point: ObservationPoint, frame: bytes) -> None:
         """Tell the observers that a frame is being handed to an IP stack or to the underlay.
 
         The caller must first check that at least one observer is registered.
@@ -64,13 +64,13 @@ class FrameObservers:
         self.current = at, point, frame
         self.emit(at, point, frame)
 
-    def report_current_frame_dropped(self, name: Drop) -> None:
+    def report_current_frame_dropped(self, name: DropReason) -> None:
         """Report that the stack or underlay has dropped the frame that it is processing."""
         if self.emit is not None and self.current is not None:
             at, point, frame = self.current
             self.emit(at, replace(point, stage="drop", drop=name, reached=point.stage), frame)
 
-    def report_drop_at(self, at: float, point: ObservationPoint, frame: bytes) -> None:
+    def report_switchboard_drop(self, at: float, point: ObservationPoint, frame: bytes) -> None:
         """Tell the observers that the switchboard has dropped a frame at ``point``, at the time ``at``."""
         last_hop, self.current = self.current, None
         if last_hop is not None and not point.port:
@@ -85,7 +85,7 @@ class FrameObservers:
     ) -> None:
         """Report a datagram from another node that a fault drops on arrival."""
         if self.emit is not None:
-            vni, drop = int.from_bytes(datagram[4:7], "big"), Drop.UNDERLAY_FAULT
+            vni, drop = int.from_bytes(datagram[4:7], "big"), DropReason.UNDERLAY_FAULT
             point = ObservationPoint("drop", network, "", source, vni, channel, drop=drop, reached="receive")
             if datagram.startswith(esp.LABEL):
                 self.emit(now, point, self.reveal(source, datagram))

@@ -11,18 +11,18 @@ from ..wire import discovery, ip
 from .segment import Port
 
 
-def link_allows_frame(source: Port, out: Port, frame: bytes) -> bool:
+def legacy_link_allows_frame(source: Port, out: Port, frame: bytes) -> bool:
     """Return whether a frame may pass between two containers that the bridge otherwise isolates.
 
     IP traffic needs a port that ``--link`` has opened. ARP and neighbour discovery always pass.
     """
-    if frame[12:14] not in ip.ETHERTYPES or discovery.is_link_control(frame):
+    if frame[12:14] not in ip.ETHERTYPES or discovery.is_ipv6_discovery_frame(frame):
         return True
     there = source.openings.get(out.mac)
     back = out.openings.get(source.mac)
     if there is None and back is None:
         return False
-    head = ip.peek_frame(frame)
+    head = ip.peek_ip_header_in_frame(frame)
     if head is None or head.ports is None:
         return False
     protocol, (sending, receiving) = head.protocol, head.ports

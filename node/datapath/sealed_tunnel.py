@@ -13,12 +13,12 @@ from ..interfaces import Channel
 from ..wire import vxlan
 from ..wire.super_frame import cut
 from .counters import Counters
-from .drops import Drop
+from .drops import DropReason
 from .encryption import Encryption
 from .segment import Segment
 from .tunnels import Outer, Send, TunnelSegmentIndex
 
-DropHandler = Callable[[Drop, Segment | None, str, bytes, float, Outer], None]
+DropHandler = Callable[[DropReason, Segment | None, str, bytes, float, Outer], None]
 """Counts and reports a drop: (reason, segment, port, frame, now, outer)."""
 
 
@@ -43,7 +43,7 @@ class EncryptedTunnel:
         flow_hash = vtep.flow_hash(frame)
         for wire_frame in cut(frame):
             sealed = self._encryption.encrypt_datagram(peer, flow_hash, vtep.header + wire_frame, udp_port)
-            if isinstance(sealed, Drop):
+            if isinstance(sealed, DropReason):
                 observers.current = None
                 self._drop(sealed, segment, "", wire_frame, now, ("", 0, Channel.DATA, 0))
                 continue
@@ -51,18 +51,20 @@ class EncryptedTunnel:
             if observers.emit is not None:
                 shown = self._encryption.sent_frame_for_capture(peer, sealed, wire_frame)
                 point = segment.outward.get(peer) or segment.create_observation_point("encapsulate", peer)
-                observers.report_frame_handoff(now, point, shown)
+                observers.report_frame_leaving_switchboard(now, point, shown)
             taken = self._send(Channel.DATA, peer, flow_hash, sealed)
             observers.current = None
             if taken:
                 self._counters.encapsulated += 1
             else:
-                self._drop(Drop.UNDERLAY_REFUSED, segment, "", shown, now, (peer, vtep.vni, Channel.DATA, 0))
+                self._drop(
+                    DropReason.UNDERLAY_REFUSED, segment, "", shown, now, (peer, vtep.vni, Channel.DATA, 0)
+                )
 
     def decrypt_packet(self, source: str, labelled: bytes, now: float) -> tuple[Segment, bytes] | None:
         """Decrypt the ESP packet ``labelled``; return its network segment and frame, or None if dropped."""
         opened = self._encryption.decrypt_packet(source, labelled)
-        if isinstance(opened, Drop):  # the label's VNI only names the network of the drop
+        if isinstance(opened, DropReason):  # the label's VNI only names the network of the drop
             refusal, frame, vni = opened, b"", int.from_bytes(labelled[4:7], "big")
         else:
             self._encryption.accepted(opened)
@@ -73,5 +75,5 @@ class EncryptedTunnel:
         if refusal is None and segment is not None:
             return segment, frame
         self._observers.current = None
-        self._drop(refusal or Drop.UNKNOWN_VNI, segment, "", frame, now, (source, vni, Channel.DATA, 0))
+        self._drop(refusal or DropReason.UNKNOWN_VNI, segment, "", frame, now, (source, vni, Channel.DATA, 0))
         return None

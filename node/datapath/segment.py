@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ..interfaces import Channel
-from .address_table import AddressTable, NeighborTable
+from .address_table import MacAddressTable, NeighborTable
 from .hop import NOWHERE, ObservationPoint
 from .ipvlan import IpvlanDemultiplexer
 from .macvlan import MacvlanPortRole
@@ -63,7 +63,7 @@ class Bridge:
     def __init__(self) -> None:
         self.ports: dict[str, Port] = {}
         """The ports by name, in the order in which they were plugged in."""
-        self.addresses: AddressTable[Port] = AddressTable()
+        self.addresses: MacAddressTable[Port] = MacAddressTable()
         self.static = self.addresses.static
         """The ports' own addresses."""
 
@@ -75,16 +75,20 @@ class Bridge:
             self.static[port.mac] = port
             self.addresses.learned.pop(port.mac, None)
 
-    def flooded_ports(self) -> list[Port]:
+    def ports_receiving_broadcasts(self) -> list[Port]:
         """Return the ports that get broadcast and multicast frames."""
-        return [port for port in self.ports.values() if port.ipvlan is None or port.ipvlan.floods_to(port)]
+        return [
+            port
+            for port in self.ports.values()
+            if port.ipvlan is None or port.ipvlan.port_receives_broadcasts(port)
+        ]
 
     def unplug_port(self, port: Port) -> None:
         """Remove a port and all addresses that were learned there."""
         del self.ports[port.name]
         if self.static.get(port.mac) is port:
             del self.static[port.mac]
-        self.addresses.remove_addresses_at(port)
+        self.addresses.forget_macs_of_destination(port)
 
 
 class Segment:

@@ -21,11 +21,11 @@ from collections.abc import Callable
 from ..config import DATA_PORT
 from ..interfaces import Channel
 from ..wire import esp, ethernet, vlan
-from ..wire.malformed import Malformed
-from ..wire.super_frame import SuperFrame, segment_count, strip_header
+from ..wire.malformed import MalformedPacket
+from ..wire.super_frame import SuperFrame, segment_count, strip_outer_header
 from . import isolation
 from .counters import Counters
-from .drops import Drop
+from .drops import DropReason
 from .encryption import Encryption
 from .flow_cache import KEY_END, WITH_PORTS, FlowCache
 from .hop import ObservationPoint
@@ -126,14 +126,14 @@ class Switchboard:
                         _drop_unsent_frame(self, flow.segment, flow.vtep, flow.endpoint, frame, now)
                     return
         if len(self._work) >= WORK_MAX:
-            self._drop(Drop.WORK_LIST_FULL, port.segment, port.name, frame, now)
+            self._drop(DropReason.WORK_LIST_FULL, port.segment, port.name, frame, now)
             return
         self._work.append((port, frame))
         if not self._moving:
             self._moving = True
-            self._drain_work_list(now)
+            self._forward_queued_frames(now)
 
-    def _drain_work_list(self, now: float) -> None:
+    def _forward_queued_frames(self, now: float) -> None:
         """Forward all queued frames, including the replies that their delivery adds to the queue."""
         work = self._work
         try:
@@ -146,7 +146,7 @@ class Switchboard:
     def _forward_frame(self, port: Port, frame: bytes, now: float, treated: bool = False) -> None:
         segment = port.segment
         if segment is None or not port.up:
-            self._drop(Drop.PORT_DOWN, segment, port.name, frame, now)
+            self._drop(DropReason.PORT_DOWN, segment, port.name, frame, now)
             return
         if type(frame) is SuperFrame:
             if _must_split_super_frame(self, frame, port):
@@ -154,7 +154,7 @@ class Switchboard:
                     self._forward_frame(port, wire_frame, now, treated)
                 return
         elif not 0 <= len(frame) - ETHERNET_BYTES <= port.mtu:
-            reason = Drop.MALFORMED_FRAME if len(frame) < ETHERNET_BYTES else Drop.FRAME_TOO_BIG
+            reason = DropReason.MALFORMED_FRAME if len(frame) < ETHERNET_BYTES else DropReason.FRAME_TOO_BIG
             self._drop(reason, segment, port.name, frame, now)
             return
         if (emit := self.observers.emit) is not None and not treated:
@@ -189,7 +189,7 @@ class Switchboard:
         elif vtep.flood:
             _flood(self, segment, port, frame, now)
         else:
-            self._drop(Drop.NO_FORWARDING_ENTRY, segment, port.name, frame, now)
+            self._drop(DropReason.NO_FORWARDING_ENTRY, segment, port.name, frame, now)
 
     def _send_through_tunnel(
         self, segment: Segment, vtep: Vtep, endpoint: str, frame: bytes, now: float
@@ -200,7 +200,7 @@ class Switchboard:
         if self.observers.emit is not None:
             # Report it before it is sent: the other node may see it arrive at once.
             point = segment.outward.get(endpoint) or segment.create_observation_point("encapsulate", endpoint)
-            self.observers.report_frame_handoff(now, point, frame)
+            self.observers.report_frame_leaving_switchboard(now, point, frame)
         inner = with_vlan_tag(frame, vtep.tag) if vtep.tag else frame
         taken = self._send(segment.channel, endpoint, vtep.flow_hash(frame), vtep.header + inner)
         self.observers.current = None
@@ -217,7 +217,7 @@ class Switchboard:
         if type(datagram) is SuperFrame:
             counters.received += datagram.segments
             counters.received_bytes += datagram.wire_bytes
-            frame = strip_header(datagram, 8)
+            frame = strip_outer_header(datagram, 8)
         else:
             counters.received += 1
             counters.received_bytes += size
@@ -231,7 +231,7 @@ class Switchboard:
                         out.deliver(frame, now)
                     finally:
                         if self._work:
-                            self._drain_work_list(now)
+                            self._forward_queued_frames(now)
                         self._moving = False
                     return
         if size < _SHORTEST_DATAGRAM or not datagram[0] & 0x08:
@@ -240,14 +240,14 @@ class Switchboard:
         vni = datagram[4] << 16 | datagram[5] << 8 | datagram[6]
         segment = self._tunnels.by_vni[channel].get(vni)
         if segment is None:
-            self._drop(Drop.UNKNOWN_VNI, None, "", frame, now, (source, vni, channel, 0))
+            self._drop(DropReason.UNKNOWN_VNI, None, "", frame, now, (source, vni, channel, 0))
             return
         if segment.vtep is not None and segment.vtep.is_encrypted:
-            self._drop(Drop.NOT_ENCRYPTED, segment, "", frame, now, (source, vni, channel, 0))
+            self._drop(DropReason.NOT_ENCRYPTED, segment, "", frame, now, (source, vni, channel, 0))
             return
         if segment.vlans is not None and frame[12:14] == vlan.TYPE:
             found = strip_vlan_tag_and_find_segment(segment, frame)
-            if isinstance(found, Drop):
+            if isinstance(found, DropReason):
                 self._drop(found, segment, "", frame, now, (source, vni, channel, 0))
                 return
             segment, frame = found
@@ -259,7 +259,7 @@ class Switchboard:
             else:
                 _deliver_from_tunnel(self, segment, source, frame, now)
         finally:
-            self._drain_work_list(now)
+            self._forward_queued_frames(now)
 
     # -- to a sandbox -----------------------------------------------------------------------------
 
@@ -269,7 +269,7 @@ class Switchboard:
         if port.ipvlan is not None and port is port.ipvlan.parent:
             port = port.ipvlan.receiving_port(frame)
         if not port.up:
-            self._drop(Drop.PORT_DOWN, segment, port.name, frame, now)
+            self._drop(DropReason.PORT_DOWN, segment, port.name, frame, now)
             return
         count = 1
         if type(frame) is SuperFrame:
@@ -279,12 +279,12 @@ class Switchboard:
                 return
             count = frame.segments
         elif len(frame) > port.mtu + ETHERNET_BYTES:
-            self._drop(Drop.FRAME_TOO_BIG, segment, port.name, frame, now)
+            self._drop(DropReason.FRAME_TOO_BIG, segment, port.name, frame, now)
             return
         if self.intercept is not None and not treated and self.intercept(port, frame, now, False):
             return
         if self.observers.emit is not None:
-            self.observers.report_frame_handoff(now, port.takes, frame)
+            self.observers.report_frame_leaving_switchboard(now, port.takes, frame)
         self.counters.delivered += count
         port.deliver(frame, now)
         self.observers.current = None
@@ -296,23 +296,23 @@ def _deliver_from_tunnel(board: Switchboard, segment: Segment, source: str, fram
     assert vtep is not None, "only segments with a tunnel are found by VNI"
     if board.observers.emit is not None:
         point = segment.inward.get(source) or segment.create_observation_point("receive", source)
-        board.observers.report_frame_handoff(now, point, frame)
+        board.observers.report_frame_leaving_switchboard(now, point, frame)
     if vtep.peers_only and source not in vtep.peers:
-        board._drop(Drop.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
+        board._drop(DropReason.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
         return
     if vtep.learning:
         vtep.addresses.learn_source_mac(frame[6:12], source, now)
     if not frame[0] & 1:
         out = segment.bridge.addresses.find_destination(frame[0:6], now)
         if out is None:
-            board._drop(Drop.NO_FORWARDING_ENTRY, segment, "", frame, now)
+            board._drop(DropReason.NO_FORWARDING_ENTRY, segment, "", frame, now)
         else:
             board._flows.add_incoming(segment, frame, out)
             board._deliver_to_port(segment, out, frame, now)
         return
-    outs = segment.bridge.flooded_ports()
+    outs = segment.bridge.ports_receiving_broadcasts()
     if not outs:
-        board._drop(Drop.NO_RECEIVER, segment, "", frame, now)
+        board._drop(DropReason.NO_RECEIVER, segment, "", frame, now)
         return
     board.counters.copies += len(outs) - 1
     for out in outs:
@@ -322,14 +322,16 @@ def _deliver_from_tunnel(board: Switchboard, segment: Segment, source: str, fram
 def _drop_unsent_frame(
     board: Switchboard, segment: Segment, vtep: Vtep, peer: str, frame: bytes, now: float
 ) -> None:
-    board._drop(Drop.UNDERLAY_REFUSED, segment, "", frame, now, (peer, vtep.vni, segment.channel, vtep.vlan))
+    board._drop(
+        DropReason.UNDERLAY_REFUSED, segment, "", frame, now, (peer, vtep.vni, segment.channel, vtep.vlan)
+    )
 
 
 def _forward_between_ports(
     board: Switchboard, segment: Segment, port: Port, out: Port, frame: bytes, now: float
 ) -> None:
     """Move a frame from one port of a segment to another."""
-    refusal = Drop.HAIRPIN if out is port else isolation.reason_to_block(segment, port, out, frame)
+    refusal = DropReason.HAIRPIN if out is port else isolation.reason_to_block(segment, port, out, frame)
     if refusal is not None:
         board._drop(refusal, segment, port.name, frame, now)
     else:
@@ -339,13 +341,13 @@ def _forward_between_ports(
 def _receive_esp(board: Switchboard, channel: Channel, source: str, datagram: bytes, now: float) -> None:
     """Handle a received datagram that is not VXLAN: decrypt and deliver it if it is ESP, else drop it."""
     if channel is not Channel.DATA or datagram[:2] != esp.LABEL or type(datagram) is SuperFrame:
-        board._drop(Drop.MALFORMED_VXLAN, None, "", datagram, now, (source, 0, channel, 0))
+        board._drop(DropReason.MALFORMED_VXLAN, None, "", datagram, now, (source, 0, channel, 0))
     elif (opened := board._sealed.decrypt_packet(source, datagram, now)) is not None:
         board._moving = True
         try:
             _deliver_from_tunnel(board, opened[0], source, opened[1], now)
         finally:
-            board._drain_work_list(now)
+            board._forward_queued_frames(now)
 
 
 def _must_split_super_frame(board: Switchboard, frame: SuperFrame, port: Port | None = None) -> bool:
@@ -361,8 +363,8 @@ def _answer_arp(board: Switchboard, segment: Segment, port: Port, frame: bytes, 
     """
     try:
         answer = segment.neighbors.proxy_arp_reply(frame)
-    except Malformed:
-        board._drop(Drop.MALFORMED_FRAME, segment, port.name, frame, now)
+    except MalformedPacket:
+        board._drop(DropReason.MALFORMED_FRAME, segment, port.name, frame, now)
         return True
     if answer is None:
         return False
@@ -380,7 +382,7 @@ def _forward_ipvlan(board: Switchboard, segment: Segment, port: Port, frame: byt
     Return False if the frame must go out on the LAN instead.
     """
     out = port.ipvlan.choose_destination_port(port, frame) if port.ipvlan is not None else None
-    if isinstance(out, Drop):
+    if isinstance(out, DropReason):
         board._drop(out, segment, port.name, frame, now)
     elif out is not None:
         board._deliver_to_port(segment, out, frame, now)
@@ -389,13 +391,15 @@ def _forward_ipvlan(board: Switchboard, segment: Segment, port: Port, frame: byt
 
 def _flood(board: Switchboard, segment: Segment, port: Port, frame: bytes, now: float) -> None:
     """Send a frame to all other local ports, and to all peer nodes if the tunnel has flooding enabled."""
-    outs = isolation.flood_ports(segment, port, frame)
+    outs = isolation.ports_to_flood(segment, port, frame)
     vtep = segment.vtep
     peers = list(vtep.peers) if vtep is not None and vtep.flood else []
     copies = len(outs) + len(peers)
     if copies == 0:
         asked = frame[12:14] == ethernet.ARP
-        board._drop(Drop.NO_SUCH_NEIGHBOR if asked else Drop.NO_RECEIVER, segment, port.name, frame, now)
+        board._drop(
+            DropReason.NO_SUCH_NEIGHBOR if asked else DropReason.NO_RECEIVER, segment, port.name, frame, now
+        )
         return
     board.counters.copies += (copies - 1) * segment_count(frame)
     for out in outs:

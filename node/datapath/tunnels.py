@@ -10,9 +10,9 @@ from collections.abc import Callable
 
 from ..interfaces import Channel
 from ..wire import vlan
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import SuperFrame
-from .drops import Drop
+from .drops import DropReason
 from .segment import Segment
 from .vtep import Vtep
 
@@ -34,17 +34,17 @@ class TunnelSegmentIndex:
     def add(self, segment: Segment) -> None:
         """Index a network segment by its tunnel's VNI or VLAN. A segment without a tunnel is ignored."""
         if segment.vtep is not None:
-            table, key = self._table_and_key(segment, segment.vtep)
+            table, key = self._index_and_key_for_segment(segment, segment.vtep)
             assert key not in table, f"segment {segment.name}: {key} is in use on this node"
             table[key] = segment
 
     def remove(self, segment: Segment) -> None:
         """Remove a segment. Does nothing if it has no tunnel."""
         if segment.vtep is not None:
-            table, key = self._table_and_key(segment, segment.vtep)
+            table, key = self._index_and_key_for_segment(segment, segment.vtep)
             del table[key]
 
-    def _table_and_key(self, segment: Segment, vtep: Vtep) -> tuple[dict[int, Segment], int]:
+    def _index_and_key_for_segment(self, segment: Segment, vtep: Vtep) -> tuple[dict[int, Segment], int]:
         by_vni = self.by_vni[segment.channel]
         if not vtep.vlan:
             return by_vni, vtep.vni
@@ -59,14 +59,14 @@ def with_vlan_tag(frame: bytes, tag: bytes) -> bytes:
     return frame.with_data(data, frame.layout.trailer) if type(frame) is SuperFrame else data
 
 
-def strip_vlan_tag_and_find_segment(trunk: Segment, frame: bytes) -> tuple[Segment, bytes] | Drop:
+def strip_vlan_tag_and_find_segment(trunk: Segment, frame: bytes) -> tuple[Segment, bytes] | DropReason:
     """Strip a frame's VLAN tag. Return the VLAN's network segment and the frame, or a reason to drop it."""
     assert trunk.vlans is not None, "tags mean something only where VLANs share the tunnel"
     try:
         number, untagged = vlan.remove(frame)
-    except Malformed:
-        return Drop.MALFORMED_FRAME
+    except MalformedPacket:
+        return DropReason.MALFORMED_FRAME
     if type(frame) is SuperFrame:
         untagged = frame.with_data(untagged, frame.layout.trailer)
     segment = trunk.vlans.get(number) if number else trunk
-    return (segment, untagged) if segment is not None else Drop.UNKNOWN_VLAN
+    return (segment, untagged) if segment is not None else DropReason.UNKNOWN_VLAN

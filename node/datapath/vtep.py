@@ -12,7 +12,7 @@ from __future__ import annotations
 import zlib
 
 from ..wire import ethernet, ip, vlan, vxlan
-from .address_table import AddressTable
+from .address_table import MacAddressTable
 
 PEERS_MAX = 2048
 FLOWS_MAX = 4096
@@ -44,7 +44,7 @@ class Vtep:
         """Whether its frames leave only in ESP, and are accepted only from ESP."""
         self.peers_only = False
         """Drop frames from addresses that are not peers. Off by default: Docker's kernel does not check."""
-        self.addresses: AddressTable[str] = AddressTable()
+        self.addresses: MacAddressTable[str] = MacAddressTable()
         """Hardware address -> tunnel endpoint."""
         self.static = self.addresses.static
         """The entries that the control plane writes."""
@@ -66,7 +66,7 @@ class Vtep:
             self.peers[endpoint] = count
             return
         self.peers.pop(endpoint, None)
-        self.addresses.remove_addresses_at(endpoint)
+        self.addresses.forget_macs_of_destination(endpoint)
 
     def flow_hash(self, frame: bytes) -> int:
         """Hash a frame's addresses and ports, to select the UDP source port of its VXLAN datagram.
@@ -91,8 +91,8 @@ def flow_hash(frame: bytes) -> int:
     This lets the underlay spread flows over several paths without reordering any flow (RFC 7348 section 5).
     Both directions of a flow get the same hash, as in Linux (skb_get_hash).
     """
-    if frame[12:14] == ethernet.IPV6 and (head := ip.peek_frame(frame)) is not None:
-        is_whole = head.payload_at == ip.header_bytes(head.source)  # all fragments must hash alike
+    if frame[12:14] == ethernet.IPV6 and (head := ip.peek_ip_header_in_frame(frame)) is not None:
+        is_whole = head.payload_at == ip.fixed_header_length(head.source)  # all fragments must hash alike
         ports = head.ports if head.ports and is_whole else (0, 0)
         ends = head.source + ports[0].to_bytes(2, "big"), head.destination + ports[1].to_bytes(2, "big")
         return zlib.crc32(b"".join(sorted(ends)), head.protocol)

@@ -57,7 +57,7 @@ class DnsSettings:
 
 
 @dataclass(frozen=True, slots=True)
-class ResolverFile:
+class GeneratedResolvConf:
     """The text of a container's /etc/resolv.conf, and the upstream servers of its embedded DNS server."""
 
     text: str
@@ -132,7 +132,7 @@ def parse_extra_host(text: str, host_gateway: str) -> tuple[str, str]:
     return name, str(parsed)
 
 
-def resolver_file(host_file: str, mode: ResolverMode, settings: DnsSettings) -> ResolverFile:
+def build_resolv_conf(host_file: str, mode: ResolverMode, settings: DnsSettings) -> GeneratedResolvConf:
     """Build /etc/resolv.conf from the host's file and the user's settings. Raises InvalidParameter."""
     draft = _parse_resolv_conf(host_file)
     _apply_user_settings(draft, settings)
@@ -143,7 +143,7 @@ def resolver_file(host_file: str, mode: ResolverMode, settings: DnsSettings) -> 
     elif mode is ResolverMode.INTERNAL:
         upstream = tuple(draft.servers)
         notes = _put_internal_server_first(draft, from_host=not settings.servers)
-    return ResolverFile(_format_resolv_conf(draft, mode, settings, notes), upstream)
+    return GeneratedResolvConf(_format_resolv_conf(draft, mode, settings, notes), upstream)
 
 
 def _parse_resolv_conf(text: str) -> _ResolvConf:

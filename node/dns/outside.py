@@ -44,7 +44,7 @@ def queried_name(query: bytes) -> str:
         return ""
 
 
-def gateway_response(query: bytes, gateway: str, *, has_internet: bool) -> bytes | None:
+def answer_query_at_lan_gateway(query: bytes, gateway: str, *, has_internet: bool) -> bytes | None:
     """Answer a DNS query that the LAN's gateway handles itself, such as one for host.docker.internal.
 
     Return None if the query must be forwarded to the real machine's resolver.

@@ -27,7 +27,7 @@ import dns.rdtypes.ANY.PTR
 import dns.rrset
 
 from ..model.address import format_ip
-from ..model.network import family_of
+from ..model.network import address_family_of
 from .outside import should_forward
 from .zone import Zone
 
@@ -163,7 +163,7 @@ class Resolver:
             return None
         # An empty list is no error. For MX that means "deliver to the address itself" (RFC 5321 section 5.1).
         family = _FAMILIES.get(question.rdtype)
-        shuffled = [address for address in addresses if family_of(address) == family]
+        shuffled = [address for address in addresses if address_family_of(address) == family]
         self._rng.shuffle(shuffled)
         return tuple(shuffled)
 
@@ -193,7 +193,7 @@ class Resolver:
         return self.ndots_given and question.has_one_label and question.rdtype in _FAMILIES
 
 
-def is_final_response(query: bytes, response: bytes) -> bool:
+def is_usable_upstream_response(query: bytes, response: bytes) -> bool:
     """Whether an upstream DNS response matches the query, and is neither SERVFAIL nor REFUSED.
 
     If not, the caller should try the next server.
@@ -287,7 +287,7 @@ def _serialize_response(body: bytes, found: tuple[str, ...], code: dns.rcode.Rco
 
 @functools.lru_cache(_RECORDS_REMEMBERED_MAX)
 def _address_record(address: str) -> dns.rdata.Rdata:
-    return dns.rdata.from_text(_IN, _A if family_of(address) == 4 else _AAAA, address)
+    return dns.rdata.from_text(_IN, _A if address_family_of(address) == 4 else _AAAA, address)
 
 
 @functools.lru_cache(_RECORDS_REMEMBERED_MAX)

@@ -11,7 +11,7 @@ from .zone import Zone
 _SERVICE, _IPV6 = "service of ", "IPv6 of "
 
 
-class Zones:
+class DnsZoneRegistry:
     """Holds a DNS zone for each of a node's networks, with the names of the network's endpoints."""
 
     def __init__(self) -> None:
@@ -33,7 +33,10 @@ class Zones:
         An endpoint without an IP address is skipped.
         """
         zone = self.by_network.get(endpoint.network)
-        for key, address in ((endpoint.id, endpoint.ip_of(4)), (_IPV6 + endpoint.id, endpoint.ip_of(6))):
+        for key, address in (
+            (endpoint.id, endpoint.ip_for_family(4)),
+            (_IPV6 + endpoint.id, endpoint.ip_for_family(6)),
+        ):
             if zone is not None and address:
                 zone.add_endpoint(key, (*endpoint.dns_names, *further_names), address)
 

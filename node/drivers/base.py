@@ -32,7 +32,7 @@ from ..stack.sandbox import Sandbox
 
 
 @dataclass(frozen=True, slots=True)
-class JoinInfo:
+class NetworkJoinResult:
     """The result of connecting a sandbox to a network: the new interface, and its gateway if it has one."""
 
     interface: str = ""
@@ -123,9 +123,9 @@ class Driver:
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Put an interface for the endpoint into the sandbox. Raises NodeError, leaving nothing behind."""
-        return JoinInfo()
+        return NetworkJoinResult()
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox
@@ -147,7 +147,7 @@ class Driver:
         """Stop routing external traffic through this endpoint. Never fails."""
 
 
-class DriverTable(dict[str, Driver]):
+class NetworkDriverRegistry(dict[str, Driver]):
     """Maps names to network drivers. An unknown name is assumed to be a plugin.
 
     Plugins are activated lazily, so a starting node can load a plugin's networks before the plugin is up.

@@ -25,19 +25,19 @@ from ..model.network import (
     NetworkRecord,
     NetworkSpec,
     Scope,
-    family_of,
+    address_family_of,
 )
 from ..stack.sandbox import Sandbox
 from ..wire import ipv6
-from .base import Driver, JoinInfo
-from .firewall import ISOLATED, NAT, NAT_UNPROTECTED, PROTOCOLS, ROUTED, BridgeRules
+from .base import Driver, NetworkJoinResult
+from .firewall import ISOLATED, NAT, NAT_UNPROTECTED, PROTOCOLS, ROUTED, BridgeFirewallSettings
 from .machine import HostNetworkHardware
 from .options import (
-    announcement_schedule,
     boolean_option,
     check_device_name,
     invalid_option_error,
     mtu_option,
+    parse_gratuitous_arp_schedule,
 )
 
 NAME_OPTION = "com.docker.network.bridge.name"
@@ -97,7 +97,7 @@ class BridgeDriver(Driver):
             if (
                 _parse_address_option(spec.options, key)
                 and is_used
-                and family_of(spec.options[key]) != family
+                and address_family_of(spec.options[key]) != family
             ):
                 raise invalid_option_error(key, spec.options[key], f"not an IPv{family} address")
         check_device_name(spec.options.get(NAME_OPTION, ""))
@@ -172,7 +172,7 @@ class BridgeDriver(Driver):
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Connect a new interface of the sandbox to the bridge."""
         bridge = self._open[network.id]
         port = self._machine.attach_sandbox_to_segment(
@@ -188,9 +188,9 @@ class BridgeDriver(Driver):
         self._machine.host.bridges[bridge.interface][_veth_name(endpoint)] = f"fe{endpoint.mac[2:]}"
         self._machine.notify_links_changed()
         # The address may just have been another container's. Announcements update the neighbors' caches.
-        sandbox.announce_addresses(endpoint.interface, announcement_schedule(network.options))
+        sandbox.announce_addresses(endpoint.interface, parse_gratuitous_arp_schedule(network.options))
         gateway, gateway6 = (_endpoint_gateway(network, endpoint, family) for family in FAMILIES)
-        return JoinInfo(endpoint.interface, gateway, gateway6=gateway6)
+        return NetworkJoinResult(endpoint.interface, gateway, gateway6=gateway6)
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox
@@ -282,13 +282,13 @@ def _host_address(network: NetworkRecord, family: Family) -> str:
 
 def _endpoint_gateway(network: NetworkRecord, endpoint: EndpointRecord, family: Family) -> str:
     """Return an endpoint's IPv4 or IPv6 gateway address; "" if it has none."""
-    own = endpoint.gateway_of(family)
+    own = endpoint.gateway_for_family(family)
     return own and network.subnets_of(family)[0].auxiliary.get(GATEWAY_KEYS[family], own)
 
 
-def _firewall_rules(network: NetworkRecord, family: Family) -> BridgeRules:
+def _firewall_rules(network: NetworkRecord, family: Family) -> BridgeFirewallSettings:
     options = network.options
-    return BridgeRules(
+    return BridgeFirewallSettings(
         internal=network.internal,
         masquerade=boolean_option(options, MASQUERADE_OPTION, default=True),
         mode=gateway_mode(options, family),

@@ -15,9 +15,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from ipaddress import IPv4Address
 
-from ..datapath.drops import Drop
-from ..model.failpoint import Disruption, Failpoint
-from ..stack.forward import ForwardedPacket, Rejection
+from ..datapath.drops import DropReason
+from ..model.failpoint import Failpoint, PacketFaultEffect
+from ..stack.forward import ForwardedPacket, PacketRejection
 from ..stack.interface import LOOPBACK
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
 from ..stack.sandbox import Sandbox
@@ -31,7 +31,7 @@ PROTOCOLS = {"tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
 
 
 @dataclass(frozen=True, slots=True)
-class BridgeRules:
+class BridgeFirewallSettings:
     """The firewall and NAT settings of one bridge network, for either IPv4 or IPv6."""
 
     internal: bool = False
@@ -55,12 +55,12 @@ class Firewall:
         self,
         host: Sandbox,
         lan: str,
-        port_failpoint: Callable[[Packet], Disruption],
+        port_failpoint: Callable[[Packet], PacketFaultEffect],
         tracking_failpoint: Failpoint,
     ) -> None:
-        self.bridges: dict[str, BridgeRules] = {}
+        self.bridges: dict[str, BridgeFirewallSettings] = {}
         """The IPv4 rules of each bridge, by the name of the host's interface."""
-        self._bridges6: dict[str, BridgeRules] = {}
+        self._bridges6: dict[str, BridgeFirewallSettings] = {}
         self._by_length = {4: self.bridges, 16: self._bridges6}
         self.offline: Callable[[Packet], None] | None = lambda packet: None
         """Callback for packets to the internet, which are rejected. None if the host has internet access."""
@@ -83,7 +83,9 @@ class Firewall:
             self.translator,
         )
 
-    def add_bridge(self, interface: str, rules: BridgeRules, rules6: BridgeRules | None = None) -> None:
+    def add_bridge(
+        self, interface: str, rules: BridgeFirewallSettings, rules6: BridgeFirewallSettings | None = None
+    ) -> None:
         """Set the firewall rules for a bridge interface.
 
         ``rules`` is for IPv4. The IPv6 rules, ``rules6``, default to the same.
@@ -149,7 +151,7 @@ class Firewall:
         if self._direct[key] <= 0:
             del self._direct[key]
 
-    def filter_incoming_packet(self, packet: Packet, now: float) -> Rejection | None:
+    def filter_incoming_packet(self, packet: Packet, now: float) -> PacketRejection | None:
         """Return why an incoming packet is rejected, or None to accept it.
 
         An injected fault may reject packets to published ports. A host without internet access rejects IPv4
@@ -161,12 +163,14 @@ class Firewall:
             is_question = (packet.protocol, number) == (ipv4.PROTOCOL_UDP, NAME_SERVER_PORT)
             if is_question and self._is_gateway(packet.destination):
                 self.offline(packet)  # the gateway of --host-port resolves only its own name
-            elif (is_question or _is_global(packet.destination)) and _is_off_link(
+            elif (is_question or _is_public_ipv4_address(packet.destination)) and _is_off_link(
                 self._host, packet.destination
             ):
                 self.offline(packet)
-                return Rejection(
-                    Drop.NO_INTERNET, True, icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE
+                return PacketRejection(
+                    DropReason.NO_INTERNET,
+                    True,
+                    icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE,
                 )
         if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
             return None
@@ -174,7 +178,7 @@ class Firewall:
         if passage.lost or passage.refused:
             for _ in range(packet.segment_count - 1):  # each segment of a super-frame is a hit
                 self._port_failpoint(packet)
-            return Rejection(Drop.PORT_CLOSED, sends_icmp=passage.refused)
+            return PacketRejection(DropReason.PORT_CLOSED, sends_icmp=passage.refused)
         return None
 
     def _is_gateway(self, address: bytes) -> bool:
@@ -188,7 +192,7 @@ class Firewall:
         chosen = [interfaces[interface]] if interface else interfaces.values()
         return any(own.address == address for device in chosen for own in device.addresses)
 
-    def forwarding_drop_reason(self, crossing: ForwardedPacket) -> Drop | None:
+    def forwarding_drop_reason(self, crossing: ForwardedPacket) -> DropReason | None:
         """Return the reason to drop a packet that the host would forward, or None to let it pass."""
         if crossing.is_known:
             return None
@@ -197,9 +201,9 @@ class Firewall:
         if inside is not None and outside is not None:
             is_routed = outside.mode == ROUTED and not (inside.internal or outside.internal)
             is_open = crossing.is_published or (is_routed and self._targets_published_port(crossing))
-            return None if is_open else Drop.ISOLATED_NETWORKS
+            return None if is_open else DropReason.ISOLATED_NETWORKS
         if (inside is not None and inside.internal) or (outside is not None and outside.internal):
-            return Drop.INTERNAL_NETWORK
+            return DropReason.INTERNAL_NETWORK
         if outside is None or crossing.is_published:
             return None
         is_icmp = crossing.packet.protocol == ipv4.PROTOCOL_ICMP
@@ -213,7 +217,7 @@ class Firewall:
             outside.mode == ROUTED and self._targets_published_port(crossing)
         ):
             return None
-        return Drop.NOT_PUBLISHED
+        return DropReason.NOT_PUBLISHED
 
     def snat_address(self, crossing: ForwardedPacket) -> bytes | None:
         """Return the SNAT address for a new connection from a bridge, or None to keep its source."""
@@ -263,5 +267,5 @@ def _is_off_link(host: Sandbox, address: bytes) -> bool:
 
 
 @functools.lru_cache(4096)
-def _is_global(address: bytes) -> bool:
+def _is_public_ipv4_address(address: bytes) -> bool:
     return IPv4Address(address).is_global

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import itertools
 
-from ..datapath.ipvlan import IpvlanDemultiplexer, IpvlanFlag
+from ..datapath.ipvlan import IpvlanDemultiplexer, IpvlanIsolationMode
 from ..datapath.macvlan import MacvlanPortRole
 from ..datapath.segment import Deliver, Port
 from ..errors import Failed
@@ -21,10 +21,10 @@ from ..model.ids import short
 from ..model.network import EndpointOptions, EndpointRecord, Family, NetworkRecord, NetworkSpec
 from ..stack.parent_output import route_ipvlan_packet
 from ..stack.sandbox import Sandbox
-from .base import JoinInfo
+from .base import NetworkJoinResult
 from .machine import LAN_MTU, HostNetworkHardware
-from .options import announcement_schedule
-from .parents import ParentInterface, ParentInterfaceDriverBase, ParentInterfaces, is_internal
+from .options import parse_gratuitous_arp_schedule
+from .parents import ParentInterface, ParentInterfaceDriverBase, ParentInterfaceManager, is_internal_network
 
 MODE_OPTION = "ipvlan_mode"
 FLAG_OPTION = "ipvlan_flag"
@@ -39,7 +39,7 @@ class IpvlanDriver(ParentInterfaceDriverBase):
     dummy_prefix = "di-"
     kind = "an ipvlan"
 
-    def __init__(self, machine: HostNetworkHardware, parents: ParentInterfaces) -> None:
+    def __init__(self, machine: HostNetworkHardware, parents: ParentInterfaceManager) -> None:
         super().__init__(machine, parents)
         self._device_ids = itertools.cycle(range(0x100, 0xFFFE))
         """Device ids make link-local IPv6 addresses differ despite a shared MAC (Linux: ipvlan_link_new)."""
@@ -50,7 +50,9 @@ class IpvlanDriver(ParentInterfaceDriverBase):
             raise Failed(
                 f"requested ipvlan mode '{mode}' is not valid, 'l2' mode is the ipvlan driver default"
             )
-        if (flag := spec.options.get(FLAG_OPTION) or IpvlanFlag.BRIDGE) not in tuple(IpvlanFlag):
+        if (flag := spec.options.get(FLAG_OPTION) or IpvlanIsolationMode.BRIDGE) not in tuple(
+            IpvlanIsolationMode
+        ):
             raise Failed(
                 f"requested ipvlan flag '{flag}' is not valid, 'bridge' is the ipvlan driver default"
             )
@@ -68,11 +70,11 @@ class IpvlanDriver(ParentInterfaceDriverBase):
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord, family: Family = 4) -> bool:
         """Return whether the network needs no gateway address: it is internal, or in ipvlan mode l3."""
-        return is_internal(spec) or _is_l3(spec)
+        return is_internal_network(spec) or _is_l3(spec)
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Give the sandbox an ipvlan interface on the host's parent interface. Raises Failed."""
         if endpoint.mac:
             raise Failed(
@@ -104,9 +106,9 @@ class IpvlanDriver(ParentInterfaceDriverBase):
         board.plug(parent.segment, port)
         self._ports[endpoint.id] = port
         if ipvlan.is_l3:
-            return JoinInfo(name, gateway_service=False, on_link=not is_internal(network))
-        sandbox.announce_addresses(name, announcement_schedule(network.options))
-        return JoinInfo(name, endpoint.gateway, gateway6=endpoint.gateway6, gateway_service=False)
+            return NetworkJoinResult(name, gateway_service=False, on_link=not is_internal_network(network))
+        sandbox.announce_addresses(name, parse_gratuitous_arp_schedule(network.options))
+        return NetworkJoinResult(name, endpoint.gateway, gateway6=endpoint.gateway6, gateway_service=False)
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox
@@ -128,7 +130,10 @@ class IpvlanDriver(ParentInterfaceDriverBase):
 
         This is called when the first container attaches to the interface.
         """
-        host, flag = self._machine.host, IpvlanFlag(network.options.get(FLAG_OPTION) or IpvlanFlag.BRIDGE)
+        host, flag = (
+            self._machine.host,
+            IpvlanIsolationMode(network.options.get(FLAG_OPTION) or IpvlanIsolationMode.BRIDGE),
+        )
         port, hairpin = parent.port, parent.segment.hairpin
         ipvlan = port.ipvlan = IpvlanDemultiplexer(
             port, port.mac, _is_l3(network), flag, hairpin, host.stack.own.is_local

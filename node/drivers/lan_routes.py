@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Interface
 
 from ..config import NodeConfig
-from ..model.network import family_of, lan_address6
+from ..model.network import address_family_of, lan_address6
 from ..stack.sandbox import Sandbox
 from .machine import LAN_INTERFACE
 
@@ -18,4 +18,6 @@ def add_lan_routes(host: Sandbox, config: NodeConfig) -> None:
     own = IPv4Interface(config.lan_address)
     for subnet, via in config.lan_routes.items():
         if via != str(own.ip):
-            host.stack.routes.add(subnet, via if family_of(subnet) == 4 else lan_address6(via), LAN_INTERFACE)
+            host.stack.routes.add(
+                subnet, via if address_family_of(subnet) == 4 else lan_address6(via), LAN_INTERFACE
+            )

@@ -12,9 +12,9 @@ from ..errors import Failed
 from ..model.address import parse_mac
 from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
 from ..stack.sandbox import Sandbox
-from .base import JoinInfo
+from .base import NetworkJoinResult
 from .machine import LAN_MTU
-from .options import announcement_schedule
+from .options import parse_gratuitous_arp_schedule
 from .parents import ParentInterfaceDriverBase
 
 MODE_OPTION = "macvlan_mode"
@@ -60,7 +60,7 @@ class MacvlanDriver(ParentInterfaceDriverBase):
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Give the sandbox a macvlan interface on the host's parent interface. Raises Failed."""
         parent, role = self._open[network.id], _macvlan_mode(network)
         if parent.port.ipvlan is not None:
@@ -80,8 +80,8 @@ class MacvlanDriver(ParentInterfaceDriverBase):
         port.macvlan = role
         if role is MacvlanPortRole.PASSTHRU:
             parent.port.up = False  # passthru takes the interface away from the host
-        sandbox.announce_addresses(name, announcement_schedule(network.options))
-        return JoinInfo(name, endpoint.gateway, gateway6=endpoint.gateway6, gateway_service=False)
+        sandbox.announce_addresses(name, parse_gratuitous_arp_schedule(network.options))
+        return NetworkJoinResult(name, endpoint.gateway, gateway6=endpoint.gateway6, gateway_service=False)
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 
 from ..errors import Failed, InvalidParameter
-from ..stack.neighbors import AnnouncementSchedule
+from ..stack.neighbors import GratuitousArpSchedule
 
 MTU_OPTION = "com.docker.network.driver.mtu"
 MTU_MIN = 68
@@ -72,7 +72,7 @@ def mtu_option(options: Mapping[str, str], default: int) -> int:
     return number or default
 
 
-def announcement_schedule(options: Mapping[str, str]) -> AnnouncementSchedule:
+def parse_gratuitous_arp_schedule(options: Mapping[str, str]) -> GratuitousArpSchedule:
     """Parse the count and interval of gratuitous ARPs (moby: libnetwork/network_unix.go). Raises Failed."""
     problems: list[str] = []
     found: dict[str, int] = {}
@@ -91,9 +91,9 @@ def announcement_schedule(options: Mapping[str, str]) -> AnnouncementSchedule:
                 problems.append(f"{key} must be in the range {low} to {high}")
     if problems:
         raise Failed("\n".join(problems))
-    default = AnnouncementSchedule()
+    default = GratuitousArpSchedule()
     interval_s = found[INTERVAL_OPTION] / 1000 if INTERVAL_OPTION in found else default.interval_s
-    return AnnouncementSchedule(found.get(TIMES_OPTION, default.times), interval_s)
+    return GratuitousArpSchedule(found.get(TIMES_OPTION, default.times), interval_s)
 
 
 def check_device_name(name: str) -> None:

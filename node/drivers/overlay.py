@@ -25,7 +25,7 @@ from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, Netw
 from ..stack.sandbox import Sandbox
 from ..wire import esp
 from ..wire.vxlan import OVERHEAD_BYTES
-from .base import Driver, JoinInfo, RemoteEndpointAddresses
+from .base import Driver, NetworkJoinResult, RemoteEndpointAddresses
 from .machine import HostNetworkHardware
 from .options import MTU_MIN, mtu_option
 
@@ -86,11 +86,11 @@ class OverlayDriver(Driver):
                 raise errors.InvalidParameter(
                     f"encryption leaves network {network.name} an MTU below {MTU_MIN}: choose a larger MTU"
                 )
-            self._refuse_static_peers(network)
+            self._refuse_encryption_with_static_peers(network)
             await self._provide_keys()
         return {}
 
-    def _refuse_static_peers(self, network: NetworkRecord) -> None:
+    def _refuse_encryption_with_static_peers(self, network: NetworkRecord) -> None:
         if self._static_peers.get(network.name):
             raise errors.InvalidParameter(
                 f"network {network.name} is encrypted, and the static_peers of this node have no keys: "
@@ -105,15 +105,15 @@ class OverlayDriver(Driver):
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Connect a new interface of the sandbox to its subnet's segment, which is created if needed."""
         if is_encrypted(network):
-            self._refuse_static_peers(network)
+            self._refuse_encryption_with_static_peers(network)
             if self._machine.switchboard.encryption.ring is None:
                 raise errors.Failed("cannot join secure network: encryption keys not present")
         index = _subnet_index(network, endpoint.address)
         if (network.id, index) not in self._open:
-            self._create_segments(network)
+            self._create_subnet_bridges_and_router(network)
         subnetwork = self._open[network.id, index]
         subnetwork.ports[endpoint.id] = self._machine.attach_sandbox_to_segment(
             subnetwork.segment,
@@ -129,7 +129,7 @@ class OverlayDriver(Driver):
                     FileExistsError
                 ):  # another network of the container has that route already
                     sandbox.stack.routes.add(other.subnet, network.subnets[index].gateway, endpoint.interface)
-        return JoinInfo(endpoint.interface)
+        return NetworkJoinResult(endpoint.interface)
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox
@@ -148,9 +148,11 @@ class OverlayDriver(Driver):
         for key in keys:
             self._machine.switchboard.remove_segment(self._open.pop(key).segment)
 
-    def _create_segments(self, network: NetworkRecord) -> None:
+    def _create_subnet_bridges_and_router(self, network: NetworkRecord) -> None:
         """Create a bridge and tunnel for each subnet of an overlay, and a router if it has several."""
-        opened = [self._open_subnet(network, index) for index in range(len(network.subnets))]
+        opened = [
+            self._create_subnet_bridge_and_tunnel(network, index) for index in range(len(network.subnets))
+        ]
         if len(opened) > 1:
             sandbox = self._make_sandbox(f"{network.name}/router")
             segments = [subnetwork.segment for subnetwork in opened]
@@ -158,7 +160,7 @@ class OverlayDriver(Driver):
                 self._machine, sandbox, network, segments, _endpoint_mtu(network)
             )
 
-    def _open_subnet(self, network: NetworkRecord, index: int) -> OverlaySubnetState:
+    def _create_subnet_bridge_and_tunnel(self, network: NetworkRecord, index: int) -> OverlaySubnetState:
         vtep = Vtep(network.vnis[index])
         vtep.is_encrypted = is_encrypted(network)
         for address in self._static_peers.get(network.name, ()):

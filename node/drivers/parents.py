@@ -36,7 +36,7 @@ class ParentInterface:
     networks: dict[str, None] = field(default_factory=dict)
 
 
-class ParentInterfaces:
+class ParentInterfaceManager:
     """Creates a parent interface when a network needs it, and removes it when no network uses it."""
 
     def __init__(self, machine: HostNetworkHardware) -> None:
@@ -108,7 +108,7 @@ class ParentInterfaceDriverBase(Driver):
     kind: str
     """The name with its article, for messages."""
 
-    def __init__(self, machine: HostNetworkHardware, parents: ParentInterfaces) -> None:
+    def __init__(self, machine: HostNetworkHardware, parents: ParentInterfaceManager) -> None:
         self._machine = machine
         self._parents = parents
         self._ports: dict[str, Port] = {}
@@ -132,7 +132,7 @@ class ParentInterfaceDriverBase(Driver):
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord, family: Family = 4) -> bool:
         """Return whether the network needs no gateway address: it is internal, or has no parent interface."""
-        return is_internal(spec)
+        return is_internal_network(spec)
 
     def set_up_network(self, network: NetworkRecord) -> None:
         """Create the parent interface if it does not exist."""
@@ -147,7 +147,7 @@ class ParentInterfaceDriverBase(Driver):
         self._parents.release_for_network(self.parent_name(network), network.id)
 
 
-def is_internal(network: NetworkSpec | NetworkRecord) -> bool:
+def is_internal_network(network: NetworkSpec | NetworkRecord) -> bool:
     """Return whether a macvlan or ipvlan network gives its containers no default route.
 
     That is the case if it was created with `--internal`, or without a parent interface.

@@ -32,9 +32,9 @@ from ..plugins.network_messages import ROUTE_CONNECTED, StaticRoute
 from ..plugins.network_plugin import InvalidPluginResponse, NetworkPlugin
 from ..plugins.plugin import NETWORK_DRIVER, Plugin
 from ..stack.sandbox import Sandbox
-from .base import Driver, JoinInfo, RemoteEndpointAddresses
+from .base import Driver, NetworkJoinResult, RemoteEndpointAddresses
 from .machine import HostNetworkHardware
-from .remote_segments import PluginNetworkSegments
+from .remote_segments import PluginNetworkSegmentManager
 
 
 class RemoteDriver(Driver):
@@ -53,7 +53,7 @@ class RemoteDriver(Driver):
         self.active = False
         self.plugin = NetworkPlugin(plugin, compensations)
         self._compensations = compensations
-        self._segments = PluginNetworkSegments(machine)
+        self._segments = PluginNetworkSegmentManager(machine)
         self._machine = machine
         self._checks_gateway = False
         self._users: dict[str, set[str]] = {}
@@ -103,8 +103,8 @@ class RemoteDriver(Driver):
         self._users.setdefault(network.id, set()).add(endpoint.id)
         async with self._lock:
             if network.id not in self._created:
-                self._compensations.mark_in_use(_undo_key_for_local_network(network))
-                await self.plugin.create_network(network, _undo_key_for_local_network(network))
+                self._compensations.mark_resource_in_use(_local_network_cleanup_key(network))
+                await self.plugin.create_network(network, _local_network_cleanup_key(network))
                 self._created.add(network.id)
 
     async def _delete_network_on_this_node(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
@@ -117,14 +117,14 @@ class RemoteDriver(Driver):
             if self._users.get(network.id) == set():
                 del self._users[network.id]
                 self._created.discard(network.id)
-                self._compensations.mark_unused(_undo_key_for_local_network(network))
-                await self._compensations.run_undo_calls(_undo_key_for_local_network(network))
+                self._compensations.mark_resource_unused(_local_network_cleanup_key(network))
+                await self._compensations.run_undo_calls(_local_network_cleanup_key(network))
 
     # -- endpoints --------------------------------------------------------------------------------
 
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
-    ) -> JoinInfo:
+    ) -> NetworkJoinResult:
         """Let the plugin create and join the endpoint, then connect its interface. Raises NodeError."""
         try:
             await self.ensure_activated()
@@ -149,7 +149,7 @@ class RemoteDriver(Driver):
             if isinstance(error, InvalidPluginResponse):
                 raise Failed(f"{error}; rolled back" if undone else f"failed to roll back: {error}") from None
             raise
-        return JoinInfo(
+        return NetworkJoinResult(
             endpoint.interface,
             endpoint.gateway,
             endpoint.mac,
@@ -189,7 +189,7 @@ class RemoteDriver(Driver):
         await self._compensations.run_undo_calls(endpoint.id, f"{NETWORK_DRIVER}.RevokeExternalConnectivity")
 
 
-def _undo_key_for_local_network(network: NetworkRecord) -> str:
+def _local_network_cleanup_key(network: NetworkRecord) -> str:
     """Return the key under which this node records how to clean up a plugin's swarm network locally."""
     return f"{network.id} here"
 

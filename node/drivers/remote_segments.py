@@ -20,9 +20,9 @@ from ..model.network import EndpointRecord, NetworkRecord
 from ..stack.sandbox import Sandbox
 from ..wire.vxlan import OVERHEAD_BYTES
 from .base import RemoteEndpointAddresses
-from .firewall import BridgeRules
+from .firewall import BridgeFirewallSettings
 from .machine import LAN_MTU, HostNetworkHardware
-from .options import announcement_schedule
+from .options import parse_gratuitous_arp_schedule
 
 
 @dataclass(slots=True)
@@ -38,7 +38,7 @@ class PluginNetworkSegment:
     """The name of the host's interface, if it has one."""
 
 
-class PluginNetworkSegments:
+class PluginNetworkSegmentManager:
     """The segments that carry the frames of plugin networks on this node, one per network."""
 
     def __init__(self, machine: HostNetworkHardware) -> None:
@@ -60,7 +60,7 @@ class PluginNetworkSegments:
             remote.segment, sandbox, endpoint.interface, endpoint.mac, endpoint.address, remote.mtu
         )
         remote.ports[endpoint.id] = port, endpoint.interface
-        sandbox.announce_addresses(endpoint.interface, announcement_schedule(network.options))
+        sandbox.announce_addresses(endpoint.interface, parse_gratuitous_arp_schedule(network.options))
 
     def unplug_endpoint(self, network_id: str, endpoint_id: str, sandbox: Sandbox) -> None:
         """Disconnect an endpoint, if it is connected. The segment is removed with its last endpoint."""
@@ -103,7 +103,7 @@ class PluginNetworkSegments:
             self._machine.new_mac(),
             f"{gateway}/{IPv4Network(own.subnet).prefixlen}",
         )
-        self._machine.firewall.add_bridge(remote.interface, BridgeRules(internal=network.internal))
+        self._machine.firewall.add_bridge(remote.interface, BridgeFirewallSettings(internal=network.internal))
 
     # -- endpoints on other nodes -----------------------------------------------------------------
 

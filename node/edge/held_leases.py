@@ -28,7 +28,7 @@ from shoal.kvstore.wrapper import StoreWrapper
 from shoal.machine import timeouts
 
 from ..config import NodeConfig
-from ..tasks import TaskScope, report_bug
+from ..tasks import TaskScope, report_unexpected_exception
 
 FOLDER = "leases"
 """A folder in the node's directory, with a LeaseRevocationInfo file named PID-LEASE for each lease."""
@@ -52,9 +52,9 @@ class _LeaseRenewalState:
     """The number of renewals in flight to etcd."""
 
 
-def extra_ttl_s() -> float:
+def lease_ttl_margin_s() -> float:
     """Return how many seconds to add to an etcd lease's TTL, so that it survives a stall of the machine."""
-    return timeouts.HANG_S * timeouts.factor()
+    return timeouts.HANG_S * timeouts.timeout_scale_factor()
 
 
 def open_store(
@@ -87,11 +87,11 @@ class StallTolerantLeaseStore(StoreWrapper):
         super().__init__(inner)
         self._endpoints, self._folder, self._is_supervised = endpoints, folder, is_supervised
         self._held: dict[int, _LeaseRenewalState] = {}
-        self._tasks = TaskScope(report_bug)
+        self._tasks = TaskScope(report_unexpected_exception)
 
     async def grant(self, ttl_s: float) -> int:
         if self._is_supervised() and ttl_s > 0:
-            lease = await self._inner.grant(ttl_s + extra_ttl_s())
+            lease = await self._inner.grant(ttl_s + lease_ttl_margin_s())
             note = LeaseRevocationInfo(lease, math.ceil(ttl_s), self._endpoints)  # etcd rounds up, too
             with contextlib.suppress(OSError):  # without a note, only a short TTL notices a death
                 self._folder.mkdir(exist_ok=True)

@@ -26,8 +26,8 @@ from shoal.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
 from ..config import NodeConfig
-from ..datapath.drops import EXPLANATIONS, Drop
-from ..dependencies import Dependencies
+from ..datapath.drops import EXPLANATIONS, DropReason
+from ..dependencies import NodeIoDependencies
 from ..errors import InvalidParameter, NodeError, TimedOut
 from ..interfaces import Channel, Telemetry
 from ..observe.swarm_events import SwarmEventEmitter
@@ -35,11 +35,11 @@ from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from ..rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
 from ..rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
 from ..rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
-from ..tasks import bug_event_fields
+from ..tasks import exception_event_fields
 from .builtin_images.root_trees import IMAGES_CACHE
 from .clock import SystemClock
 from .grpc.chaos import ChaosService
-from .grpc.control import GrpcControl, NodeService
+from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.inspection import InspectionService, LogService
 from .grpc.server import RpcServer, Services
 from .held_leases import open_store
@@ -47,17 +47,17 @@ from .http.engine_server import Application, HttpServer
 from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
 from .images.content import DiskImageStorage
-from .oci.host_files import EmulatedHostFiles
+from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
 from .sockets.address_discovery import wait_for_address_change
 from .sockets.host_ports import MachinePortPublisher
-from .sockets.internet import RealInternet
+from .sockets.internet import RealInternetConnector
 from .sockets.underlay import UdpUnderlay
 from .swarm_stores import SwarmEtcdManager
-from .telemetry.event_log import LogTelemetry
-from .telemetry.exporters import Exporters
-from .telemetry.log_output import LogOutput
-from .telemetry.output_journal import OutputJournals
+from .telemetry.event_log import TelemetryEventLogger
+from .telemetry.exporters import TelemetryExporter
+from .telemetry.log_output import LogLineWriter
+from .telemetry.output_journal import ContainerOutputJournalWriter
 from .tls.authorization import AuthorizationInterceptor
 from .tls.credentials import load_node_credentials
 from .tls.handshake_errors import check_store_tls_handshake
@@ -97,7 +97,7 @@ def run(
 ) -> int:
     """Run the node until a signal stops it. Return the exit code: 0, or 1 with the reason on stderr."""
     gc.set_threshold(*GARBAGE_THRESHOLDS)
-    syscalls.keep_freed_memory()
+    syscalls.make_malloc_keep_freed_memory()
     os.umask(0o077)  # only the node's user can use its sockets and files
     try:
         config.directory.mkdir(parents=True, exist_ok=True)
@@ -116,14 +116,14 @@ async def serve(
     the machine's IP address has changed, which requires a restart. Raises NodeError, StoreError or OSError if
     the node cannot start.
     """
-    descriptor_limit.raise_limit()
+    descriptor_limit.raise_open_file_limit()
     _cancel_task_on_stop_signal()
     async with AsyncExitStack() as opened:
         clock = SystemClock()
-        output = LogOutput(config.log_path)
-        log = LogTelemetry(config.name, output, clock, config.log_level, config.log_format)
+        output = LogLineWriter(config.log_path)
+        log = TelemetryEventLogger(config.name, output, clock, config.log_level, config.log_format)
         opened.callback(log.close)
-        telemetry = Exporters(config, clock, log, output)
+        telemetry = TelemetryExporter(config, clock, log, output)
         asyncio.get_running_loop().set_exception_handler(_make_exception_handler(telemetry))
         timeouts.listeners.append(lambda what: telemetry.emit("node.timed_out", waited_for=what))
         opened.callback(timeouts.listeners.pop)
@@ -150,7 +150,7 @@ async def serve(
 async def _start_node_components(
     config: NodeConfig,
     clock: SystemClock,
-    telemetry: Exporters,
+    telemetry: TelemetryExporter,
     parts: AsyncExitStack,
     supervision: SupervisorOptions,
 ) -> Store | None:
@@ -162,23 +162,23 @@ async def _start_node_components(
     parts.push_async_callback(own.close)
     credentials = load_node_credentials(config, clock.wall())
     shown = credentials.grpc_channel_credentials if credentials is not None else lambda: None
-    store = _configured_store(config, shown, supervision.pid)
+    store = _open_configured_store(config, shown, supervision.pid)
     if store is not None:
         parts.push_async_callback(store.close)
     ports = {Channel.DATA: config.data_port, Channel.CABLE: config.cable_port}
     underlay = UdpUnderlay(config.listens_at, ports)
     parts.callback(underlay.close)
-    control = GrpcControl(clock, credentials, telemetry)
+    control = GrpcControlTransport(clock, credentials, telemetry)
     parts.push_async_callback(control.close)
 
     outside = _make_port_publisher(config, telemetry)
     plugins = HttpPluginClient(config.plugin_directories)
-    journals = OutputJournals(config.directory)
+    journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
     stores = SwarmEtcdManager(config, shown, supervision.pid)
-    deps = Dependencies(
+    deps = NodeIoDependencies(
         clock,
         underlay,
         control,
@@ -191,14 +191,14 @@ async def _start_node_components(
         swarm_stores=stores,
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
-        deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternet())
+        deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
     agent = Agent(config, deps, _make_rng(config))
     agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
-    underlay.refused_late = lambda: agent.counters.count_segment_drops(Drop.UNDERLAY_FULL)
+    underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
     parts.push_async_callback(agent.stop)
-    runtime.host_files = EmulatedHostFiles(
-        config.name, lambda: agent.backend.system.node_facts().id, agent.api_for
+    runtime.host_files = EmulatedHostFileProvider(
+        config.name, lambda: agent.backend.system.node_info().id, agent.api_for
     )
     parts.push_async_callback(runtime.host_files.stop)
     _enable_diagnostic_events(agent)
@@ -241,7 +241,7 @@ async def _start_http_servers(
     await engine.start()
 
 
-def _make_port_publisher(config: NodeConfig, telemetry: Exporters) -> MachinePortPublisher:
+def _make_port_publisher(config: NodeConfig, telemetry: TelemetryExporter) -> MachinePortPublisher:
     return MachinePortPublisher(
         config.listens_at,
         config.lan_address.partition("/")[0],
@@ -249,7 +249,9 @@ def _make_port_publisher(config: NodeConfig, telemetry: Exporters) -> MachinePor
     )
 
 
-def _configured_store(config: NodeConfig, credentials: Callable[[], Any], supervisor: int) -> Store | None:
+def _open_configured_store(
+    config: NodeConfig, credentials: Callable[[], Any], supervisor: int
+) -> Store | None:
     try:
         return open_store(config, config.store, credentials, supervisor) if config.store else None
     except ValueError as error:
@@ -272,13 +274,13 @@ async def _wait_for_members(agent: Agent, names: tuple[str, ...]) -> None:
 
 def _grpc_services(
     agent: Agent,
-    control: GrpcControl,
+    control: GrpcControlTransport,
     clock: SystemClock,
-    telemetry: Exporters,
+    telemetry: TelemetryExporter,
     underlay: UdpUnderlay,
-    journals: OutputJournals,
+    journals: ContainerOutputJournalWriter,
 ) -> Services:
-    read_state = agent.checker_state.read_with_records
+    read_state = agent.checker_state.read_state_and_store_records
     overrun, captures = lambda: underlay.kernel_drop_count, agent.captures
     return {
         add_NodeServiceServicer_to_server: NodeService(control),
@@ -364,7 +366,7 @@ def _make_exception_handler(
     """Return a handler for unhandled exceptions: it emits an event, and prints them to stderr."""
 
     def emit(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        telemetry.emit("node.bug", message=context["message"], **bug_event_fields(context))
+        telemetry.emit("node.bug", message=context["message"], **exception_event_fields(context))
         loop.default_exception_handler(context)
 
     return emit

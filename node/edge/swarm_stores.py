@@ -36,7 +36,7 @@ class SwarmEtcdManager(NullSwarmStoreProvider):
     async def start(self) -> tuple[str, ...]:
         if self._config.store_starter is None:
             return await super().start()
-        return (str((await self._ask_store_starter(command="start-swarm-store"))["store"]),)
+        return (str((await self._request_etcd_start_or_removal(command="start-swarm-store"))["store"]),)
 
     def create_store_client(self, addresses: tuple[str, ...]) -> Store:
         return open_store(self._config, addresses, self._credentials, self._supervisor)
@@ -44,19 +44,19 @@ class SwarmEtcdManager(NullSwarmStoreProvider):
     async def remove_stores(self, addresses: tuple[str, ...]) -> None:
         if self._config.store_starter is not None:
             for address in addresses:
-                await self._ask_store_starter(command="remove-swarm-store", store=address)
+                await self._request_etcd_start_or_removal(command="remove-swarm-store", store=address)
 
     def create_certificate_authority(self, name: str) -> str:
         from .tls import x509  # slow to import, and needed only for this
 
-        return x509.new_authority(name, time.time()).certificate.decode()
+        return x509.new_certificate_authority(name, time.time()).certificate.decode()
 
     def configured_ca_certificate(self) -> str:
         if self._config.certificates is None or not self._config.store:
             return ""
         return (self._config.certificates / AUTHORITIES).read_text()
 
-    async def _ask_store_starter(self, **words: str) -> dict[str, Any]:
+    async def _request_etcd_start_or_removal(self, **words: str) -> dict[str, Any]:
         try:
             async with timeouts.timeout(what="the supervisor"):
                 reader, writer = await asyncio.open_unix_connection(self._config.store_starter)

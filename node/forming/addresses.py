@@ -33,7 +33,7 @@ def advertised_address(text: str, own: str, port: int, interfaces: Mapping[str, 
     return parsed
 
 
-def check_data_path(address: str, port: int, interfaces: Mapping[str, str]) -> int:
+def check_data_path_address_and_port(address: str, port: int, interfaces: Mapping[str, str]) -> int:
     """Validate --data-path-addr and --data-path-port; return the port. Raises InvalidParameter, Failed."""
     if address:
         parsed = _parse_address(address, interfaces, -1, DATA_PATH)
@@ -44,7 +44,7 @@ def check_data_path(address: str, port: int, interfaces: Mapping[str, str]) -> i
     return port
 
 
-def check_pools(pools: Sequence[str], size: int) -> None:
+def check_default_address_pools(pools: Sequence[str], size: int) -> None:
     """Validate the default address pools of overlay networks, and their subnet size. Raises Failed."""
     if size > SUBNET_SIZE_MAX:
         raise Failed(f"subnet size is out of range: {size}")

@@ -26,13 +26,13 @@ from ..config import NodeConfig
 from ..errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable
 from ..interfaces import Clock, SwarmStoreProvider
 from ..model.choices import new_id
-from ..model.facts import SwarmFacts
-from ..model.ids import swarm_id
+from ..model.facts import SwarmMembershipInfo
+from ..model.ids import random_swarm_object_id
 from ..model.join_token import JoinTokens
 from ..model.member import NodeRecord, Role
 from ..model.network import EndpointRecord
-from ..model.swarm import Enrolment, SwarmRecord, SwarmSpec
-from ..model.times import rfc3339
+from ..model.swarm import LocalSwarmMembershipRecord, SwarmRecord, SwarmSpec
+from ..model.times import format_rfc3339
 from ..stack.sandbox import Sandbox
 from ..state import keys
 from ..state.codec import UndecodableRecord, decode, encode
@@ -44,7 +44,7 @@ from ..swarm.swarm import Swarm
 from ..tasks import TaskScope
 from . import addresses
 from .join_listener import ManagerUnreachable, ask_to_join
-from .participation import SwarmParticipation
+from .participation import SwarmBackgroundWorkRunner
 
 ALREADY_IN = (
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.'
@@ -65,7 +65,7 @@ SETTLING_S = 3.0
 
 
 @dataclass(frozen=True, slots=True)
-class AddressOptions:
+class SwarmAddressOptions:
     """The address and availability options of `docker swarm init` and `join`; "" means the default."""
 
     listen: str = ""
@@ -79,7 +79,7 @@ class SwarmInitOptions:
     """The options of `docker swarm init`."""
 
     spec: SwarmSpec
-    address_options: AddressOptions = AddressOptions()
+    address_options: SwarmAddressOptions = SwarmAddressOptions()
     address_pools: tuple[str, ...] = ()
     subnet_size: int = 24
     data_port: int = 0
@@ -94,7 +94,7 @@ class SwarmLifecycle:
     config: NodeConfig
     own: StoreCache
     swarm: Swarm
-    participation: SwarmParticipation
+    participation: SwarmBackgroundWorkRunner
     stores: SwarmStoreProvider
     host: Sandbox
     clock: Clock
@@ -107,7 +107,7 @@ class SwarmLifecycle:
     """Digest of the unlock key that this manager needs after a restart, as saved in its enrolment."""
 
     def __post_init__(self) -> None:
-        self.participation.cache.listeners.append(self._on_changes)
+        self.participation.cache.listeners.append(self._save_autolock_on_store_change)
 
     # -- the node starts --------------------------------------------------------------------------
 
@@ -117,7 +117,7 @@ class SwarmLifecycle:
         If the node has no saved swarm state, but its configuration names a swarm, it enters that swarm. In
         that case ``store`` is the swarm's store, and ``identity`` becomes the node's id.
         """
-        enrolment = await _load_enrolment(self.own.store)
+        enrolment = await _load_swarm_membership(self.own.store)
         if enrolment is None and store is not None:
             role: Role = "manager" if self.config.role == "manager" else "worker"
             self.participation.join_listener.store = self.config.store
@@ -125,7 +125,7 @@ class SwarmLifecycle:
             self.participation.data_path.bind_swarm_port()
             await self.participation.enter_swarm(store, node, self.config.lease_s)
         elif enrolment is not None and enrolment.lock:
-            self.swarm.outside = SwarmFacts(state="locked")
+            self.swarm.outside = SwarmMembershipInfo(state="locked")
         elif enrolment is not None and enrolment.node is not None:
             await self._enter_swarm(enrolment)
 
@@ -148,13 +148,14 @@ class SwarmLifecycle:
         advertised = addresses.advertised_address(
             address_options.advertise, self._lan_address, listens_at[1], interfaces
         )
-        data_port = addresses.check_data_path(address_options.data_path, new_swarm.data_port, interfaces)
-        addresses.check_pools(new_swarm.address_pools, new_swarm.subnet_size)
-        node = self._new_node_record(
-            new_id(self.rng, swarm_id, "the node"), "manager", advertised, address_options.availability
+        data_port = addresses.check_data_path_address_and_port(
+            address_options.data_path, new_swarm.data_port, interfaces
         )
+        addresses.check_default_address_pools(new_swarm.address_pools, new_swarm.subnet_size)
+        node_id = new_id(self.rng, random_swarm_object_id, "the node")
+        node = self._new_node_record(node_id, "manager", advertised, address_options.availability)
         swarm = SwarmRecord(
-            id=new_id(self.rng, swarm_id, "the swarm"),
+            id=new_id(self.rng, random_swarm_object_id, "the swarm"),
             created=node.created,
             updated=node.created,
             spec=new_swarm.spec,
@@ -171,13 +172,15 @@ class SwarmLifecycle:
             await _write_initial_records(
                 self.stores.create_store_client(where),
                 swarm,
-                self.swarm.settings.new_tokens(swarm),
+                self.swarm.settings.generate_join_tokens(swarm),
                 self.clock,
             )
         except BaseException:
             self.participation.data_path.release_swarm_port()
             raise
-        enrolment = Enrolment(node=node, listens_at=listens_at, data_address=address_options.data_path)
+        enrolment = LocalSwarmMembershipRecord(
+            node=node, listens_at=listens_at, data_address=address_options.data_path
+        )
         await self._enter_swarm(replace(enrolment, store=where, data_port=swarm.data_port), keep=True)
         try:
             async with timeouts.timeout(SETTLING_S):
@@ -187,7 +190,7 @@ class SwarmLifecycle:
         return node.id
 
     async def join_swarm(
-        self, address_options: AddressOptions, managers: tuple[str, ...], token: str
+        self, address_options: SwarmAddressOptions, managers: tuple[str, ...], token: str
     ) -> None:
         """Join a swarm through one of its ``managers`` ("address:port"). Raises NodeError."""
         self._check_not_in_swarm()
@@ -196,15 +199,16 @@ class SwarmLifecycle:
         advertised = addresses.advertised_address(
             address_options.advertise, self._lan_address, listens_at[1], interfaces
         )
-        addresses.check_data_path(address_options.data_path, 0, interfaces)
-        node = self._new_node_record(
-            new_id(self.rng, swarm_id, "the node"), "worker", advertised, address_options.availability
+        addresses.check_data_path_address_and_port(address_options.data_path, 0, interfaces)
+        node_id = new_id(self.rng, random_swarm_object_id, "the node")
+        node = self._new_node_record(node_id, "worker", advertised, address_options.availability)
+        enrolment = LocalSwarmMembershipRecord(
+            node=node, listens_at=listens_at, data_address=address_options.data_path
         )
-        enrolment = Enrolment(node=node, listens_at=listens_at, data_address=address_options.data_path)
         try:
             await self._join_through_managers(enrolment, managers, token)
         except ManagerUnreachable:
-            self.swarm.outside = SwarmFacts(state="pending", node_address=advertised[0])
+            self.swarm.outside = SwarmMembershipInfo(state="pending", node_address=advertised[0])
             self._joining = self.tasks.start(self._retry_join(enrolment, managers, token), "joining")
             raise Unavailable(TOO_SLOW) from None
 
@@ -230,12 +234,12 @@ class SwarmLifecycle:
             await self.participation.leave_swarm(self.disconnect_containers)
             if is_last and where != self.config.store:
                 await self.stores.remove_stores(where)
-        self.swarm.outside = SwarmFacts()
-        await self._save_enrolment(Enrolment())
+        self.swarm.outside = SwarmMembershipInfo()
+        await self._save_swarm_membership(LocalSwarmMembershipRecord())
 
     async def unlock_and_rejoin(self, key: str) -> None:
         """Rejoin a locked swarm after a restart, if ``key`` is its unlock key. Raises NodeError."""
-        enrolment = await _load_enrolment(self.own.store)
+        enrolment = await _load_swarm_membership(self.own.store)
         if self.swarm.outside.state != "locked" or enrolment is None:
             self.swarm.require_manager()
             raise Conflict("swarm is not locked")
@@ -252,7 +256,7 @@ class SwarmLifecycle:
             raise Unavailable(ALREADY_IN)
 
     async def _join_through_managers(
-        self, enrolment: Enrolment, managers: tuple[str, ...], token: str
+        self, enrolment: LocalSwarmMembershipRecord, managers: tuple[str, ...], token: str
     ) -> None:
         assert enrolment.node is not None
         last_error: ManagerUnreachable | None = None
@@ -270,7 +274,9 @@ class SwarmLifecycle:
             return
         raise last_error or Failed("no manager is given")
 
-    async def _retry_join(self, enrolment: Enrolment, managers: tuple[str, ...], token: str) -> None:
+    async def _retry_join(
+        self, enrolment: LocalSwarmMembershipRecord, managers: tuple[str, ...], token: str
+    ) -> None:
         """Keep trying to join the swarm until a manager responds. A refusal is shown in `docker info`."""
         while True:
             await self.clock.sleep(JOIN_RETRY_S)
@@ -279,11 +285,11 @@ class SwarmLifecycle:
             except ManagerUnreachable:
                 continue
             except (Failed, Unavailable) as error:
-                self.swarm.outside = SwarmFacts(state="error", error=str(error))
+                self.swarm.outside = SwarmMembershipInfo(state="error", error=str(error))
             self._joining = None
             return
 
-    async def _enter_swarm(self, enrolment: Enrolment, *, keep: bool = False) -> None:
+    async def _enter_swarm(self, enrolment: LocalSwarmMembershipRecord, *, keep: bool = False) -> None:
         """Start taking part in the swarm that ``enrolment`` describes.
 
         With ``keep``, also save ``enrolment``, so that the node rejoins the swarm after a restart.
@@ -291,14 +297,14 @@ class SwarmLifecycle:
         assert enrolment.node is not None
         self.participation.data_path.bind_swarm_port(enrolment.data_port, enrolment.data_address)
         if keep:
-            await self._save_enrolment(enrolment)
-        self.swarm.outside, self._lock = SwarmFacts(), enrolment.lock
+            await self._save_swarm_membership(enrolment)
+        self.swarm.outside, self._lock = SwarmMembershipInfo(), enrolment.lock
         join_listener = self.participation.join_listener
         join_listener.store, join_listener.listens_at = enrolment.store, enrolment.listens_at
         store = self.stores.create_store_client(enrolment.store)
         await self.participation.enter_swarm(store, enrolment.node, self.config.lease_s)
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
+    def _save_autolock_on_store_change(self, changes: tuple[Change, ...]) -> None:
         """Save whether this node must be unlocked after a restart (`--autolock`), and with which key.
 
         This is called when the swarm's store changes, because the unlock key or the node's role may have
@@ -312,7 +318,7 @@ class SwarmLifecycle:
         if lock != self._lock:
             self._lock = lock
             join_listener = self.participation.join_listener
-            enrolment = Enrolment(
+            enrolment = LocalSwarmMembershipRecord(
                 store=join_listener.store,
                 node=membership.record,
                 listens_at=join_listener.listens_at,
@@ -320,9 +326,9 @@ class SwarmLifecycle:
                 data_port=self.participation.data_path.chosen,
                 data_address=self.participation.data_path.address,
             )
-            self.tasks.start(self._save_enrolment(enrolment), "lock")
+            self.tasks.start(self._save_swarm_membership(enrolment), "lock")
 
-    async def _save_enrolment(self, enrolment: Enrolment) -> None:
+    async def _save_swarm_membership(self, enrolment: LocalSwarmMembershipRecord) -> None:
         await self.own.store.commit(Transaction((), (Put(keys.ENROLMENT, encode(enrolment)),)))
 
     # -- addresses --------------------------------------------------------------------------------
@@ -338,20 +344,20 @@ class SwarmLifecycle:
             id=identity,
             name=self.config.name,
             role=role,
-            created=rfc3339(self.clock.wall()),
+            created=format_rfc3339(self.clock.wall()),
             lan_address=advertised[0],
             port=advertised[1],
             availability=availability,
         )
 
 
-async def _load_enrolment(own_store: Store) -> Enrolment | None:
+async def _load_swarm_membership(own_store: Store) -> LocalSwarmMembershipRecord | None:
     """Load the saved record of which swarm this node is in, if any. Raises Failed if it is unreadable."""
     stored = await own_store.get(keys.ENROLMENT)
     if stored is None:
         return None
     try:
-        return decode(stored.value, Enrolment)
+        return decode(stored.value, LocalSwarmMembershipRecord)
     except UndecodableRecord as error:
         raise Failed(f"{keys.ENROLMENT} in the node's own store cannot be read: {error}") from None
 

@@ -22,7 +22,7 @@ import msgspec
 
 from ..errors import Failed, NodeError, Unavailable
 from ..interfaces import Clock
-from ..model.join_token import JoinTokens, fingerprint, parse
+from ..model.join_token import JoinTokens, ca_certificate_fingerprint, parse
 from ..model.member import Role
 from ..stack.sandbox import Sandbox
 from ..stack.streams import TcpListener, TcpStream
@@ -30,7 +30,7 @@ from ..state import swarm_errors
 from ..state.store_cache import StoreCache
 from ..swarm.joining import NO_TOKEN
 from ..swarm.membership import Membership
-from ..swarm.settings import SwarmSettings
+from ..swarm.settings import SwarmSettingsEditor
 from ..tasks import TaskScope
 from .addresses import JOIN_PORT
 
@@ -77,7 +77,7 @@ def proof(secret: str, nonce: str) -> str:
     return hmac.new(secret.encode(), nonce.encode(), hashlib.sha256).hexdigest()
 
 
-def role_for_token_proof(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
+def role_proved_by_join_token(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
     """Return the role, "manager" or "worker", whose join token a joining node has proved that it knows.
 
     ``shown`` is the node's proof: an HMAC of ``nonce``, keyed with the token's secret. Return None if the
@@ -99,7 +99,7 @@ class JoinListener:
     _host: Sandbox
     _cache: StoreCache
     _membership: Membership
-    _settings: SwarmSettings
+    _settings: SwarmSettingsEditor
     _clock: Clock
     _key_rng: random.Random
     """Must be unpredictable: it generates the nonces that prevent replay of a proof."""
@@ -139,7 +139,7 @@ class JoinListener:
         try:
             await _send(stream, JoinChallenge(settings.swarm_record.authority, nonce))
             request = await _receive(stream, ChallengeResponse, self._clock)
-            role = role_for_token_proof(settings.join_tokens, nonce, request.proof)
+            role = role_proved_by_join_token(settings.join_tokens, nonce, request.proof)
             data_port = self._membership.me.data_port
             answer = JoinResult(NO_TOKEN) if role is None else JoinResult("", role, self.store, data_port)
             await _send(stream, answer)
@@ -163,23 +163,23 @@ async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name:
     try:
         stream = await host.connect_tcp(*manager)
     except OSError as error:
-        raise _dial_error(manager, error) from None
+        raise _manager_connection_error(manager, error) from None
     try:
         challenge = await _receive(stream, JoinChallenge, host.clock)
-        if digest and fingerprint(challenge.authority.encode()) != digest:
+        if digest and ca_certificate_fingerprint(challenge.authority.encode()) != digest:
             raise Failed(f"remote CA does not match fingerprint. Expected: {int(digest, 36):064x}")
         await _send(stream, ChallengeResponse(name, proof(secret, challenge.nonce)))
         answer = await _receive(stream, JoinResult, host.clock)
     except OSError as error:
-        raise _dial_error(manager, error) from None
+        raise _manager_connection_error(manager, error) from None
     finally:
         stream.close()
     if answer.error:
-        raise swarm_errors.invalid_argument(answer.error)
+        raise swarm_errors.invalid_argument_error(answer.error)
     return answer
 
 
-def _dial_error(manager: tuple[str, int], error: OSError) -> NodeError:
+def _manager_connection_error(manager: tuple[str, int], error: OSError) -> NodeError:
     if error.errno == errno.ECONNREFUSED:
         return Unavailable(
             'rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: '

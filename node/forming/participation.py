@@ -21,13 +21,13 @@ from shoal.machine import timeouts
 
 from ..interfaces import Clock, Telemetry
 from ..model.member import NodeRecord
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..networks import bootstrap
-from ..networks.balancers import Balancers
+from ..networks.balancers import BalancerSandboxManager
 from ..networks.lifecycle import NetworkLifecycle
-from ..services.swarm_services import SwarmServices
+from ..services.swarm_services import SwarmServiceComponents
 from ..state.store_cache import StoreCache
-from ..swarm.key_rotation import KeyRotation
+from ..swarm.key_rotation import OverlayKeyRotator
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .data_path import VxlanPortBinding
@@ -38,19 +38,19 @@ TIMEOUT_S = 1.5
 
 
 @dataclass(slots=True)
-class SwarmParticipation:
+class SwarmBackgroundWorkRunner:
     """Starts a node's background work each time it enters a swarm, and stops that work when it leaves."""
 
     store: OptionalStore
     cache: StoreCache
     """The cache of ``store``."""
     membership: Membership
-    balancers: Balancers
+    balancers: BalancerSandboxManager
     join_listener: JoinListener
-    services: SwarmServices
+    services: SwarmServiceComponents
     networks: NetworkLifecycle
     data_path: VxlanPortBinding
-    key_rotation: KeyRotation
+    key_rotation: OverlayKeyRotator
     clock: Clock
     telemetry: Telemetry
     rng: random.Random
@@ -63,7 +63,7 @@ class SwarmParticipation:
         """Enter the swarm kept in ``store``. If the store is unreachable, the node becomes a member later."""
         cache, clock, membership, name = self.cache, self.clock, self.membership, record.name
         self.store.current, cache.is_present = store, True
-        membership.reset_for_swarm(record, rfc3339(clock.wall()), self.data_path.current_udp_port)
+        membership.reset_for_new_swarm(record, format_rfc3339(clock.wall()), self.data_path.current_udp_port)
         await bootstrap.create_gateway_bridge(self.networks, clock, self.rng)
         self._following, self._tasks = TaskScope(self.failed), TaskScope(self.failed)
         self._following.start(cache.watch_store_changes(), "swarm store")

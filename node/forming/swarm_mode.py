@@ -9,27 +9,27 @@ from dataclasses import dataclass, field
 from shoal.kvstore.optional import OptionalStore
 
 from ..config import NodeConfig
-from ..containers.connect import ContainerNetworks
+from ..containers.connect import ContainerNetworkConnector
 from ..containers.containers import Containers
 from ..containers.instances import ContainerInstanceRegistry
-from ..images.transfers import ImageTransfers
+from ..images.transfers import ImageTransferManager
 from ..interfaces import Clock, ControlRpcTransport, SwarmStoreProvider, Telemetry
-from ..networks.balancers import Balancers
+from ..networks.balancers import BalancerSandboxManager
 from ..networks.lifecycle import NetworkLifecycle
 from ..networks.routing_mesh import RoutingMesh
-from ..services.swarm_services import SwarmServices
+from ..services.swarm_services import SwarmServiceComponents
 from ..stack.sandbox import Sandbox
 from ..state.store_cache import StoreCache
-from ..swarm.key_rotation import KeyRotation
+from ..swarm.key_rotation import OverlayKeyRotator
 from ..swarm.membership import Membership
-from ..swarm.settings import SwarmSettings
+from ..swarm.settings import SwarmSettingsEditor
 from ..swarm.swarm import Swarm
 from ..tasks import TaskScope
 from .data_path import VxlanPortBinding
 from .formation import SwarmLifecycle
 from .join_listener import JoinListener
-from .participation import SwarmParticipation
-from .warnings import SwarmWarnings
+from .participation import SwarmBackgroundWorkRunner
+from .warnings import IgnoredSwarmSettingReporter
 
 
 @dataclass(slots=True)
@@ -44,15 +44,15 @@ class SwarmComponents:
     """The cache of ``store``."""
     membership: Membership
     containers: Containers
-    transfers: ImageTransfers
-    container_networks: ContainerNetworks
+    transfers: ImageTransferManager
+    container_networks: ContainerNetworkConnector
     instances: ContainerInstanceRegistry
-    balancers: Balancers
+    balancers: BalancerSandboxManager
     mesh: RoutingMesh
     networks: NetworkLifecycle
     host: Sandbox
     data_path: VxlanPortBinding
-    key_rotation: KeyRotation
+    key_rotation: OverlayKeyRotator
     clock: Clock
     rng: random.Random
     key_rng: random.Random
@@ -62,16 +62,16 @@ class SwarmComponents:
     failed: Callable[[str, BaseException], None]
     """Called with (task name, exception) when a task crashes."""
     swarm: Swarm = field(init=False)
-    services: SwarmServices = field(init=False)
+    services: SwarmServiceComponents = field(init=False)
     formation: SwarmLifecycle = field(init=False)
-    warnings: SwarmWarnings = field(init=False)
+    warnings: IgnoredSwarmSettingReporter = field(init=False)
 
     def __post_init__(self) -> None:
         config, cache, me, clock, rng = self.config, self.cache, self.membership, self.clock, self.rng
-        settings = SwarmSettings(config, cache, self.stores, clock, self.key_rng)
+        settings = SwarmSettingsEditor(config, cache, self.stores, clock, self.key_rng)
         self.swarm = Swarm(cache, me, settings)
-        self.warnings = SwarmWarnings(cache, self.data_path, self.telemetry)
-        self.services = SwarmServices(
+        self.warnings = IgnoredSwarmSettingReporter(cache, self.data_path, self.telemetry)
+        self.services = SwarmServiceComponents(
             config,
             cache,
             me,
@@ -86,7 +86,7 @@ class SwarmComponents:
             self.key_rng,
             TaskScope(self.failed),
         )
-        participation = SwarmParticipation(
+        participation = SwarmBackgroundWorkRunner(
             self.store,
             cache,
             me,

@@ -26,7 +26,7 @@ RAFT_OPTIONS = {
 
 
 @dataclass(eq=False, repr=False)
-class SwarmWarnings:
+class IgnoredSwarmSettingReporter:
     """Warns about swarm settings that Shoal accepts but does not apply, such as `--cert-expiry`."""
 
     _cache: StoreCache
@@ -35,13 +35,13 @@ class SwarmWarnings:
 
     def __post_init__(self) -> None:
         self._logged: tuple[str, ...] = ()
-        self._cache.listeners.append(self._on_changes)
+        self._cache.listeners.append(self._log_new_warnings)
 
     def warning_lines(self) -> Iterator[str]:
         """Yield the warnings for `docker info`."""
         return (f"WARNING: {text}" for text in self._current_warnings())
 
-    def _on_changes(self, changes: Changes) -> None:
+    def _log_new_warnings(self, changes: Changes) -> None:
         if changes.of_record_types(SwarmRecord, Member):
             logged, self._logged = self._logged, tuple(self._current_warnings())
             for text in self._logged:

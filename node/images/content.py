@@ -3,7 +3,7 @@
 All hosts of a user share one layer store. A layer is retained while a host references it, or while it is
 covered by a layer lease, which protects layers from deletion for the duration of one operation:
 
-    async with content.open_layer_lease() as lease:
+    async with content.open_operation_runner() as lease:
         image = await lease.pull_image(...)   # the lease protects the pulled layers
         await images.add(image)               # now the host references them
 
@@ -22,8 +22,8 @@ import msgspec
 
 from ..errors import Failed, Unavailable
 from ..model.container import ContainerRecord
-from ..model.image import ImageFiles, ImageRecord, Layer
-from ..model.reference import Reference
+from ..model.image import ImageBaseAndLayers, ImageRecord, Layer
+from ..model.reference import ImageReference
 
 ReportProgress = Callable[[dict[str, Any]], Awaitable[None]]
 """A callback that takes a progress message in the docker CLI's format (moby: pkg/jsonmessage)."""
@@ -39,7 +39,7 @@ class RegistryUnreachable(Unavailable):
     """The connection to a registry could not be established."""
 
 
-class TemporaryFailure(Failed):
+class TemporaryRegistryFailure(Failed):
     """A registry cannot serve a request now: it limits the rate, has an outage, or has stopped answering."""
 
     def __init__(self, reason: str, retry_after_s: int | None = None) -> None:
@@ -48,7 +48,7 @@ class TemporaryFailure(Failed):
 
 
 @dataclass(frozen=True, slots=True)
-class Credentials:
+class RegistryCredentials:
     """Registry credentials from `docker login`. The CLI sends them with each request; no host stores them."""
 
     username: str = ""
@@ -57,11 +57,11 @@ class Credentials:
     registry_token: str = field(default="", repr=False)
 
 
-ANONYMOUS = Credentials()
+ANONYMOUS = RegistryCredentials()
 
 
 @dataclass(frozen=True, slots=True)
-class UnusedContent:
+class UnusedImageCacheEntry:
     """A layer or other cached data that no host references. A later pull or build may reuse it."""
 
     id: str
@@ -71,7 +71,7 @@ class UnusedContent:
 
 
 @dataclass(frozen=True, slots=True)
-class FileSelection:
+class FilesToCopyIntoImage:
     """Files that are to be copied into an image."""
 
     archive: str
@@ -90,7 +90,7 @@ class CachedBuildStep(msgspec.Struct, frozen=True):
     layer: Layer | None
 
 
-class BuildFiles(Protocol):
+class BuildFileManager(Protocol):
     """The file operations of a build: context, COPY sources, RUN mounts and the build cache."""
 
     async def unpack_context(self, archive: AsyncIterator[bytes]) -> Folder:
@@ -113,13 +113,13 @@ class BuildFiles(Protocol):
 
     async def collect_matching_files(
         self,
-        source: Folder | ImageFiles,
+        source: Folder | ImageBaseAndLayers,
         pattern: str,
         *,
         extracts: bool,
         parents: bool = False,
         excludes: Sequence[str] = (),
-    ) -> FileSelection:
+    ) -> FilesToCopyIntoImage:
         """Collect the files and directory contents in ``source`` that match ``pattern``, for COPY or ADD.
 
         With ``extracts``, matching tar archives are unpacked. ``parents`` and ``excludes`` correspond to the
@@ -128,8 +128,8 @@ class BuildFiles(Protocol):
 
     async def copy_into_layer(
         self,
-        onto: ImageFiles,
-        selections: Sequence[FileSelection],
+        onto: ImageBaseAndLayers,
+        selections: Sequence[FilesToCopyIntoImage],
         destination: str,
         owner: str,
         mode: Permissions,
@@ -139,7 +139,7 @@ class BuildFiles(Protocol):
         Returns None if the copy changes nothing.
         """
 
-    async def prepare_bind_mount(self, selection: FileSelection) -> str:
+    async def prepare_bind_mount(self, selection: FilesToCopyIntoImage) -> str:
         """Make a copy of the selected files for `RUN --mount=type=bind`, and return the copy's path.
 
         The build's container may modify the copy.
@@ -151,36 +151,44 @@ class BuildFiles(Protocol):
     def find_cached_step(self, key: str) -> CachedBuildStep | None:
         """Look up a step in the build cache, which all hosts share."""
 
-    def cache_step(self, key: str, step: CachedBuildStep) -> None:
+    def save_step_in_cache(self, key: str, step: CachedBuildStep) -> None:
         """Save the result of a build step in the build cache under ``key``."""
 
 
-class ImageLayerLease(Protocol):
+class ImageOperationRunner(Protocol):
     """Temporary access to the store of image layers, for one operation such as a pull or a build.
 
     The layers that it finds or creates are protected from deletion until it ends (containerd: leases).
     """
 
     @property
-    def build_files(self) -> BuildFiles:
+    def build_files(self) -> BuildFileManager:
         """The file operations for an image build. Their temporary files last until this lease ends."""
 
     def protect_image_layers(self, image: ImageRecord) -> None:
         """Protect an image's layers from deletion until the lease ends."""
 
     async def pull_image(
-        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+        self,
+        name: ImageReference,
+        platform: str,
+        credentials: RegistryCredentials,
+        report_progress: ReportProgress,
     ) -> ImageRecord:
         """Pull an image from its registry, and return its record, which has a digest but no tag yet."""
 
-    def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
+    def find_last_pulled_image(self, name: ImageReference, platform: str) -> ImageRecord | None:
         """Return the image that any host most recently pulled under this name, without asking a registry.
 
         Return None if there was no such pull, or if parts of the image are no longer stored.
         """
 
     async def push_image(
-        self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
+        self,
+        image: ImageRecord,
+        name: ImageReference,
+        credentials: RegistryCredentials,
+        report_progress: ReportProgress,
     ) -> str:
         """Push an image to a registry, and return the digest of the uploaded manifest."""
 
@@ -197,7 +205,7 @@ class ImageLayerLease(Protocol):
         """Create a layer from a real container's filesystem changes; None if there are none."""
 
 
-class Registry(Protocol):
+class RegistryClientProtocol(Protocol):
     """A client for one repository of a registry."""
 
     async def log_in(self) -> None:
@@ -225,15 +233,15 @@ class ImageContentStore(Protocol):
         cache. ``check`` is called for each image that an operation uses, and may raise Forbidden.
         """
 
-    def open_layer_lease(self) -> AbstractAsyncContextManager[ImageLayerLease]:
+    def open_operation_runner(self) -> AbstractAsyncContextManager[ImageOperationRunner]:
         """Begin an operation, such as a pull or a build, whose layers are protected from deletion meanwhile.
 
         The operation's temporary files are deleted when the context manager exits.
         """
 
     def connect_to_registry(
-        self, name: Reference, credentials: Credentials
-    ) -> AbstractAsyncContextManager[Registry]:
+        self, name: ImageReference, credentials: RegistryCredentials
+    ) -> AbstractAsyncContextManager[RegistryClientProtocol]:
         """Connect to the registry of an image."""
 
     def retain_layers(self, layers: Collection[str]) -> None:
@@ -242,10 +250,10 @@ class ImageContentStore(Protocol):
         Each call replaces the previous list.
         """
 
-    async def list_unused_content(self) -> Sequence[UnusedContent]:
+    async def list_unused_content(self) -> Sequence[UnusedImageCacheEntry]:
         """List the layers and cached data that no host references."""
 
-    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedContent]:
+    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedImageCacheEntry]:
         """Delete the layers and cache items with these ids, unless they are in use.
 
         Return the deleted items.
@@ -262,19 +270,19 @@ class EmptyImageContentStore:
     def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageContentStore:
         return self
 
-    def open_layer_lease(self) -> AbstractAsyncContextManager[ImageLayerLease]:
+    def open_operation_runner(self) -> AbstractAsyncContextManager[ImageOperationRunner]:
         raise Unavailable(self._REASON)
 
     def connect_to_registry(
-        self, name: Reference, credentials: Credentials
-    ) -> AbstractAsyncContextManager[Registry]:
+        self, name: ImageReference, credentials: RegistryCredentials
+    ) -> AbstractAsyncContextManager[RegistryClientProtocol]:
         raise Unavailable(self._REASON)
 
     def retain_layers(self, layers: Collection[str]) -> None:
         """Do nothing: there are no layers to retain."""
 
-    async def list_unused_content(self) -> Sequence[UnusedContent]:
+    async def list_unused_content(self) -> Sequence[UnusedImageCacheEntry]:
         return ()
 
-    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedContent]:
+    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedImageCacheEntry]:
         return ()

@@ -21,13 +21,13 @@ from ..errors import Conflict, InvalidParameter, NotFound
 from ..model.container import ContainerRecord
 from ..model.ids import short
 from ..model.image import ImageRecord, short_digest
-from ..model.reference import Reference, parse_reference
+from ..model.reference import ImageReference, parse_image_reference
 from ..runtime import catalogue
 from ..state import keys
 from ..state.codec import encode
 from ..state.engine_events import EngineEventBus
 from ..state.store_cache import StoreCache
-from .content import ImageContentStore, UnusedContent
+from .content import ImageContentStore, UnusedImageCacheEntry
 
 IMAGES_MAX = 1_000
 NAMES_MAX = 1_000
@@ -40,7 +40,7 @@ NameCheck = Callable[[Sequence[str]], None]
 """Raises Forbidden if the caller may not give an image one of these names."""
 
 
-def built_in_substitute_for(name: Reference) -> catalogue.Image | None:
+def built_in_substitute_for(name: ImageReference) -> catalogue.Image | None:
     """Return the built-in image that can substitute for the named image.
 
     Return None if there is no such built-in image, or if the name's tag looks like an image id.
@@ -62,7 +62,7 @@ class Images:
         stored = self._cache.view.images
         own = [image for image in stored.values() if image.id not in catalogue.built_in_image_records()]
         built_in = [
-            _with_names(image, stored[image.id].tags_and_digests if image.id in stored else ())
+            _with_tags_and_digests(image, stored[image.id].tags_and_digests if image.id in stored else ())
             for image in catalogue.built_in_image_records().values()
         ]
         return [*sorted(own, key=lambda image: -image.created_s), *built_in]
@@ -76,12 +76,14 @@ class Images:
 
     def find(self, term: str) -> ImageRecord:
         """Find an image by name, id or id prefix. Raises NotFound, InvalidParameter."""
-        name, images = parse_reference(term), self.list()
+        name, images = parse_image_reference(term), self.list()
         if named := [image for image in images if str(name) in image.tags_and_digests]:
             return named[0]
         built_in = built_in_substitute_for(name)
         if built_in and (name.digest_or_tag == "latest" or not self._content.asks_docker_hub):
-            return _with_names(next(image for image in images if image.id == built_in.id), [str(name)])
+            return _with_tags_and_digests(
+                next(image for image in images if image.id == built_in.id), [str(name)]
+            )
         if digits := _ID.fullmatch(term):
             begun = [image for image in images if image.id.startswith(f"sha256:{digits[1]}")]
             if len(begun) == 1:
@@ -107,7 +109,7 @@ class Images:
             raise InvalidParameter(f"the tag {catalogue.TAG} belongs to the images of Shoal: choose another")
         async with self._changing:
             stored = dict(self._cache.view.images)
-            named = _with_names(stored.pop(image.id, replace(image, tags=(), digests=())), names)
+            named = _with_tags_and_digests(stored.pop(image.id, replace(image, tags=(), digests=())), names)
             if len(stored) >= IMAGES_MAX or len(named.tags_and_digests) > NAMES_MAX:
                 raise Conflict(
                     f"a host holds at most {IMAGES_MAX} images with {NAMES_MAX} names each; "
@@ -116,11 +118,11 @@ class Images:
             self._retain_used_layers(image)
             for other in stored.values():
                 if set(names) & set(other.tags_and_digests):
-                    await self._write_record(_without_names(other, names))
+                    await self._write_record(_without_tags_and_digests(other, names))
             await self._write_record(named)
         self._events.emit("image", action, image.id, {"name": names[0] if names else image.id})
 
-    async def add_tag(self, term: str, name: Reference, check: NameCheck | None = None) -> None:
+    async def add_tag(self, term: str, name: ImageReference, check: NameCheck | None = None) -> None:
         """Add a tag to an image."""
         if name.digest:
             raise InvalidParameter("refusing to create a tag with a digest reference")
@@ -133,14 +135,14 @@ class Images:
         Raises NotFound or Conflict.
         """
         async with self._changing:
-            found, name = self.find(term), str(parse_reference(term))
+            found, name = self.find(term), str(parse_image_reference(term))
             image = self._cache.view.images.get(found.id)
             if image is None or (name in found.tags_and_digests and name not in image.tags_and_digests):
                 raise Conflict(f"{term} is built into Shoal, and cannot be removed")
             is_built_in = image.id in catalogue.built_in_image_records()
             users = () if is_built_in else self.containers_using(image)
-            lost = _names_to_remove(image, term, users, force=force)
-            left = _without_names(image, lost)
+            lost = _tags_and_digests_to_remove(image, term, users, force=force)
+            left = _without_tags_and_digests(image, lost)
             is_deleted = not left.tags_and_digests and (not users or name not in image.tags_and_digests)
             if is_deleted:
                 await self._cache.commit_change(lambda _: Transaction((), (Delete(keys.IMAGES + image.id),)))
@@ -156,13 +158,13 @@ class Images:
         report += [{"Deleted": identity} for identity in (image.id, *(layer.id for layer in freed))]
         return report, sum(layer.size for layer in freed)
 
-    async def list_unused_layers(self) -> Sequence[UnusedContent]:
+    async def list_unused_layers(self) -> Sequence[UnusedImageCacheEntry]:
         """List the build cache: the layers and cached data that none of this user's hosts references."""
         async with self._changing:
             self._retain_used_layers()
         return await self._content.list_unused_content()
 
-    async def delete_unused_layers(self, ids: Collection[str]) -> Sequence[UnusedContent]:
+    async def delete_unused_layers(self, ids: Collection[str]) -> Sequence[UnusedImageCacheEntry]:
         """Delete the layers and cache items with these ids, unless a host uses them.
 
         Return what was deleted.
@@ -183,28 +185,28 @@ class Images:
         )
 
 
-def _with_names(image: ImageRecord, names: Iterable[str]) -> ImageRecord:
+def _with_tags_and_digests(image: ImageRecord, names: Iterable[str]) -> ImageRecord:
     every = dict.fromkeys((*image.tags_and_digests, *names))
     tags = tuple(name for name in every if "@" not in name)
     return replace(image, tags=tags, digests=tuple(name for name in every if "@" in name))
 
 
-def _without_names(image: ImageRecord, names: Collection[str]) -> ImageRecord:
-    return _with_names(
+def _without_tags_and_digests(image: ImageRecord, names: Collection[str]) -> ImageRecord:
+    return _with_tags_and_digests(
         replace(image, tags=(), digests=()), (name for name in image.tags_and_digests if name not in names)
     )
 
 
-def _names_to_remove(
+def _tags_and_digests_to_remove(
     image: ImageRecord, term: str, users: Sequence[ContainerRecord], *, force: bool
 ) -> list[str]:
     """Return the names that `docker rmi TERM` removes from an image. Raises Conflict."""
-    name, digits = parse_reference(term), short_digest(image.id)
+    name, digits = parse_image_reference(term), short_digest(image.id)
     if str(name) in image.tags_and_digests:
         same = [
             other
             for other in image.tags_and_digests
-            if parse_reference(other).repository_name == name.repository_name
+            if parse_image_reference(other).repository_name == name.repository_name
         ]
         lost = same if [other for other in same if other in image.tags] == [str(name)] else [str(name)]
         if users and not force and len(lost) == len(image.tags_and_digests):

@@ -10,26 +10,26 @@ from msgspec.structs import replace
 from ..errors import InvalidParameter, NodeError, NotFound, Unavailable
 from ..interfaces import Telemetry
 from ..model.image import ImageRecord, unmapped_file_owner_warning
-from ..model.reference import Reference, parse_reference
+from ..model.reference import ImageReference, parse_image_reference
 from ..runtime import catalogue
 from .content import (
     ANONYMOUS,
-    Credentials,
     ImageContentStore,
+    RegistryCredentials,
     RegistryUnreachable,
     ReportProgress,
-    TemporaryFailure,
+    TemporaryRegistryFailure,
 )
 from .images import Images, NameCheck, built_in_substitute_for
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 
 
-class NoRegistry(NotFound):
+class ImageNotFoundOffline(NotFound):
     """The host does not have the image, and no registry is reachable."""
 
 
-class ImageTransfers:
+class ImageTransferManager:
     """Moves images between a host, registries and archives. All methods raise NodeError."""
 
     def __init__(
@@ -44,17 +44,17 @@ class ImageTransfers:
         self._content = content
         self._check_names = check_names
 
-    def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageTransfers:
+    def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageTransferManager:
         """Return a restricted copy of this object, for image transfers that a container requests.
 
         The copy cannot reach registries on the real machine, or reuse the user's earlier pulls. ``check`` is
         called for each image, and may raise Forbidden.
         """
-        return ImageTransfers(
+        return ImageTransferManager(
             self._images, self._content.restricted_for_container(check), self._check_names, self._telemetry
         )
 
-    def find_local(self, term: str) -> ImageRecord | None:
+    def find_local_image(self, term: str) -> ImageRecord | None:
         """Look up an image on this host by name or id, without pulling it.
 
         Returns None if it is not found.
@@ -65,15 +65,19 @@ class ImageTransfers:
             return None
 
     async def pull(
-        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+        self,
+        name: ImageReference,
+        platform: str,
+        credentials: RegistryCredentials,
+        report_progress: ReportProgress,
     ) -> ImageRecord:
         """Pull an image from its registry, and add it to this host.
 
         If the registry is unavailable and the host has no copy yet, fall back to a copy that was pulled
         earlier, or else to the built-in image of the same name.
         """
-        before = self.find_local(str(name))
-        if before is not None and catalogue.must_be_built_in_image(name):
+        before = self.find_local_image(str(name))
+        if before is not None and catalogue.can_only_name_built_in_image(name):
             await report_progress({"status": f"Status: Image is up to date for {name}"})
             return before
         is_new, status = (
@@ -81,17 +85,19 @@ class ImageTransfers:
             "Downloaded newer image",
         )
         try:
-            async with self._content.open_layer_lease() as lease:
+            async with self._content.open_operation_runner() as lease:
                 try:
                     image = await lease.pull_image(name, platform, credentials, report_progress)
-                except (Unavailable, TemporaryFailure) as error:
-                    if not is_new or (earlier := lease.last_pulled(name, platform)) is None:
+                except (Unavailable, TemporaryRegistryFailure) as error:
+                    if not is_new or (earlier := lease.find_last_pulled_image(name, platform)) is None:
                         raise
                     await report_progress({"status": f"{name} is not pulled: {error}"})
                     image, status = earlier, "Using the image of an earlier pull"
                 await self._images.add(image, [str(name), *image.digests], "pull")
-        except (Unavailable, TemporaryFailure) as error:
-            if not is_new or (isinstance(error, TemporaryFailure) and built_in_substitute_for(name) is None):
+        except (Unavailable, TemporaryRegistryFailure) as error:
+            if not is_new or (
+                isinstance(error, TemporaryRegistryFailure) and built_in_substitute_for(name) is None
+            ):
                 raise
             return await self._built_in_fallback(name, error, report_progress)
         if warning := unmapped_file_owner_warning(image):
@@ -102,14 +108,14 @@ class ImageTransfers:
         return image
 
     async def _built_in_fallback(
-        self, name: Reference, reason: NodeError, report_progress: ReportProgress
+        self, name: ImageReference, reason: NodeError, report_progress: ReportProgress
     ) -> ImageRecord:
         built_in = built_in_substitute_for(name)
         if built_in is None:
-            raise NoRegistry(catalogue.describe_missing_image(str(name), str(reason)))
-        if self._telemetry is not None and isinstance(reason, TemporaryFailure | RegistryUnreachable):
+            raise ImageNotFoundOffline(catalogue.describe_missing_image(str(name), str(reason)))
+        if self._telemetry is not None and isinstance(reason, TemporaryRegistryFailure | RegistryUnreachable):
             self._telemetry.emit("image.replaced", image=str(name), reason=str(reason))
-        if self.find_local(str(name)) is None:
+        if self.find_local_image(str(name)) is None:
             await self._images.add(catalogue.built_in_image_records()[built_in.id], [str(name)], "pull")
         await report_progress({"status": f"{name} is not pulled: {reason}"})
         await report_progress({"status": f"Status: {built_in.imitation_warning}"})
@@ -121,21 +127,30 @@ class ImageTransfers:
         async def ignore_progress(_: object) -> None:
             pass
 
-        return await self.pull(parse_reference(term), "", ANONYMOUS, ignore_progress)
+        return await self.pull(parse_image_reference(term), "", ANONYMOUS, ignore_progress)
 
-    async def references_to_pull(self, name: Reference, credentials: Credentials) -> Sequence[Reference]:
+    async def references_to_pull(
+        self, name: ImageReference, credentials: RegistryCredentials
+    ) -> Sequence[ImageReference]:
         """Return the references that `docker pull` fetches: all tags if ``name`` has no tag or digest."""
         if name.tag or name.digest:
             return [name]
         try:
             async with self._content.connect_to_registry(name, credentials) as registry:
-                return [parse_reference(name.repository_name, tag) for tag in await registry.list_tags()]
+                return [
+                    parse_image_reference(name.repository_name, tag) for tag in await registry.list_tags()
+                ]
         except Unavailable:
             return [name]  # the pull will report the error
 
-    async def fetch_distribution_info(self, name: Reference, credentials: Credentials) -> dict[str, Any]:
+    async def fetch_distribution_info(
+        self, name: ImageReference, credentials: RegistryCredentials
+    ) -> dict[str, Any]:
         """Return an image's digest and platforms, so that a service can pin the same image on all hosts."""
-        image, built_in = self.find_local(str(name)), catalogue.find_built_in_image(name.repository_name)
+        image, built_in = (
+            self.find_local_image(str(name)),
+            catalogue.find_built_in_image(name.repository_name),
+        )
         if image is not None and built_in is not None and image.id == built_in.id:
             return {
                 "Descriptor": {"mediaType": MANIFEST_TYPE, "digest": image.id, "size": len(image.document)},
@@ -144,12 +159,14 @@ class ImageTransfers:
         async with self._content.connect_to_registry(name, credentials) as registry:
             return await registry.fetch_distribution_info()
 
-    async def log_in(self, server: str, credentials: Credentials) -> None:
+    async def log_in(self, server: str, credentials: RegistryCredentials) -> None:
         """Check credentials at a registry, "host" or "host:port"."""
-        async with self._content.connect_to_registry(Reference(server, ""), credentials) as registry:
+        async with self._content.connect_to_registry(ImageReference(server, ""), credentials) as registry:
             await registry.log_in()
 
-    async def push(self, name: Reference, credentials: Credentials, report_progress: ReportProgress) -> None:
+    async def push(
+        self, name: ImageReference, credentials: RegistryCredentials, report_progress: ReportProgress
+    ) -> None:
         """Push an image to its registry. Without a tag, push all tags of the repository."""
         await report_progress({"status": f"The push refers to repository [{name.registry}/{name.path}]"})
         tags = [tag for tag in self._tags_of(name) if not name.tag or tag == str(name)]
@@ -163,13 +180,15 @@ class ImageTransfers:
                     "which no registry has: "
                     "bring it to other hosts with docker save and docker load"
                 )
-            async with self._content.open_layer_lease() as lease:
-                digest = await lease.push_image(image, parse_reference(tag), credentials, report_progress)
+            async with self._content.open_operation_runner() as lease:
+                digest = await lease.push_image(
+                    image, parse_image_reference(tag), credentials, report_progress
+                )
                 await self._images.add(image, [f"{name.repository_name}@{digest}"], "push")
 
     async def load_image_archive(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
         """Add the images in a `docker save` archive to this host, and return them with their saved tags."""
-        async with self._content.open_layer_lease() as lease:
+        async with self._content.open_operation_runner() as lease:
             images = await lease.load_image_archive(archive)
             for image in images:
                 if (
@@ -189,20 +208,20 @@ class ImageTransfers:
         """
         chosen: dict[str, ImageRecord] = {}
         for term in terms:
-            name = parse_reference(term)
+            name = parse_image_reference(term)
             all_tags = () if name.tag or name.digest else self._tags_of(name)
             for reference in all_tags or [term]:
-                image, tag = self._images.find(reference), str(parse_reference(reference))
+                image, tag = self._images.find(reference), str(parse_image_reference(reference))
                 tags = chosen[image.id].tags if image.id in chosen else ()
                 if tag in image.tags and tag not in tags and name.tag != catalogue.TAG:
                     tags = (*tags, tag)
                 chosen[image.id] = replace(image, tags=tags)
-        async with self._content.open_layer_lease() as lease:
+        async with self._content.open_operation_runner() as lease:
             async for piece in lease.export_archive([*chosen.values()]):
                 yield piece
 
-    def _tags_of(self, name: Reference) -> Sequence[str]:
-        names = (parse_reference(tag) for image in self._images.list() for tag in image.tags)
+    def _tags_of(self, name: ImageReference) -> Sequence[str]:
+        names = (parse_image_reference(tag) for image in self._images.list() for tag in image.tags)
         return [
             str(other)
             for other in names

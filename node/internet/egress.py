@@ -8,16 +8,16 @@ from ..chaos.lan_link import FaultyLanLink
 from ..config import NodeConfig
 from ..containers.host_names import HostDnsSettings
 from ..drivers.machine import HostNetworkHardware
-from ..interfaces import Internet
+from ..interfaces import InternetConnector
 from ..stack.sandbox import Sandbox
 from ..tasks import TaskScope
 from .gateway import Gateway
 from .notices import SIMULATED, SWITCHED_OFF, NoInternetNotifier
 
 
-def connect_egress(
+def set_up_internet_access(
     config: NodeConfig,
-    internet: Internet | None,
+    internet: InternetConnector | None,
     machine: HostNetworkHardware,
     link: FaultyLanLink,
     notices: NoInternetNotifier,
@@ -30,12 +30,12 @@ def connect_egress(
     notices.reason = SWITCHED_OFF if internet else SIMULATED
     machine.firewall.offline = None if internet and config.internet else notices.report_refused_packet
     if internet is None or not (config.internet or config.host_ports):
-        return HostDnsSettings(refused=notices.report_refused_name)
+        return HostDnsSettings(refused=notices.report_refused_dns_lookup)
     # Not the node's rng: the real internet must not change the ids that follow from a seed.
     sandbox = Sandbox("gateway", machine.host.clock, random.SystemRandom(), machine.switchboard.counters)
     Gateway(
         config, machine, sandbox, link, internet, tasks
     ).report_machine_access_refused = notices.report_machine_access_refused
     return HostDnsSettings(
-        config.lan_gateway, config.internet, bool(config.host_ports), notices.report_refused_name
+        config.lan_gateway, config.internet, bool(config.host_ports), notices.report_refused_dns_lookup
     )

@@ -18,19 +18,19 @@ from ipaddress import IPv4Interface
 from ..chaos.faults import Direction
 from ..chaos.lan_link import FaultyLanLink
 from ..config import NodeConfig
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..datapath.segment import Port
-from ..dns.outside import gateway_response
+from ..dns.outside import answer_query_at_lan_gateway
 from ..drivers.machine import LAN_INTERFACE, LAN_MTU, HostNetworkHardware
-from ..interfaces import Internet, Stream
+from ..interfaces import AbortableConnection, InternetConnector
 from ..model.address import format_ipv4, format_mac, mac_from_ipv4, parse_ipv4
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
 from ..stack.relay import relay_and_close
-from ..stack.sandbox import Sandbox, accept_syn_without_listener, attach_kernel_peer
+from ..stack.sandbox import Sandbox, accept_syn_without_listener, attach_real_namespace
 from ..tasks import TaskScope, start_task
 from ..wire import icmp, ipv4, tcp, udp
 from ..wire.ipv4 import Packet
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 
 FLOWS_MAX = 4096
 WAITING_MAX = 64
@@ -58,7 +58,7 @@ class Gateway:
         machine: HostNetworkHardware,
         sandbox: Sandbox,
         link: FaultyLanLink,
-        internet: Internet,
+        internet: InternetConnector,
         tasks: TaskScope,
     ) -> None:
         self._config, self._sandbox, self._internet, self._tasks = config, sandbox, internet, tasks
@@ -73,7 +73,7 @@ class Gateway:
         self._evictable: dict[Flow, asyncio.Task[None]] = {}
         """The tasks of datagram flows; the one that has been idle longest comes first."""
         _connect_to_lan(config, machine, sandbox, link)
-        self._link = attach_kernel_peer(sandbox, lambda _packet, _now: None)
+        self._link = attach_real_namespace(sandbox, lambda _packet, _now: None)
         sandbox.stack.kernel_peer = self._intercept_packet
 
     def _intercept_packet(self, packet: Packet, _now: float) -> bool:
@@ -84,7 +84,7 @@ class Gateway:
         ends = packet.source, packet.destination
         if self._sandbox.stack.own.is_group(packet.destination):
             return True  # broadcasts are not forwarded
-        with contextlib.suppress(Malformed):  # the stack counts it
+        with contextlib.suppress(MalformedPacket):  # the stack counts it
             if packet.protocol == ipv4.PROTOCOL_UDP:
                 datagram = udp.parse(packet.payload, *ends)
                 self._queue_for_flow(
@@ -110,7 +110,9 @@ class Gateway:
         """
         flow = packet.protocol, packet.source, source_port, packet.destination, port
         if data is not None and (packet.destination, port) == (self._address, NAME_SERVER_PORT):
-            answer = gateway_response(data, self._config.lan_gateway, has_internet=self._config.internet)
+            answer = answer_query_at_lan_gateway(
+                data, self._config.lan_gateway, has_internet=self._config.internet
+            )
             if answer is not None:
                 self._send_reply_to_client(flow, answer)
                 return
@@ -118,7 +120,7 @@ class Gateway:
             self._evictable[flow] = self._evictable.pop(flow)
         elif flow not in self._flows:
             if len(self._flows) >= FLOWS_MAX and not self._evict_idlest_flow():
-                self._counters.record_drop(Drop.TRANSLATION_FULL)
+                self._counters.record_drop(DropReason.TRANSLATION_FULL)
                 return
             self._flows[flow] = asyncio.Queue(WAITING_MAX)
             if not self._tasks.is_closed:
@@ -126,7 +128,7 @@ class Gateway:
                 if data is not None:
                     self._evictable[flow] = task
         if self._flows[flow].full():
-            self._counters.record_drop(Drop.SOCKET_QUEUE_FULL)
+            self._counters.record_drop(DropReason.SOCKET_QUEUE_FULL)
         elif data is not None:
             self._flows[flow].put_nowait(data)
 
@@ -158,7 +160,7 @@ class Gateway:
                     await self._relay_datagrams(flow, outer)
         except OSError as error:
             self._counters.count_segment_drops(
-                Drop.REAL_MACHINE if error.errno == errno.EACCES else Drop.INTERNET_REFUSED
+                DropReason.REAL_MACHINE if error.errno == errno.EACCES else DropReason.INTERNET_REFUSED
             )
             if error.errno == errno.EACCES and first.protocol == ipv4.PROTOCOL_TCP:
                 self.report_machine_access_refused(self._sender_of(first), first.destination, flow[4])
@@ -171,7 +173,9 @@ class Gateway:
                 del self._flows[flow]
                 self._evictable.pop(flow, None)
 
-    async def _open_outbound_connection(self, protocol: str, address: bytes, port: int) -> Stream:
+    async def _open_outbound_connection(
+        self, protocol: str, address: bytes, port: int
+    ) -> AbortableConnection:
         """Open the real connection for a flow, if the node's settings allow it. Raises OSError."""
         if address == self._address and port in self._config.host_ports:
             return await self._internet.connect_to_localhost(protocol, port)
@@ -183,7 +187,7 @@ class Gateway:
             return await self._internet.connect_to_name_server(protocol)
         return await self._internet.connect(protocol, format_ipv4(address), port)
 
-    async def _relay_datagrams(self, flow: Flow, outer: Stream) -> None:
+    async def _relay_datagrams(self, flow: Flow, outer: AbortableConnection) -> None:
         """Relay datagrams both ways until the flow's idle timeout. Raises OSError."""
         idle_s = NAME_IDLE_S if flow[4] == NAME_SERVER_PORT else IDLE_S
         start = partial(start_task, name="gateway", raises=(OSError,))
@@ -212,7 +216,7 @@ class Gateway:
         self._send_packet(Packet(server, client, protocol, payload, identification=number))
 
     def _send_packet(self, packet: Packet) -> None:
-        self._link.send_through_stack(packet, self._sandbox.clock.now())
+        self._link.send_through_emulated_stack(packet, self._sandbox.clock.now())
 
 
 def _connect_to_lan(
@@ -231,7 +235,7 @@ def _connect_to_lan(
             )
 
     def transmit(frame: bytes, _timestamp: float) -> None:
-        lost = partial(board.counters.count_segment_drops, Drop.UNDERLAY_FAULT)
+        lost = partial(board.counters.count_segment_drops, DropReason.UNDERLAY_FAULT)
         link.forward_frame(Direction.INCOMING, frame, lambda late: board.transmit(port, late, now()), lost)
 
     port = Port(f"{sandbox.name}/{LAN_INTERFACE}", mac_from_ipv4(parse_ipv4(config.lan_gateway)), deliver)

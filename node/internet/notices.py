@@ -9,7 +9,7 @@ from __future__ import annotations
 import weakref
 from ipaddress import IPv4Address
 
-from ..containers.execs import Execs
+from ..containers.execs import ContainerExecManager
 from ..containers.instances import ContainerInstanceRegistry
 from ..dns.outside import looks_like_public_domain, queried_name
 from ..model.address import format_ipv4
@@ -28,13 +28,13 @@ MACHINE = "start the cluster with --host-port {0}, and use host.docker.internal:
 class NoInternetNotifier:
     """Writes a one-line reason to a container's console when its traffic to the outside is refused."""
 
-    def __init__(self, instances: ContainerInstanceRegistry, execs: Execs) -> None:
+    def __init__(self, instances: ContainerInstanceRegistry, execs: ContainerExecManager) -> None:
         self._instances, self._execs = instances, execs
         self.reason = SIMULATED
         """Why the host has no internet."""
         self._notified: weakref.WeakSet[Console] = weakref.WeakSet()
 
-    def report_refused_name(self, container: str, name: str, is_internal: bool) -> None:
+    def report_refused_dns_lookup(self, container: str, name: str, is_internal: bool) -> None:
         """Tell a container's user why a DNS lookup failed, if the name looks like an internet domain."""
         if looks_like_public_domain(name):
             self._write_notice_once(container, name, INTERNAL if is_internal else self.reason)
@@ -71,7 +71,7 @@ class NoInternetNotifier:
     def _write_notice_once(self, identity: str, target: str, reason: str) -> None:
         container, instance = self._instances.find_record_and_instance(identity)
         line = f"shoal: {target} is out of reach: {reason}".encode()
-        for console, is_terminal in self._execs.running_consoles(identity) or [
+        for console, is_terminal in self._execs.consoles_of_running_execs(identity) or [
             (instance.console, container.spec.tty)
         ]:
             if console not in self._notified:

@@ -17,7 +17,7 @@ Clients send a label back when they update a service. They would drop a field th
 ALL_VOLUMES = f"write access to {VOLUMES_ROOT}"
 
 
-class MachineAccess(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class RealMachinePermissions(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A set of paths, privileges and ports of the real machine; empty by default.
 
     It describes either what a container can access, or the limit on what it may access.
@@ -31,15 +31,23 @@ class MachineAccess(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     ports: tuple[int, ...] = ()
     """The published ports that open on the machine."""
 
-    def first_access_beyond(self, limit: MachineAccess) -> str:
+    def describe_limit_violation(self, limit: RealMachinePermissions) -> str:
         """Check this access against ``limit``, and describe the first path or privilege that exceeds it.
 
         Return "" if the limit allows all paths and privileges.
         """
         missing = [
-            *(right for right in self.rights if not _has_right(limit, right)),
-            *(f"write access to {path}" for path in self.writable if not is_below(path, *limit.writable)),
-            *(path for path in self.readable if not is_below(path, *limit.readable, *limit.writable)),
+            *(right for right in self.rights if not _limit_allows_privilege(limit, right)),
+            *(
+                f"write access to {path}"
+                for path in self.writable
+                if not is_path_in_folders(path, *limit.writable)
+            ),
+            *(
+                path
+                for path in self.readable
+                if not is_path_in_folders(path, *limit.readable, *limit.writable)
+            ),
         ]
         return missing[0] if missing else ""
 
@@ -49,19 +57,19 @@ def volume_write_permission(name: str) -> str:
     return f"write access to the volume {name}"
 
 
-def _has_right(limit: MachineAccess, right: str) -> bool:
+def _limit_allows_privilege(limit: RealMachinePermissions, right: str) -> bool:
     """Return whether an access limit allows ``right``, such as "--privileged".
 
     Write access to a volume also allows writing to that volume's files under /var/lib/docker/volumes.
     """
-    if right.startswith(f"{ALL_VOLUMES}/") and is_below(right, ALL_VOLUMES):
+    if right.startswith(f"{ALL_VOLUMES}/") and is_path_in_folders(right, ALL_VOLUMES):
         name = right.removeprefix(f"{ALL_VOLUMES}/").partition("/")[0]
         if volume_write_permission(name) in limit.rights or ALL_VOLUMES in limit.rights:
             return True
     return right in limit.rights
 
 
-def is_below(path: str, *folders: str) -> bool:
+def is_path_in_folders(path: str, *folders: str) -> bool:
     """Return whether a path is one of these folders or lies inside one of them.
 
     Only the text is compared. A path with a ".." component never counts as inside.
@@ -71,7 +79,7 @@ def is_below(path: str, *folders: str) -> bool:
     )
 
 
-def access_limit_of(template: TaskSpec) -> MachineAccess | None:
+def access_limit_of(template: TaskSpec) -> RealMachinePermissions | None:
     """Read from a task template the limit on what its tasks may access on the real machine.
 
     Only a service that was created from inside a container has such a limit; otherwise return None. Raises
@@ -79,12 +87,12 @@ def access_limit_of(template: TaskSpec) -> MachineAccess | None:
     """
     text = (template.container_spec or TaskContainerSpec()).labels.get(LIMIT_LABEL)
     try:
-        return None if text is None else msgspec.json.decode(text, type=MachineAccess)
+        return None if text is None else msgspec.json.decode(text, type=RealMachinePermissions)
     except msgspec.DecodeError as error:
         raise InvalidParameter(f"the container label {LIMIT_LABEL} is damaged ({error}): remove it") from None
 
 
-def with_access_limit(template: TaskSpec, limit: MachineAccess) -> TaskSpec:
+def with_access_limit(template: TaskSpec, limit: RealMachinePermissions) -> TaskSpec:
     """Return a copy of a task template whose access-limit label is set to ``limit``."""
     container = template.container_spec or TaskContainerSpec()
     # JSON's escape for "{" inside strings keeps a path from looking like a template.

@@ -59,7 +59,7 @@ def parse_ip(text: str) -> bytes:
         raise ValueError(f"invalid IPv6 address {text}") from None
 
 
-def with_port(address: str, port: int | str) -> str:
+def join_address_and_port(address: str, port: int | str) -> str:
     """Join an address and a port, as in "10.0.1.3:80" or "[fd00::3]:80"."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
@@ -72,7 +72,7 @@ def parse_cidr(text: str) -> tuple[bytes, int]:
     return parse_ip(address), int(length)
 
 
-def is_within(address: bytes, network: bytes, prefix: int) -> bool:
+def is_in_subnet(address: bytes, network: bytes, prefix: int) -> bool:
     """Return whether an address is in a network. The result is False if their address families differ."""
     differing = int.from_bytes(address, "big") ^ int.from_bytes(network, "big")
     return len(address) == len(network) and not differing >> (8 * len(network) - prefix)
@@ -83,7 +83,7 @@ def is_link_local(address: bytes) -> bool:
     return len(address) == 16 and address[0] == 0xFE and address[1] & 0xC0 == 0x80
 
 
-def link_local_of(mac: bytes, device_id: int = 0) -> bytes:
+def link_local_ipv6_from_mac(mac: bytes, device_id: int = 0) -> bytes:
     """Derive a link-local IPv6 address from a MAC address (RFC 4291 appendix A).
 
     ``device_id`` gives distinct results for interfaces that share a MAC address (Linux: addrconf_ifid_eui48).
@@ -93,7 +93,7 @@ def link_local_of(mac: bytes, device_id: int = 0) -> bytes:
     return b"\xfe\x80" + bytes(6) + bytes((mac[0] ^ 2,)) + mac[1:3] + b"\xff\xfe" + mac[3:]
 
 
-def is_group(mac: bytes) -> bool:
+def is_multicast_or_broadcast(mac: bytes) -> bool:
     """Return whether an address is broadcast or multicast (IEEE 802-2014 section 8.2)."""
     return bool(mac[0] & 1)
 

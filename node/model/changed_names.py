@@ -87,7 +87,7 @@ class UnsyncedDirectoryChanges(Generic[Entry]):
         """Return whether a power failure could undo an unsynced unlink or rename of this inode."""
         return inode in self._before
 
-    def changes_synced_with(self, inode: int) -> list[Entry]:
+    def entries_persisted_by_fsync(self, inode: int) -> list[Entry]:
         """Return the changed directory entries that an fsync of ``inode`` makes durable.
 
         These are the inode's old and new names and, if it is a directory, the entries inside it.

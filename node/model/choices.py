@@ -20,7 +20,7 @@ Keep = Callable[[Value, Callable[[Value], bool]], Value]
 """The type of ``record_choice`` with its first two arguments bound."""
 
 
-class ReplayableChoices:
+class GeneratedValueReplayLog:
     """The ids, names, addresses and ports that the nodes of a simulation have chosen.
 
     ``recorded_values`` has the values of an earlier run, which a replay reuses.
@@ -39,7 +39,7 @@ class ReplayableChoices:
         self.counts: Counter[str] = Counter()
         self.is_replaying = bool(recorded_values)
 
-    def advance_counters_past(self, names: Iterable[str]) -> None:
+    def skip_used_key_numbers(self, names: Iterable[str]) -> None:
         """Make sure that new keys for recorded values do not collide with the existing keys in ``names``.
 
         For example, if "id of a fault on n1 #3" exists, the next key of that kind ends in "#4".
@@ -55,7 +55,7 @@ class RecordedRng(random.Random):
     The record lets a replay reuse the same ids, names, addresses and ports.
     """
 
-    def __init__(self, seed: str, shared: ReplayableChoices, node: str) -> None:
+    def __init__(self, seed: str, shared: GeneratedValueReplayLog, node: str) -> None:
         super().__init__(seed)
         self.shared, self.node = shared, node
 

@@ -15,7 +15,7 @@ class Call(msgspec.Struct, frozen=True, kw_only=True):
     body: dict[str, Any]
 
 
-class CompensationRecord(msgspec.Struct, frozen=True, kw_only=True):
+class PluginUndoCallRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A cleanup call to a plugin, stored until the network or endpoint ``owner`` is removed.
 
     The cleanup calls for one owner run in descending order of ``number``.

@@ -6,9 +6,9 @@ from typing import Any, Literal
 
 import msgspec
 
-from .access import MachineAccess
+from .access import RealMachinePermissions
 from .ids import ALIAS_LABEL, short
-from .image import ImageFiles
+from .image import ImageBaseAndLayers
 from .mount import MountPoint
 from .network import EndpointSpec, PublishedPort
 
@@ -17,7 +17,7 @@ WaitCondition = Literal["not-running", "next-exit", "removed"]
 HealthStatus = Literal["starting", "healthy", "unhealthy"]
 
 
-class HealthProbe(msgspec.Struct, frozen=True):
+class HealthCheckResult(msgspec.Struct, frozen=True):
     """Holds the result of one health check (moby: api/types/container/health.go). Times are RFC 3339."""
 
     started: str
@@ -33,7 +33,7 @@ class Health(msgspec.Struct, frozen=True):
     status: HealthStatus = "starting"
     failures: int = 0
     """The number of consecutive failed checks."""
-    log: tuple[HealthProbe, ...] = ()
+    log: tuple[HealthCheckResult, ...] = ()
     """The last few checks, the oldest first."""
 
 
@@ -80,7 +80,7 @@ class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     uts_mode: str = ""
     task: str = ""
     """The id of the swarm task that owns the container, if any. It then joins only the listed networks."""
-    access_limit: MachineAccess | None = None
+    access_limit: RealMachinePermissions | None = None
     """The limit of its access to the real machine, if a container has created it; None if the user has."""
     config: dict[str, Any] = {}
     """The other fields of Config, such as Healthcheck and Volumes."""
@@ -109,7 +109,7 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     """Set by `docker stop` or `kill`. With unless-stopped, it then stays stopped when the node restarts."""
 
 
-class LinkRecord(msgspec.Struct, frozen=True, kw_only=True):
+class LegacyLinkRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A legacy ``--link`` to another container, as stored in the linking container's record."""
 
     target: str
@@ -128,7 +128,7 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     created: str
     spec: ContainerSpec
     image_id: str
-    files: ImageFiles | None = None
+    files: ImageBaseAndLayers | None = None
     """The base and layers of its image, recorded here so that they outlive the image."""
     runtime: str = "simulated"
     """The name of the runtime that runs it."""
@@ -136,7 +136,7 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     """The whole command line: entrypoint and command."""
     networks: dict[str, EndpointSpec] = {}
     """Network name -> options. `docker network connect` and `disconnect` change it."""
-    links: tuple[LinkRecord, ...] = ()
+    links: tuple[LegacyLinkRecord, ...] = ()
     """Links to containers on the default bridge, which has no name server."""
     mounts: tuple[MountPoint, ...] = ()
     """What it mounts, sorted by destination."""
@@ -158,7 +158,7 @@ class ContainerExit(msgspec.Struct, frozen=True):
     """Why the engine could not start the program; else empty."""
 
 
-class ProcessRow(msgspec.Struct, frozen=True, kw_only=True):
+class DockerTopRow(msgspec.Struct, frozen=True, kw_only=True):
     """Describes one process of a container, as `docker top` lists it."""
 
     user: str
@@ -229,7 +229,7 @@ class InterfaceTraffic(msgspec.Struct, frozen=True, kw_only=True):
     sent_dropped: int
 
 
-class Usage(msgspec.Struct, frozen=True):
+class ContainerResourceUsage(msgspec.Struct, frozen=True):
     """A snapshot of a container's resource usage."""
 
     processes: int

@@ -52,7 +52,7 @@ _VARYING = re.compile(
 )
 
 
-class CallSite(NamedTuple):
+class DiskCallPattern(NamedTuple):
     """A kind of disk call together with a file pattern, such as a sync of "wal/#.log"."""
 
     call: Call
@@ -60,7 +60,7 @@ class CallSite(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Point:
+class CrashPointSpec:
     """Specifies when a program crashes, such as "after the third sync of wal/#.log".
 
     Fields that are None or empty are chosen at random.
@@ -77,7 +77,7 @@ def mask_variable_path_parts(path: str) -> str:
     return _VARYING.sub("#", path)
 
 
-def count_call_site(counts: Counter[CallSite], site: CallSite) -> None:
+def count_disk_call(counts: Counter[DiskCallPattern], site: DiskCallPattern) -> None:
     """Count one occurrence of ``site``, a kind of disk call on a file pattern.
 
     Once ``counts`` has SITES_MAX entries, new sites are ignored.
@@ -93,7 +93,7 @@ class CrashPointChooser:
     far.
     """
 
-    def __init__(self, wanted: Point, rng: random.Random, known_sites: int) -> None:
+    def __init__(self, wanted: CrashPointSpec, rng: random.Random, known_sites: int) -> None:
         self._wanted, self._rng = wanted, rng
         moments: tuple[When, ...] = "before", "after"
         self._when = wanted.when or rng.choice(moments)
@@ -103,10 +103,10 @@ class CrashPointChooser:
             self._rank += ranks
         self._matches = 0
         self._half_time_s = 0.0
-        self._counts = Counter[CallSite]()
-        self._second_draw: tuple[CallSite, int] | None = None
+        self._counts = Counter[DiskCallPattern]()
+        self._second_draw: tuple[DiskCallPattern, int] | None = None
 
-    def crash_point_at(self, site: CallSite, paths: list[str], left_s: float) -> Point | None:
+    def crash_point_at(self, site: DiskCallPattern, paths: list[str], left_s: float) -> CrashPointSpec | None:
         """Decide whether the program should crash at this disk call.
 
         If so, return a crash point with which a later run can repeat the crash; otherwise return None.
@@ -121,14 +121,14 @@ class CrashPointChooser:
         if not self._matches:
             self._half_time_s = left_s / 2
         self._matches += 1
-        count_call_site(self._counts, site)
+        count_disk_call(self._counts, site)
         if wanted.nth or (wanted.call and wanted.file):
             is_hit = self._matches == (wanted.nth or 1)
         else:
             is_hit = self._is_randomly_chosen_call(site, is_late=left_s < self._half_time_s)
-        return Point(self._when, site.call, site.file, self._counts[site] or 1) if is_hit else None
+        return CrashPointSpec(self._when, site.call, site.file, self._counts[site] or 1) if is_hit else None
 
-    def _is_randomly_chosen_call(self, site: CallSite, *, is_late: bool) -> bool:
+    def _is_randomly_chosen_call(self, site: DiskCallPattern, *, is_late: bool) -> bool:
         counts = self._counts
         if counts[site] == 1 and (is_late or len(counts) == self._rank):
             return True

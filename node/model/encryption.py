@@ -25,7 +25,7 @@ KEY_BYTES = 16
 FIRST_TAGS = 1 << 16
 
 
-class NetworkKey(msgspec.Struct, frozen=True):
+class OverlayEncryptionKey(msgspec.Struct, frozen=True):
     """An AES-128 key for encrypted overlays. ``tag`` is its serial number, which is not secret."""
 
     tag: int
@@ -38,7 +38,7 @@ class NetworkKey(msgspec.Struct, frozen=True):
 class KeyRing(msgspec.Struct, frozen=True):
     """The three keys that a swarm uses for all its encrypted overlays: old, current and next."""
 
-    keys: tuple[NetworkKey, NetworkKey, NetworkKey]
+    keys: tuple[OverlayEncryptionKey, OverlayEncryptionKey, OverlayEncryptionKey]
 
     def __post_init__(self) -> None:
         if any(len(key.secret) != KEY_BYTES or key.tag < 0 for key in self.keys):
@@ -48,18 +48,22 @@ class KeyRing(msgspec.Struct, frozen=True):
     def generate_initial_keys(cls, key_rng: random.Random) -> KeyRing:
         """Generate a swarm's initial three encryption keys: old, current and next."""
         tag = key_rng.randrange(FIRST_TAGS)
-        old, current, following = (NetworkKey(tag + n, key_rng.randbytes(KEY_BYTES)) for n in range(3))
+        old, current, following = (
+            OverlayEncryptionKey(tag + n, key_rng.randbytes(KEY_BYTES)) for n in range(3)
+        )
         return cls((old, current, following))
 
     @property
-    def sending_key(self) -> NetworkKey:
+    def sending_key(self) -> OverlayEncryptionKey:
         """The key that encrypts outgoing packets."""
         return self.keys[1]
 
     def with_rotated_keys(self, key_rng: random.Random) -> KeyRing:
         """Return a copy of the key ring with the oldest key dropped and a newly generated key added."""
         _, current, following = self.keys
-        return KeyRing((current, following, NetworkKey(following.tag + 1, key_rng.randbytes(KEY_BYTES))))
+        return KeyRing(
+            (current, following, OverlayEncryptionKey(following.tag + 1, key_rng.randbytes(KEY_BYTES)))
+        )
 
 
 def is_encrypted(network: NetworkRecord | NetworkSpec) -> bool:

@@ -37,9 +37,9 @@ from typing import Literal, NamedTuple, TypeAlias
 
 from .torn_files import (
     BLOCK_BYTES,
+    FileSizesSinceSync,
     FileVersion,
     Read,
-    SizeHistory,
     overwritten_blocks,
     truncated_block_offset,
 )
@@ -62,11 +62,11 @@ class WritebackState(NamedTuple):
         return now_ns - self.dirty_since_ns >= WRITEBACK_NS
 
 
-class ChangedFile(NamedTuple):
+class FileWithUnsyncedChanges(NamedTuple):
     """A file with unsynced changes: its last synced version, its later sizes, and its writeback state."""
 
     synced: FileVersion
-    sizes: SizeHistory
+    sizes: FileSizesSinceSync
     flushed: WritebackState
     read: Read
 
@@ -75,15 +75,15 @@ class ChangedFile(NamedTuple):
         """The smallest size that the file can have after a power failure."""
         return min(max(self.flushed.size, self.sizes.lowest), self.sizes.current_size)
 
-    def old_blocks(self) -> dict[int, bytes]:
+    def revertible_blocks(self) -> dict[int, bytes]:
         """Return the old content of the overwritten blocks that a power failure can revert, by offset."""
         if self.flushed.has_blocks:
             return {}
         blocks = overwritten_blocks(self.synced, self.sizes, self.read)
         blocks.pop(truncated_block_offset(self.synced, self.sizes), None)
-        return {at: block for at, block in blocks.items() if not self._is_appended(at)}
+        return {at: block for at, block in blocks.items() if not self._is_appended_block(at)}
 
-    def _is_appended(self, at: int) -> bool:
+    def _is_appended_block(self, at: int) -> bool:
         """Return whether the block at offset ``at`` was allocated by appending to the file.
 
         ext4 writes such a block to the disk before it updates the file's size.
@@ -100,35 +100,35 @@ class ChangedFile(NamedTuple):
         """
         old_size = self.smallest_surviving_size
         start = old_size - old_size % BLOCK_BYTES
-        size = self.sizes.largest_size_up_to(start + BLOCK_BYTES, BLOCK_BYTES)
+        size = self.sizes.largest_surviving_size_up_to(start + BLOCK_BYTES, BLOCK_BYTES)
         if self.sizes.is_overwritten or not start < old_size < size:
             return None
         return FileVersion(size, {start: self.read(start)[: old_size - start].ljust(BLOCK_BYTES, b"\0")})
 
 
 def choose_version_after_power_failure(
-    file: ChangedFile, rng: random.Random, *, has_committed: bool
+    file: FileWithUnsyncedChanges, rng: random.Random, *, has_committed: bool
 ) -> FileVersion | None:
     """Choose at random what ext4 leaves of a file after a power failure; None if nothing is lost.
 
     ``has_committed`` says whether the journal's latest transaction reached the disk. If it did not, the
     pending appends are lost.
     """
-    size, blocks = file.smallest_surviving_size, file.old_blocks()
+    size, blocks = file.smallest_surviving_size, file.revertible_blocks()
     if rng.random() < 0.5:  # the writeback had begun
         blocks = {at: block for at, block in blocks.items() if rng.random() < 0.5}
         if has_committed:
             if rng.random() < 0.5 and (with_zeros := file.with_zeroed_tail()):
                 return with_zeros
             limit = rng.choice((file.sizes.current_size, rng.randint(size, file.sizes.current_size)))
-            size = max(size, file.sizes.largest_size_up_to(limit, BLOCK_BYTES))
+            size = max(size, file.sizes.largest_surviving_size_up_to(limit, BLOCK_BYTES))
     blocks = {at: block for at, block in blocks.items() if at < size}
     return FileVersion(size, blocks) if blocks or size != file.sizes.current_size else None
 
 
-def is_possible_outcome(file: ChangedFile, left: FileVersion) -> bool:
+def is_possible_after_power_failure(file: FileWithUnsyncedChanges, left: FileVersion) -> bool:
     """Return whether a power failure on ext4 could leave ``file`` in the state ``left``."""
     if left == file.with_zeroed_tail():
         return True
-    size = max(file.smallest_surviving_size, file.sizes.largest_size_up_to(left.size, BLOCK_BYTES))
-    return left.size == size and left.blocks.items() <= file.old_blocks().items()
+    size = max(file.smallest_surviving_size, file.sizes.largest_surviving_size_up_to(left.size, BLOCK_BYTES))
+    return left.size == size and left.blocks.items() <= file.revertible_blocks().items()

@@ -17,7 +17,7 @@ API_VERSION = (1, 50)
 API_VERSION_MIN = (1, 24)
 
 
-class NodeFacts(msgspec.Struct, frozen=True, kw_only=True):
+class StaticNodeInfo(msgspec.Struct, frozen=True, kw_only=True):
     """Holds the properties of a node that do not change while it runs."""
 
     id: str
@@ -50,7 +50,7 @@ class NodeFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Warning messages about problems that the user should fix."""
 
 
-class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
+class SwarmMembershipInfo(msgspec.Struct, frozen=True, kw_only=True):
     """A node's swarm membership, as `docker info` shows it.
 
     If the node is in no swarm, ``state`` is "inactive" and the other fields are empty.
@@ -85,7 +85,7 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     """The revision of the last change of the swarm's own record."""
 
 
-class NodeDetails(msgspec.Struct, frozen=True, kw_only=True):
+class SwarmNodeWithStatus(msgspec.Struct, frozen=True, kw_only=True):
     """A manager's view of a swarm node: its stored record, and whether it is alive and is the leader."""
 
     record: NodeRecord

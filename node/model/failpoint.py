@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Disruption:
+class PacketFaultEffect:
     """What a fault does to one query or packet: drop it, refuse it, or delay it by ``delay_s`` seconds."""
 
     lost: bool = False
@@ -19,12 +19,12 @@ class Disruption:
     delay_s: float = 0.0
 
 
-OPEN = Disruption()
+OPEN = PacketFaultEffect()
 
-Failpoint = Callable[[], Disruption]
+Failpoint = Callable[[], PacketFaultEffect]
 """A failpoint that does not look at the sender."""
 
 
-def no_fault() -> Disruption:
+def no_fault() -> PacketFaultEffect:
     """Let a query or packet pass unaffected. This is the default for fault-injection hooks."""
     return OPEN

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from ..config import NodeConfig
-from ..settings import size_in_bytes
+from ..settings import parse_size_in_bytes
 
 COUNTED, NAMED = "DiscreteResourceSpec", "NamedResourceSpec"
 UNASSIGNABLE = "="
@@ -31,7 +31,7 @@ class HostResources(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     @classmethod
     def from_config(cls, config: NodeConfig) -> HostResources:
         """Read the CPUs, memory and generic resources that a node offers from its configuration."""
-        memory = size_in_bytes(config.memory)
+        memory = parse_size_in_bytes(config.memory)
         return cls(cpus=config.cpus, memory_bytes=memory, generic=config.generic_resources)
 
 
@@ -49,7 +49,7 @@ def generic_resources_to_json(resources: Iterable[str]) -> list[dict[str, Any]]:
     ]
 
 
-def reserved_counts(reservations: Iterable[Mapping[str, Any]]) -> dict[str, int]:
+def reserved_resource_counts(reservations: Iterable[Mapping[str, Any]]) -> dict[str, int]:
     """Return how many generic resources of each kind, such as "gpu", a task reserves.
 
     Docker Swarm accepts a reservation by name ("gpu=UUID1"), but never fulfils it. To match that, such a
@@ -65,7 +65,7 @@ def reserved_counts(reservations: Iterable[Mapping[str, Any]]) -> dict[str, int]
     return counts
 
 
-def resource_environment(resources: Iterable[str]) -> tuple[str, ...]:
+def generic_resource_env_vars(resources: Iterable[str]) -> tuple[str, ...]:
     """Return the environment variables that tell a task which generic resources it was assigned.
 
     An example is DOCKER_RESOURCE_GPU=UUID1,UUID2.

@@ -37,7 +37,7 @@ PEOPLE = """
 """.split()  # noqa: SIM905 - readable as it stands
 
 
-def local_id(rng: random.Random) -> str:
+def random_local_object_id(rng: random.Random) -> str:
     """Generate a random id of 64 hexadecimal digits for a container or another node-local object.
 
     The first 12 digits serve as a hostname, so they always include a letter.
@@ -48,7 +48,7 @@ def local_id(rng: random.Random) -> str:
             return identity
 
 
-def swarm_id(rng: random.Random) -> str:
+def random_swarm_object_id(rng: random.Random) -> str:
     """Generate a random id for a swarm object, such as a node: 25 lower-case base-36 digits."""
     return "".join(_BASE36[rng.randrange(36)] for _ in range(25))
 

@@ -24,7 +24,7 @@ class PathPatterns:
 
     def __init__(self, patterns: Iterable[str]) -> None:
         self._rules = [
-            (not text.startswith("!"), _compile_components(text.removeprefix("!"))) for text in patterns
+            (not text.startswith("!"), _compile_path_pattern(text.removeprefix("!"))) for text in patterns
         ][::-1]
 
     def match(self, path: str) -> bool:
@@ -40,7 +40,7 @@ def parse_dockerignore(dockerignore: str) -> list[str]:
     return [line.strip() for line in dockerignore.split("\n") if line.strip() and not line.startswith("#")]
 
 
-def _compile_components(pattern: str) -> _Parts:
+def _compile_path_pattern(pattern: str) -> _Parts:
     names = re.sub(r"(^|/)\*\*(?=[^/])", r"\1**/*", posixpath.normpath(pattern.strip()).lstrip("/")).split(
         "/"
     )

@@ -121,7 +121,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     empty_layer: bool = False
 
 
-class RootFileSystem(msgspec.Struct, frozen=True):
+class RootFsLayerDigests(msgspec.Struct, frozen=True):
     """The digests of an image's layers, the lowest first."""
 
     type: str = "layers"
@@ -138,7 +138,7 @@ class Description(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     author: str = ""
     comment: str = ""
     config: ImageConfig = ImageConfig()
-    rootfs: RootFileSystem
+    rootfs: RootFsLayerDigests
     history: tuple[HistoryEntry, ...] = ()
     base: str = msgspec.field(name="shoal.base", default="")
     """The built-in image below the layers, if there is one."""
@@ -159,7 +159,7 @@ class Layer(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether its archive names a uid or gid above OWNER_MAX."""
 
 
-class ImageFiles(msgspec.Struct, frozen=True, omit_defaults=True):
+class ImageBaseAndLayers(msgspec.Struct, frozen=True, omit_defaults=True):
     """Identifies the parts of an image's root filesystem.
 
     ``base`` names the built-in image at the bottom, if any. ``layers`` has the ids of the layers, lowest
@@ -194,9 +194,9 @@ class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
         return self.parsed_oci_config.config
 
     @property
-    def root_filesystem_sources(self) -> ImageFiles:
+    def root_filesystem_sources(self) -> ImageBaseAndLayers:
         """The base and layer ids from which a runtime assembles the root filesystem."""
-        return ImageFiles(self.parsed_oci_config.base, tuple(layer.id for layer in self.layers))
+        return ImageBaseAndLayers(self.parsed_oci_config.base, tuple(layer.id for layer in self.layers))
 
     @property
     def tags_and_digests(self) -> tuple[str, ...]:
@@ -254,7 +254,7 @@ def new_image(description: Description, layers: tuple[Layer, ...] = ()) -> Image
     """
     if len(layers) > LAYERS_MAX:
         raise InvalidParameter(f"max depth exceeded: an image has at most {LAYERS_MAX} layers")
-    rootfs = RootFileSystem(diff_ids=tuple(layer.id for layer in layers))
+    rootfs = RootFsLayerDigests(diff_ids=tuple(layer.id for layer in layers))
     document = msgspec.json.encode(replace(description, rootfs=rootfs))
     parse_image_document(document)
     return ImageRecord(id=digest_of(document), document=document, layers=layers)
@@ -262,7 +262,7 @@ def new_image(description: Description, layers: tuple[Layer, ...] = ()) -> Image
 
 def empty_image(architecture: str) -> ImageRecord:
     """Return the empty image that `FROM scratch` starts from."""
-    return new_image(Description(architecture=architecture, os="linux", rootfs=RootFileSystem()))
+    return new_image(Description(architecture=architecture, os="linux", rootfs=RootFsLayerDigests()))
 
 
 def derive_image(parent: ImageRecord, step: HistoryEntry, layer: Layer | None, **changes: Any) -> ImageRecord:

@@ -38,7 +38,7 @@ def parse(token: str) -> tuple[str, str] | None:
     return (found[1], found[2]) if found else None
 
 
-def fingerprint(authority: bytes) -> str:
+def ca_certificate_fingerprint(authority: bytes) -> str:
     """Return the fingerprint of a CA certificate (PEM) in the form used in join tokens."""
     return to_base36(int.from_bytes(hashlib.sha256(authority).digest()), 50)
 

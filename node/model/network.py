@@ -14,7 +14,7 @@ Family = Literal[4, 6]
 FAMILIES: tuple[Family, Family] = (4, 6)
 
 
-def family_of(text: str) -> Family:
+def address_family_of(text: str) -> Family:
     """Return the address family of an address or subnet in text."""
     return 6 if ":" in text else 4
 
@@ -38,7 +38,7 @@ class PublishedPort(msgspec.Struct, frozen=True):
     host_port: int
 
 
-class PortRequest(msgspec.Struct, frozen=True):
+class PortPublishRequest(msgspec.Struct, frozen=True):
     """A request to publish a container port on a host port between ``first`` and ``last``.
 
     If both are 0, any free host port will do.
@@ -164,7 +164,7 @@ class NetworkRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
         return bool(self.subnets or self.subnets6)
 
     @property
-    def is_unallocated(self) -> bool:
+    def is_waiting_for_subnet(self) -> bool:
         """Return whether this swarm network still waits for a subnet.
 
         That happens if the requested subnet is in use, or if no subnet is free.
@@ -216,7 +216,7 @@ class EndpointSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     address6: str = ""
     """An IPv6 address without prefix length, as the user wrote it; "" for any."""
 
-    def ip_of(self, family: Family) -> str:
+    def ip_for_family(self, family: Family) -> str:
         """Return the static IPv4 or IPv6 address that the user requested; "" if none was requested."""
         return self.address if family == 4 else self.address6
 
@@ -229,7 +229,7 @@ class EndpointOptions(msgspec.Struct, frozen=True, kw_only=True):
     dns_servers: tuple[str, ...] = ()
     exposed_ports: tuple[tuple[int, str], ...] = ()
     """Port numbers and protocols."""
-    ports: tuple[PortRequest, ...] = ()
+    ports: tuple[PortPublishRequest, ...] = ()
     """Ports to publish. The host address is empty if the user chose none."""
     published_elsewhere: bool = False
     """Another network of the container publishes the ports already."""
@@ -274,11 +274,11 @@ class EndpointRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
         """Return the endpoint's addresses without prefix lengths, IPv4 first."""
         return tuple(address.partition("/")[0] for address in self.addresses)
 
-    def ip_of(self, family: Family) -> str:
+    def ip_for_family(self, family: Family) -> str:
         """Return the endpoint's address of a family, without prefix length; "" if it has none."""
         return (self.address if family == 4 else self.address6).partition("/")[0]
 
-    def gateway_of(self, family: Family) -> str:
+    def gateway_for_family(self, family: Family) -> str:
         """Return the endpoint's gateway for an address family; "" if it has none."""
         return self.gateway if family == 4 else self.gateway6
 

@@ -22,7 +22,7 @@ class Output(msgspec.Struct, frozen=True):
     """The time of the output, RFC 3339 with nanoseconds; empty if it is not needed."""
 
 
-class AttachSpec(msgspec.Struct, frozen=True, kw_only=True):
+class DockerAttachOptions(msgspec.Struct, frozen=True, kw_only=True):
     """Holds the options of `docker attach`."""
 
     logs: bool = False
@@ -34,7 +34,7 @@ class AttachSpec(msgspec.Struct, frozen=True, kw_only=True):
     stderr: bool = False
 
 
-class LogSpec(msgspec.Struct, frozen=True, kw_only=True):
+class DockerLogsOptions(msgspec.Struct, frozen=True, kw_only=True):
     """Holds the options of `docker logs`. Times are seconds since 1970; 0 is no limit."""
 
     stdout: bool = True

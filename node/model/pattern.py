@@ -18,11 +18,11 @@ KEPT_MAX = 16
 _LONE_SURROGATES = re.compile("[\ud800-\udfff]")
 
 
-class BadPattern(ValueError):
+class InvalidRegex(ValueError):
     """The pattern is invalid or too expensive to match; the message says which."""
 
 
-class Pattern:
+class CompiledRegex:
     """Matches one compiled regular expression. The syntax is that of RE2 and Go."""
 
     def __init__(self, text: str, *, ignores_case: bool) -> None:
@@ -33,26 +33,26 @@ class Pattern:
             self._compiled = re2.compile(_replace_surrogates(text), options)
         except re2.error as error:
             reason = error.args[0]
-            raise BadPattern(reason.decode() if isinstance(reason, bytes) else str(reason)) from None
+            raise InvalidRegex(reason.decode() if isinstance(reason, bytes) else str(reason)) from None
         finally:
             re2.purge()  # else RE2 keeps 128 patterns in its own cache
 
     def is_found_in(self, text: str) -> bool:
         """Return whether the regular expression matches anywhere in ``text``.
 
-        Raises BadPattern if the search would take too long.
+        Raises InvalidRegex if the search would take too long.
         """
         if len(text) * int(self._compiled.programsize) > STEPS_MAX:
-            raise BadPattern("matching a text of this length takes too long")
+            raise InvalidRegex("matching a text of this length takes too long")
         return self._compiled.search(_replace_surrogates(text)) is not None
 
 
 @functools.lru_cache(KEPT_MAX)
-def compile_pattern(text: str, *, ignores_case: bool = False) -> Pattern:
-    """Compile a user's pattern, or return it from the cache. Raises BadPattern."""
+def compile_regex(text: str, *, ignores_case: bool = False) -> CompiledRegex:
+    """Compile a user's pattern, or return it from the cache. Raises InvalidRegex."""
     if len(text) > TEXT_LENGTH_MAX:
-        raise BadPattern("Regular expression too big")
-    return Pattern(text, ignores_case=ignores_case)
+        raise InvalidRegex("Regular expression too big")
+    return CompiledRegex(text, ignores_case=ignores_case)
 
 
 def _replace_surrogates(text: str) -> str:
@@ -70,6 +70,6 @@ def matches_glob(pattern: str, text: str) -> bool:
     parts = re.findall(r"\*\*[*/]?|\[[^]]+\]|.", pattern[: TEXT_LENGTH_MAX + 1])
     written = (meanings.get(part) or (part if len(part) > 1 else re2.escape(part)) for part in parts)
     try:
-        return compile_pattern(f"^{''.join(written)}$").is_found_in(text)
-    except BadPattern:
+        return compile_regex(f"^{''.join(written)}$").is_found_in(text)
+    except InvalidRegex:
         return False

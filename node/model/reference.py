@@ -17,10 +17,10 @@ _REGISTRY = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]{1,5})?")
 
 
 @dataclass(frozen=True, slots=True)
-class Reference:
+class ImageReference:
     """A parsed image reference.
 
-    >>> str(parse_reference("docker.io/library/nginx"))
+    >>> str(parse_image_reference("docker.io/library/nginx"))
     'nginx:latest'
     """
 
@@ -56,11 +56,11 @@ def is_loopback(host: str) -> bool:
     return host.lower() == "localhost" or (host.startswith("127.") and host.replace(".", "").isdecimal())
 
 
-def parse_reference(text: str, version: str = "") -> Reference:
+def parse_image_reference(text: str, version: str = "") -> ImageReference:
     """Parse an image reference. ``version`` overrides its tag or digest. Raises InvalidParameter."""
     if version:
-        return parse_reference(
-            f"{parse_reference(text).repository_name}{'@' if ':' in version else ':'}{version}"
+        return parse_image_reference(
+            f"{parse_image_reference(text).repository_name}{'@' if ':' in version else ':'}{version}"
         )
     registry, slash, rest = text.partition("/")
     if not slash or not ("." in registry or ":" in registry or registry == "localhost"):
@@ -76,4 +76,4 @@ def parse_reference(text: str, version: str = "") -> Reference:
         )
     if found is None or not _REGISTRY.fullmatch(registry) or len(registry + found[1]) > NAME_CHARACTERS_MAX:
         raise InvalidParameter("invalid reference format")
-    return Reference(registry, found[1], found[2] or "", found[3] or "")
+    return ImageReference(registry, found[1], found[2] or "", found[3] or "")

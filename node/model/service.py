@@ -216,7 +216,7 @@ class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     templating: dict[str, object] | None = None
 
 
-def most_advanced_status(assigned: TaskStatus, reported: TaskStatus | None) -> TaskStatus:
+def status_furthest_in_lifecycle(assigned: TaskStatus, reported: TaskStatus | None) -> TaskStatus:
     """Return whichever of two statuses is further along in a task's lifecycle.
 
     ``assigned`` was written by the managers, and ``reported`` by the node that runs the task.

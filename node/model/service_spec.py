@@ -40,11 +40,13 @@ def to_docker_field_name(field: str) -> str:
     return "".join(_ABBREVIATIONS.get(word, word.capitalize()) for word in field.split("_"))
 
 
-class _Spec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename=to_docker_field_name):
+class _DockerSpecBase(
+    msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename=to_docker_field_name
+):
     """Base class for specs: serialized with Docker's field names, omitting defaults."""
 
 
-def _serialized_default(kind: type) -> Any:
+def _always_serialized_field(kind: type) -> Any:
     """Declare a Struct field that is always written to JSON, even if it has its default, ``kind()``.
 
     Wrapping the factory in a lambda hides the default from msgspec's omit_defaults.
@@ -52,33 +54,33 @@ def _serialized_default(kind: type) -> Any:
     return msgspec.field(default_factory=lambda: kind())  # noqa: PLW0108 - msgspec would omit `dict`
 
 
-class FileTarget(_Spec, frozen=True):
+class SecretOrConfigFileTarget(_DockerSpecBase, frozen=True):
     """Says where in the container a secret or config appears. ``mode`` is a number, such as 0o444."""
 
     name: str
-    uid: str = _serialized_default(str)
-    gid: str = _serialized_default(str)
-    mode: int = _serialized_default(int)
+    uid: str = _always_serialized_field(str)
+    gid: str = _always_serialized_field(str)
+    mode: int = _always_serialized_field(int)
 
 
-class SecretReference(_Spec, frozen=True):
+class SecretReference(_DockerSpecBase, frozen=True):
     """A reference to a swarm secret, with the file in which a task's container receives it."""
 
-    file: FileTarget | None = None
-    secret_id: str = _serialized_default(str)
-    secret_name: str = _serialized_default(str)
+    file: SecretOrConfigFileTarget | None = None
+    secret_id: str = _always_serialized_field(str)
+    secret_name: str = _always_serialized_field(str)
 
 
-class ConfigReference(_Spec, frozen=True):
+class ConfigReference(_DockerSpecBase, frozen=True):
     """A reference to a swarm config, with the file in which a task's container receives it."""
 
-    file: FileTarget | None = None
+    file: SecretOrConfigFileTarget | None = None
     runtime: dict[str, Any] | None = None
-    config_id: str = _serialized_default(str)
-    config_name: str = _serialized_default(str)
+    config_id: str = _always_serialized_field(str)
+    config_name: str = _always_serialized_field(str)
 
 
-class DnsConfig(_Spec, frozen=True):
+class DnsConfig(_DockerSpecBase, frozen=True):
     """A container's resolver settings, as in resolv.conf(5)."""
 
     nameservers: tuple[str, ...] = ()
@@ -86,7 +88,7 @@ class DnsConfig(_Spec, frozen=True):
     options: tuple[str, ...] = ()
 
 
-class TaskContainerSpec(_Spec, frozen=True):
+class TaskContainerSpec(_DockerSpecBase, frozen=True):
     """Describes the container of a task."""
 
     image: str = ""
@@ -121,7 +123,7 @@ class TaskContainerSpec(_Spec, frozen=True):
     oom_score_adj: int = 0
 
 
-class Limits(_Spec, frozen=True):
+class Limits(_DockerSpecBase, frozen=True):
     """The maximum CPU, memory and number of processes that one task may use."""
 
     nano_cpus: int = 0
@@ -130,7 +132,7 @@ class Limits(_Spec, frozen=True):
     pids: int = 0
 
 
-class Reservations(_Spec, frozen=True):
+class Reservations(_DockerSpecBase, frozen=True):
     """The CPU, memory and generic resources that must be free on a node to schedule a task there."""
 
     nano_cpus: int = 0
@@ -138,14 +140,14 @@ class Reservations(_Spec, frozen=True):
     generic_resources: tuple[dict[str, Any], ...] = ()
 
 
-class Resources(_Spec, frozen=True):
+class Resources(_DockerSpecBase, frozen=True):
     """The resource limits and reservations of a task, such as CPU and memory."""
 
     limits: Limits | None = None
     reservations: Reservations | None = None
 
 
-class TaskRestartPolicy(_Spec, frozen=True):
+class TaskRestartPolicy(_DockerSpecBase, frozen=True):
     """Whether and when a task that has exited is replaced. None means Docker's default."""
 
     condition: str = ""
@@ -155,26 +157,26 @@ class TaskRestartPolicy(_Spec, frozen=True):
     window: int | None = None
 
 
-class SpreadOver(_Spec, frozen=True):
+class SpreadByLabelPreference(_DockerSpecBase, frozen=True):
     """Spreads a service's tasks evenly across the values of a label, such as "node.labels.zone"."""
 
-    spread_descriptor: str = _serialized_default(str)
+    spread_descriptor: str = _always_serialized_field(str)
 
 
-class PlacementPreference(_Spec, frozen=True):
+class PlacementPreference(_DockerSpecBase, frozen=True):
     """Spreads tasks evenly over groups of nodes."""
 
-    spread: SpreadOver | None = None
+    spread: SpreadByLabelPreference | None = None
 
 
-class Platform(_Spec, frozen=True):
+class Platform(_DockerSpecBase, frozen=True):
     """Names a platform that an image runs on."""
 
     architecture: str = ""
     os: str = ""
 
 
-class Placement(_Spec, frozen=True):
+class Placement(_DockerSpecBase, frozen=True):
     """Says on which nodes tasks may run."""
 
     constraints: tuple[str, ...] = ()
@@ -185,7 +187,7 @@ class Placement(_Spec, frozen=True):
     platforms: tuple[Platform, ...] = ()
 
 
-class NetworkAttachment(_Spec, frozen=True):
+class NetworkAttachment(_DockerSpecBase, frozen=True):
     """Connects tasks to a network."""
 
     target: str = ""
@@ -194,7 +196,7 @@ class NetworkAttachment(_Spec, frozen=True):
     driver_opts: dict[str, str] = {}
 
 
-class TaskSpec(_Spec, frozen=True):
+class TaskSpec(_DockerSpecBase, frozen=True):
     """The template for a service's tasks. Changing its content restarts the tasks."""
 
     container_spec: TaskContainerSpec | None = None
@@ -203,53 +205,53 @@ class TaskSpec(_Spec, frozen=True):
     placement: Placement | None = None
     networks: tuple[NetworkAttachment, ...] = ()
     log_driver: dict[str, Any] | None = None
-    force_update: int = _serialized_default(int)
+    force_update: int = _always_serialized_field(int)
     """A counter that `docker service update --force` increments."""
     runtime: str = ""
 
 
-class Replicated(_Spec, frozen=True):
+class Replicated(_DockerSpecBase, frozen=True):
     """The replicated mode: run ``replicas`` tasks; None means one."""
 
     replicas: int | None = None
 
 
-class ReplicatedJob(_Spec, frozen=True):
+class ReplicatedJob(_DockerSpecBase, frozen=True):
     """The replicated-job mode: ``total_completions`` successful tasks, ``max_concurrent`` at a time."""
 
     max_concurrent: int | None = None
     total_completions: int | None = None
 
 
-class OnEachNode(_Spec, frozen=True):
+class GlobalServiceMode(_DockerSpecBase, frozen=True):
     """The global and global-job modes: one task on each eligible node. They have no options."""
 
 
-class ServiceMode(_Spec, frozen=True):
+class ServiceMode(_DockerSpecBase, frozen=True):
     """The scheduling mode of a service. Exactly one field is set."""
 
     replicated: Replicated | None = None
-    global_: OnEachNode | None = msgspec.field(name="Global", default=None)
+    global_: GlobalServiceMode | None = msgspec.field(name="Global", default=None)
     replicated_job: ReplicatedJob | None = None
-    global_job: OnEachNode | None = None
+    global_job: GlobalServiceMode | None = None
 
 
-class UpdateConfig(_Spec, frozen=True):
+class UpdateConfig(_DockerSpecBase, frozen=True):
     """The settings of a rolling update or rollback."""
 
-    parallelism: int = _serialized_default(int)
+    parallelism: int = _always_serialized_field(int)
     """How many slots are updated at a time; 0 means all."""
     delay: int = 0
     failure_action: str = ""
     """"pause", "continue" or "rollback"; "" is "pause"."""
     monitor: int = 0
     """A task that exits within this time of its start counts as an update failure; 0 means 5 seconds."""
-    max_failure_ratio: float = _serialized_default(float)
-    order: str = _serialized_default(str)
+    max_failure_ratio: float = _always_serialized_field(float)
+    order: str = _always_serialized_field(str)
     """"stop-first" or "start-first"."""
 
 
-class ServicePort(_Spec, frozen=True):
+class ServicePort(_DockerSpecBase, frozen=True):
     """A published port of a service."""
 
     name: str = ""
@@ -261,7 +263,7 @@ class ServicePort(_Spec, frozen=True):
     """Either "ingress" (published on every host) or "host" (only on the task's host)."""
 
 
-class ServiceEndpointSpec(_Spec, frozen=True):
+class ServiceEndpointSpec(_DockerSpecBase, frozen=True):
     """The load-balancing mode and the published ports of a service."""
 
     mode: str = ""
@@ -269,11 +271,11 @@ class ServiceEndpointSpec(_Spec, frozen=True):
     ports: tuple[ServicePort, ...] = ()
 
 
-class ServiceSpec(_Spec, frozen=True):
+class ServiceSpec(_DockerSpecBase, frozen=True):
     """The desired state of a service, as the user specifies it."""
 
     name: str = ""
-    labels: dict[str, str] = _serialized_default(dict)
+    labels: dict[str, str] = _always_serialized_field(dict)
     task_template: TaskSpec = TaskSpec()
     mode: ServiceMode = ServiceMode()
     update_config: UpdateConfig | None = None

@@ -87,7 +87,7 @@ class SwarmRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The key that unlocks a manager after a restart; "" if autolock is off."""
 
 
-class Enrolment(msgspec.Struct, frozen=True, kw_only=True):
+class LocalSwarmMembershipRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A node's local record of its swarm membership. ``store`` is empty if the node is in no swarm."""
 
     store: tuple[str, ...] = ()

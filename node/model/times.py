@@ -20,7 +20,7 @@ _UNITS_S = {"us": 1e-6, "ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, 
 _DURATION = re.compile(r"(-?\d+(?:\.\d+)?)([a-z]*)")
 
 
-def rfc3339(wall_s: float) -> str:
+def format_rfc3339(wall_s: float) -> str:
     """Return seconds since 1970 as "2026-01-01T00:00:00.123456789Z", without trailing zeros, as Go does."""
     whole, nanoseconds = divmod(round(wall_s * NANOSECONDS), NANOSECONDS)
     text, fraction = _format_date_and_time(whole), f"{nanoseconds:09d}".rstrip("0")

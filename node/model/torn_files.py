@@ -52,7 +52,7 @@ Read = Callable[[int], bytes]
 
 
 @dataclass(slots=True)
-class SizeHistory:
+class FileSizesSinceSync:
     """The sizes that a file has had since its last sync."""
 
     lowest: int
@@ -65,7 +65,7 @@ class SizeHistory:
         """The file's current size in bytes."""
         return self.steps[-1][1] if self.steps else self.lowest
 
-    def is_changed_by(self, start: int, size: int) -> bool:
+    def would_change_on_write(self, start: int, size: int) -> bool:
         """Return whether a write needs to be recorded, because it would change this size history.
 
         ``start`` is the write's offset, and ``size`` is the file's size after the write.
@@ -92,7 +92,7 @@ class SizeHistory:
                 self.steps = list(map(_merge_appended_ranges, self.steps[::2], self.steps[1::2]))
             self.steps.append((max(start, now), size))
 
-    def largest_size_up_to(self, limit: int, unit: int = SECTOR_BYTES) -> int:
+    def largest_surviving_size_up_to(self, limit: int, unit: int = SECTOR_BYTES) -> int:
         """Return the largest size, up to ``limit``, that the file could have after a power failure.
 
         An append can be cut short at a multiple of ``unit`` bytes. The result is never below the smallest
@@ -105,7 +105,7 @@ class SizeHistory:
             size = end
         return size
 
-    def unappended_ranges(self) -> list[tuple[int, int]]:
+    def synced_and_hole_ranges(self) -> list[tuple[int, int]]:
         """Return the byte ranges that no append has written: the file's synced part, and its holes."""
         ends = [self.lowest, *(end for _, end in self.steps)]
         holes = [(end, start) for end, (start, _) in zip(ends, self.steps, strict=False) if end < start]
@@ -126,7 +126,13 @@ class FileVersion:
 
 
 def choose_version_after_power_failure(
-    synced: FileVersion, sizes: SizeHistory, size: int, read: Read, rng: random.Random, *, must_lose: bool
+    synced: FileVersion,
+    sizes: FileSizesSinceSync,
+    size: int,
+    read: Read,
+    rng: random.Random,
+    *,
+    must_lose: bool,
 ) -> FileVersion | None:
     """Choose at random what a file contains after a power failure. Return None if nothing is lost.
 
@@ -137,7 +143,7 @@ def choose_version_after_power_failure(
     recorded as one more write or truncation.
     """
 
-    def minimal_patch(version: FileVersion) -> FileVersion | None:
+    def diff_from_current_file(version: FileVersion) -> FileVersion | None:
         blocks = {
             at: block
             for at, block in version.blocks.items()
@@ -146,7 +152,7 @@ def choose_version_after_power_failure(
         return FileVersion(version.size, blocks) if blocks or version.size != size else None
 
     sizes.record_write(min(sizes.current_size, size), size)
-    old = minimal_patch(synced)
+    old = diff_from_current_file(synced)
     if old is None and sizes.lowest == size:
         return None
     fate = rng.random()
@@ -155,11 +161,11 @@ def choose_version_after_power_failure(
     if fate < 0.5 and not must_lose:
         return None
     if sizes.lowest < synced.size and rng.random() < 1 / 3:
-        left = minimal_patch(_random_version_with_truncate_undone(synced, sizes.lowest, rng))
+        left = diff_from_current_file(_random_version_with_truncate_undone(synced, sizes.lowest, rng))
     else:
         # The last few bytes may be unconfirmed, and a live run has no thousand seeds to find the loss.
         most = sizes.lowest + (size - sizes.lowest) * 9 // 10 if must_lose else size
-        left = minimal_patch(_random_partly_written_version(synced, sizes, most, read, rng))
+        left = diff_from_current_file(_random_partly_written_version(synced, sizes, most, read, rng))
     return old if left is None and must_lose else left
 
 
@@ -172,12 +178,12 @@ def _random_version_with_truncate_undone(synced: FileVersion, lowest: int, rng: 
     return FileVersion(synced.size, blocks)
 
 
-def overwritten_blocks(synced: FileVersion, sizes: SizeHistory, read: Read) -> dict[int, bytes]:
+def overwritten_blocks(synced: FileVersion, sizes: FileSizesSinceSync, read: Read) -> dict[int, bytes]:
     """Return the old content of each block that was overwritten since the file's last sync, by offset.
 
     Truncations are assumed to have reached the disk, so bytes that they cut off are zeros.
     """
-    overwritten, filled = {}, sizes.unappended_ranges()
+    overwritten, filled = {}, sizes.synced_and_hole_ranges()
     for at, block in synced.blocks.items():
         old, new = _pad_block(block[: max(0, sizes.lowest - at)]), _pad_block(read(at))
         parts = (slice(max(0, start - at), end - at) for start, end in filled if end > at)
@@ -186,7 +192,7 @@ def overwritten_blocks(synced: FileVersion, sizes: SizeHistory, read: Read) -> d
     return overwritten
 
 
-def truncated_block_offset(synced: FileVersion, sizes: SizeHistory) -> int:
+def truncated_block_offset(synced: FileVersion, sizes: FileSizesSinceSync) -> int:
     """If a truncation cut through a block of the file, return that block's offset; otherwise -1.
 
     A simulated power failure must not revert this block, because it is unknown whether the block was
@@ -201,7 +207,7 @@ def truncated_block_offset(synced: FileVersion, sizes: SizeHistory) -> int:
 
 
 def _random_partly_written_version(
-    synced: FileVersion, sizes: SizeHistory, most: int, read: Read, rng: random.Random
+    synced: FileVersion, sizes: FileSizesSinceSync, most: int, read: Read, rng: random.Random
 ) -> FileVersion:
     """Generate a random outcome of a power failure in which a file's changes are only partly on the disk.
 
@@ -213,14 +219,14 @@ def _random_partly_written_version(
     blocks = {at: old for at, old in overwritten.items() if at != unknown and rng.random() < 0.5}
     if overwritten and rng.random() < 0.5:
         return FileVersion(sizes.current_size, blocks)
-    end = sizes.largest_size_up_to(rng.randint(sizes.lowest, most))
+    end = sizes.largest_surviving_size_up_to(rng.randint(sizes.lowest, most))
     last = end - end % BLOCK_BYTES
     # After an overwrite, nobody knows what the block had at the end of an earlier call.
     is_known = end == sizes.lowest or not (sizes.is_overwritten or last in overwritten)
     if end > last and last != unknown and is_known and rng.random() < 0.5:
         blocks[last] = overwritten.get(last) or _pad_block(read(last)[: end - last])
         most = min(sizes.current_size, last + BLOCK_BYTES)
-        end = sizes.largest_size_up_to(rng.choice((most, rng.randint(end, most))))
+        end = sizes.largest_surviving_size_up_to(rng.choice((most, rng.randint(end, most))))
     return FileVersion(end, blocks)
 
 

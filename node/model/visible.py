@@ -9,6 +9,6 @@ _HIDDEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202
 bytes that were not UTF-8."""
 
 
-def escape_controls(text: str) -> str:
+def escape_control_characters(text: str) -> str:
     """Replace control characters with escapes such as \\u001b, which are also valid in a JSON string."""
     return _HIDDEN.sub(lambda match: f"\\u{ord(match[0]):04x}", text)

@@ -29,26 +29,26 @@ from ..model.network import (
     NetworkRecord,
 )
 from ..model.service import ServiceRecord
-from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from .endpoints import EndpointLifecycle
 from .running_sandbox import RunningSandbox
-from .service_directory import ServiceDirectory
+from .service_directory import ServiceDiscoveryUpdater
 
 RETRY_S, RETRY_MAX_S = 1.0, 60.0
 """Initial and maximum backoff after a failure to connect."""
 
 
 @dataclass(eq=False, repr=False)
-class Balancers:
+class BalancerSandboxManager:
     """Keeps one load balancer sandbox in each network where this node needs one."""
 
     _node: str
     _swarm: StoreCache
     _endpoints: EndpointLifecycle
-    _services: ServiceDirectory
-    _make_sandbox: Callable[[str], BalancingSandbox]
+    _services: ServiceDiscoveryUpdater
+    _make_sandbox: Callable[[str], LoadBalancerSandbox]
     _rng: random.Random
 
     def __post_init__(self) -> None:
@@ -61,7 +61,7 @@ class Balancers:
         """The latest backoff delay, by network id."""
         self._backing_off: set[str] = set()
         """Ids of the networks whose backoff has not expired yet."""
-        self._swarm.listeners.append(self._on_changes)
+        self._swarm.listeners.append(self._on_store_changes)
 
     @property
     def ingress_gwbridge_address(self) -> str:
@@ -74,7 +74,7 @@ class Balancers:
                 return gateway.endpoint.address.partition("/")[0]
         return ""
 
-    def _on_changes(self, changes: Changes) -> None:
+    def _on_store_changes(self, changes: Changes) -> None:
         if changes.of_record_types(NetworkRecord, NodeRecord, ServiceRecord):
             self._wakeup.set()
             return
@@ -91,10 +91,10 @@ class Balancers:
             self._wakeup.clear()
             for network, reason in (await self._sync_balancers()).items():
                 telemetry.emit("balancer.not_connected", node=self._node, reason=reason)
-                self._back_off(network, clock)
+                self._delay_next_connect_attempt(network, clock)
             await self._wakeup.wait()
 
-    def _back_off(self, network: str, clock: Clock) -> None:
+    def _delay_next_connect_attempt(self, network: str, clock: Clock) -> None:
         """Delay the next attempt to connect a load balancer to a network, with capped exponential backoff."""
 
         def end_backoff() -> None:
@@ -152,7 +152,7 @@ class Balancers:
             for network_id in self.running
             if network_id in view.networks and not view.networks[network_id].ingress
         }
-        own, in_use = view.endpoints_on(self._node).values() if served else (), self._endpoints.in_use
+        own, in_use = view.endpoints_on_node(self._node).values() if served else (), self._endpoints.in_use
         wanted = served & {
             endpoint.network for endpoint in own if not endpoint.is_balancer and endpoint.id in in_use
         }
@@ -178,7 +178,7 @@ class Balancers:
 
     def _endpoint_from_before_restart(self, network: NetworkRecord) -> EndpointRecord | None:
         """Return this node's endpoint in the ingress network from before its restart, if any."""
-        for endpoint in self._swarm.view.endpoints_on(self._node).values():
+        for endpoint in self._swarm.view.endpoints_on_node(self._node).values():
             if endpoint.network == network.id and endpoint.container == INGRESS_SANDBOX:
                 return endpoint
         return None

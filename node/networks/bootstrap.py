@@ -12,9 +12,9 @@ from shoal.versions.stored_formats import RECORD, UnknownFormat
 from ..errors import Conflict, Failed, Unavailable
 from ..interfaces import Clock
 from ..model.choices import new_id
-from ..model.ids import local_id, swarm_id
+from ..model.ids import random_local_object_id, random_swarm_object_id
 from ..model.network import DEFAULT_BRIDGE, GATEWAY_BRIDGE, PREDEFINED_NAMES, NetworkSpec, Subnet
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..state import keys
 from ..state.codec import UndecodableRecord, decode, encode
 from ..state.store_cache import StoreCache
@@ -43,7 +43,7 @@ _GATEWAY_BRIDGE_OPTIONS = {
 }
 
 
-class Identity(msgspec.Struct, frozen=True):
+class PersistentNodeIdentity(msgspec.Struct, frozen=True):
     """A node's engine id, swarm node id and private key. They persist across restarts."""
 
     engine_id: str
@@ -66,18 +66,25 @@ async def check_no_records_from_newer_version(own: StoreCache) -> None:
                 raise Failed(str(error)) from None
 
 
-async def load_identity(own: StoreCache, rng: random.Random, key_rng: random.Random) -> Identity:
+async def load_identity(
+    own: StoreCache, rng: random.Random, key_rng: random.Random
+) -> PersistentNodeIdentity:
     """Load the node's identity from its own store, or create it on the first start. Raises Failed.
 
     ``key_rng`` generates the private key, so it must be unpredictable.
     """
     stored = await own.store.get(keys.IDENTITY)
     if stored is None:
-        text, node_id = new_id(rng, local_id, "the engine"), new_id(rng, swarm_id, "the node")
-        found = Identity(f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:32]}", node_id)
+        text, node_id = (
+            new_id(rng, random_local_object_id, "the engine"),
+            new_id(rng, random_swarm_object_id, "the node"),
+        )
+        found = PersistentNodeIdentity(
+            f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:32]}", node_id
+        )
     else:
         try:
-            found = decode(stored.value, Identity)
+            found = decode(stored.value, PersistentNodeIdentity)
         except UndecodableRecord as error:
             raise Failed(f"{keys.IDENTITY} in the node's own store cannot be read: {error}") from None
     if not found.private_key:
@@ -113,9 +120,12 @@ async def _create_network_if_missing(
     spec: NetworkSpec, lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random
 ) -> None:
     if lifecycle.caches["local"].view.index.named.get(spec.name) is None:
-        identity, predefined = new_id(rng, local_id, f"network {spec.name}"), spec.name in PREDEFINED_NAMES
+        identity, predefined = (
+            new_id(rng, random_local_object_id, f"network {spec.name}"),
+            spec.name in PREDEFINED_NAMES,
+        )
         await lifecycle.create(
-            spec, NewNetworkProperties(identity, rfc3339(clock.wall()), "local", predefined)
+            spec, NewNetworkProperties(identity, format_rfc3339(clock.wall()), "local", predefined)
         )
 
 
@@ -128,9 +138,11 @@ async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng:
         has_own_pools = formed is not None and (formed.address_pools, formed.subnet_size) != DEFAULT_POOLS
         subnets = () if has_own_pools else (INGRESS_SUBNET,)
         spec = NetworkSpec(name=INGRESS, driver="overlay", subnets=subnets, ingress=True)
-        identity = new_id(rng, swarm_id, f"network {INGRESS}")
+        identity = new_id(rng, random_swarm_object_id, f"network {INGRESS}")
         try:
-            await lifecycle.create(spec, NewNetworkProperties(identity, rfc3339(clock.wall()), "swarm"))
+            await lifecycle.create(
+                spec, NewNetworkProperties(identity, format_rfc3339(clock.wall()), "swarm")
+            )
         except Conflict:
             return  # another manager won the race
         except Unavailable:

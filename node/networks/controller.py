@@ -17,17 +17,17 @@ from ..drivers.base import Driver
 from ..errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from ..interfaces import Clock
 from ..model.choices import new_id
-from ..model.ids import ALIAS_LABEL, local_id, short, swarm_id
+from ..model.ids import ALIAS_LABEL, random_local_object_id, random_swarm_object_id, short
 from ..model.network import DEFAULT_IPAM, PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..state import transactions
 from ..state.engine_events import EngineEventBus
-from ..state.network_users import check_unused
+from ..state.network_users import check_network_unused
 from ..state.overlay_allocation import describe_subnet_overlap
 from ..swarm.membership import Membership
 from ..swarm.swarm import NO_SWARM, NOT_A_MANAGER
 from .lifecycle import NetworkLifecycle
-from .network_services import ServiceInNetwork, services_in
+from .network_services import ServiceInNetwork, list_services_in_network
 from .node_networks import local_network_for
 from .validate_network import validate_network, validate_swarm_network
 
@@ -77,8 +77,8 @@ class NetworkController:
         if ALIAS_LABEL in network.labels:  # it stands for a bridge network, which Compose must find
             return True
         if network.node_local:
-            return self.local_record(network) is not network
-        own = self._caches["swarm"].view.endpoints_on(self._node).values()
+            return self.node_local_network_record(network) is not network
+        own = self._caches["swarm"].view.endpoints_on_node(self._node).values()
         return any(endpoint.network == network.id for endpoint in own)
 
     def find(self, term: str, scope: str = "", *, hidden: bool = True) -> NetworkRecord:
@@ -89,24 +89,26 @@ class NetworkController:
         """
         views = [cache.view for name, cache in self._caches.items() if scope in ("", name)]
 
-        def keep_visible(found: Iterable[NetworkRecord | None]) -> Sequence[NetworkRecord]:
+        def filter_visible_networks(found: Iterable[NetworkRecord | None]) -> Sequence[NetworkRecord]:
             known = [network for network in found if network is not None]
             if hidden and len(known) == 1 and known[0].scope == "swarm":
                 return known
             shown = [network for network in known if self._is_visible_on_this_node(network)]
             return shown or [network for network in known if hidden and network.scope == "swarm"]
 
-        if exact := keep_visible(view.networks.get(term) for view in views):
+        if exact := filter_visible_networks(view.networks.get(term) for view in views):
             return exact[0]
-        named = keep_visible(view.index.named.get(term) for view in views)
+        named = filter_visible_networks(view.index.named.get(term) for view in views)
         if term and not named:
             networks = (network for view in views for network in view.networks.values())
-            named = keep_visible(network for network in networks if network.labels.get(ALIAS_LABEL) == term)
+            named = filter_visible_networks(
+                network for network in networks if network.labels.get(ALIAS_LABEL) == term
+            )
         if len(named) == 1:
             return named[0]
         if len(named) > 1:
             raise InvalidParameter(f"network {term} is ambiguous ({len(named)} matches found on name)")
-        matching = keep_visible(
+        matching = filter_visible_networks(
             view.networks[key] for view in views for key in view.networks if term and key.startswith(term)
         )
         if len(matching) > 1:
@@ -117,7 +119,7 @@ class NetworkController:
             raise NotFound(f"network {term} not found")
         return matching[0]
 
-    def local_record(self, network: NetworkRecord) -> NetworkRecord:
+    def node_local_network_record(self, network: NetworkRecord) -> NetworkRecord:
         """Return the record that holds a network's subnets and options on this node.
 
         A swarm network with a local driver, such as macvlan, has a separate record on each node that uses it.
@@ -129,7 +131,7 @@ class NetworkController:
 
     def network_endpoints(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
         """Return a network's endpoints on all nodes, or only on this node if its driver is local."""
-        network = self.local_record(network)
+        network = self.node_local_network_record(network)
         return [*self._caches[network.scope].view.network_endpoints(network.id).values()]
 
     def local_endpoints(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
@@ -150,7 +152,9 @@ class NetworkController:
 
     def services_in_network(self, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
         """Return the services with running tasks in a swarm network, sorted by name."""
-        return services_in(self._caches["swarm"].view, network) if network.scope == "swarm" else []
+        return (
+            list_services_in_network(self._caches["swarm"].view, network) if network.scope == "swarm" else []
+        )
 
     # -- changes ----------------------------------------------------------------------------------
 
@@ -165,15 +169,23 @@ class NetworkController:
         spec, warnings = (
             _adapt_spec_for_swarm(spec, node_local=node_local) if scope == "swarm" else (spec, [])
         )
-        identity = new_id(self._rng, swarm_id if scope == "swarm" else local_id, f"network {spec.name}")
+        identity = new_id(
+            self._rng,
+            random_swarm_object_id if scope == "swarm" else random_local_object_id,
+            f"network {spec.name}",
+        )
         skips_gateway = not node_local and await driver.skips_gateway(
-            transactions.apply_config_network(self._caches["local"].view, spec)
+            transactions.inherit_network_config(self._caches["local"].view, spec)
         )
         new = transactions.NewNetworkProperties(
-            identity, rfc3339(self._clock.wall()), scope, skips_gateway=skips_gateway, node_local=node_local
+            identity,
+            format_rfc3339(self._clock.wall()),
+            scope,
+            skips_gateway=skips_gateway,
+            node_local=node_local,
         )
         if scope == "swarm":
-            await self._membership.confirm_quorum()
+            await self._membership.confirm_quorum_by_probing()
         await self._lifecycle.create(spec, new)
         if (made := self._caches[scope].view.networks.get(identity)) is not None and made.waits_for:
             warnings.append(describe_subnet_overlap(made))
@@ -192,7 +204,7 @@ class NetworkController:
         driver = await self._drivers.find_and_activate(transactions.driver_of(spec))
         is_for_nodes = spec.scope == "swarm" and driver.data_scope == "local" and spec.config_from
         if not spec.config_only and not is_for_nodes:  # there, each node has its own configuration
-            driver.validate_options(transactions.apply_config_network(self._caches["local"].view, spec))
+            driver.validate_options(transactions.inherit_network_config(self._caches["local"].view, spec))
         return driver
 
     def _choose_scope(self, spec: NetworkSpec, driver: Driver) -> Scope:
@@ -225,9 +237,9 @@ class NetworkController:
         if network.scope == "swarm":
             if not self._membership.is_manager:
                 raise Unavailable(NOT_A_MANAGER)
-            await self._membership.confirm_quorum()
+            await self._membership.confirm_quorum_by_probing()
         if network.node_local:
-            check_unused(self._caches["swarm"].view, network, self.local_endpoints(network))
+            check_network_unused(self._caches["swarm"].view, network, self.local_endpoints(network))
         await self._lifecycle.remove_network(network)
         if network.scope == "local" and not network.config_only:  # the engine emits no event for those
             attributes = {"name": network.name, "type": network.driver}

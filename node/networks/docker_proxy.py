@@ -13,7 +13,7 @@ import asyncio
 import contextlib
 import errno
 
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..interfaces import Clock, ProgramConnection
 from ..model.address import parse_ip
 from ..stack.relay import relay, relay_and_close
@@ -202,7 +202,7 @@ class UdpProxy:
                 try:
                     self._open_client_socket(client)
                 except OSError:  # other proxies have the rest of the host's sockets
-                    self._sandbox.stack.counters.record_drop(Drop.TRANSLATION_FULL)
+                    self._sandbox.stack.counters.record_drop(DropReason.TRANSLATION_FULL)
                     if self._heard:
                         self._forget_client(next(iter(self._heard)))
                     continue

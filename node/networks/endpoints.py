@@ -30,13 +30,13 @@ import msgspec
 from shoal.kvstore.store import Transaction
 from shoal.machine import timeouts
 
-from ..dns.zones import Zones
-from ..drivers.base import Driver, JoinInfo
+from ..dns.zones import DnsZoneRegistry
+from ..drivers.base import Driver, NetworkJoinResult
 from ..drivers.bridge import BridgeDriver
 from ..errors import Forbidden, Unavailable
 from ..model.choices import new_id, record_choice, recorded_choice, values_reserved_for_replay
 from ..model.container import ContainerRecord, dns_names
-from ..model.ids import local_id, short
+from ..model.ids import random_local_object_id, short
 from ..model.network import (
     BALANCER_PREFIX,
     DEFAULT_BRIDGE,
@@ -52,14 +52,14 @@ from ..model.network import (
 from ..plugins.compensations import PluginUndoLog
 from ..state import transactions
 from ..state.engine_events import EngineEventBus
-from ..state.reservations import AddressReservations
+from ..state.reservations import PendingAddressTracker
 from ..state.store_cache import StoreCache
 from ..state.view import View
 from . import interfaces
-from .ipam_drivers import IpamDrivers
-from .node_networks import LocalNetworkInstances
+from .ipam_drivers import IpamPluginManager
+from .node_networks import NodeLocalNetworkManager
 from .port_requests import exposed_ports, requested_ports
-from .running_sandbox import Attachment, RunningSandbox
+from .running_sandbox import RunningSandbox, SandboxNetworkAttachment
 
 NO_SPEC = EndpointSpec()
 RELEASE_S = 15.0
@@ -76,15 +76,15 @@ class EndpointLifecycle:
     _node: str
     _caches: Mapping[str, StoreCache]
     _drivers: Mapping[str, Driver]
-    _ipam_drivers: IpamDrivers
+    _ipam_drivers: IpamPluginManager
     _compensations: PluginUndoLog
-    _zones: Zones
+    _zones: DnsZoneRegistry
     _events: EngineEventBus
     _rng: random.Random
-    node_networks: LocalNetworkInstances
+    node_networks: NodeLocalNetworkManager
 
     def __post_init__(self) -> None:
-        self._reservations = AddressReservations(self._node)
+        self._reservations = PendingAddressTracker(self._node)
 
     @property
     def in_use(self) -> KeysView[str]:
@@ -115,16 +115,17 @@ class EndpointLifecycle:
                 task=container.spec.task,
                 mac=spec.mac,
                 dns_names=dns_names(container, spec),
-                interface=interfaces.choose_name(running, local, spec, self._rng),
+                interface=interfaces.choose_interface_name(running, local, spec, self._rng),
             )
             options = _endpoint_options(running, container, spec)
             pinned = {
-                family: spec.ip_of(family) for family in interfaces.address_families(running, local, spec)
+                family: spec.ip_for_family(family)
+                for family in interfaces.address_families(running, local, spec)
             }
             await self._attach_to_sandbox(
                 running, local, await self._allocate_endpoint(local, draft, pinned), spec, options
             )
-            await self._ensure_gateway(running, local)
+            await self._update_gwbridge_or_roll_back(running, local)
 
     async def connect_balancer(
         self, running: RunningSandbox, network: NetworkRecord, earlier: EndpointRecord | None
@@ -139,17 +140,21 @@ class EndpointLifecycle:
             )
         else:
             endpoint = earlier
-            self._compensations.mark_in_use(endpoint.id)
+            self._compensations.mark_resource_in_use(endpoint.id)
         await self._attach_to_sandbox(running, network, endpoint)
         if network.ingress:  # external clients arrive through the gateway bridge
-            await self._ensure_gateway(running, network)
+            await self._update_gwbridge_or_roll_back(running, network)
         return endpoint
 
     def _new_endpoint_record(
         self, running: RunningSandbox, network: NetworkRecord, name: str
     ) -> EndpointRecord:
         return EndpointRecord(
-            id=new_id(self._rng, local_id, f"the endpoint of {running.container} in network {network.name}"),
+            id=new_id(
+                self._rng,
+                random_local_object_id,
+                f"the endpoint of {running.container} in network {network.name}",
+            ),
             network=network.id,
             node=self._node,
             name=name,
@@ -164,9 +169,9 @@ class EndpointLifecycle:
         pinned = dict.fromkeys(network.address_families, "") if pinned is None else pinned
         driver, cache = self._drivers[network.driver], self._caches[network.scope]
         has_gateway = driver.gives_gateway and not network.internal
-        await _wait_for_recorded_addresses(self._rng, cache, draft)
+        await _wait_for_free_replay_addresses(self._rng, cache, draft)
         kept = partial(_choose_replayable_address, self._rng, draft, self._reservations)
-        addressing = transactions.EndpointAddressing(
+        addressing = transactions.EndpointAddressPolicy(
             pinned=pinned,
             gives_gateway=has_gateway and not await driver.skips_gateway(network),
             choose_mac=lambda address: record_choice(
@@ -174,11 +179,11 @@ class EndpointLifecycle:
             ),
             choose_address=lambda *seen: kept(cache.view, network, seen),
         )
-        self._compensations.mark_in_use(draft.id)
+        self._compensations.mark_resource_in_use(draft.id)
         try:
             draft = await self._ipam_drivers.request_address(network, draft, pinned.get(4, ""))
         except Exception:
-            self._compensations.mark_unused(draft.id)
+            self._compensations.mark_resource_unused(draft.id)
             await self._compensations.run_undo_calls(draft.id)
             raise
         endpoint = draft
@@ -191,10 +196,10 @@ class EndpointLifecycle:
         try:
             await cache.commit_change(build_transaction, grouped=network.scope == "swarm")
         except Unavailable:
-            self._compensations.mark_unused(draft.id)
+            self._compensations.mark_resource_unused(draft.id)
             raise  # outcome unknown: the reconciler and the compensations clean up later
         except Exception:
-            self._compensations.mark_unused(draft.id)
+            self._compensations.mark_resource_unused(draft.id)
             await self._compensations.run_undo_calls(draft.id)
             raise
         finally:
@@ -230,28 +235,28 @@ class EndpointLifecycle:
             await driver.remove_endpoint_interface(network, endpoint, running.sandbox)
             await self._release_endpoint(network, endpoint)
             raise
-        interfaces.add_link_local(running, completed.interface, spec)
+        interfaces.add_link_local_addresses(running, completed.interface, spec)
         interfaces.add_sysctls(running, completed.interface, spec)
         zone = self._zones.by_network.get(network.id)
         running.add_network_attachment(
-            Attachment(network, completed, spec, zone, info.gateway_service, info.on_link)
+            SandboxNetworkAttachment(network, completed, spec, zone, info.gateway_service, info.on_link)
         )
         _emit_network_event(self._events, "connect", network, endpoint.container)
 
     # -- gateway bridge ---------------------------------------------------------------------------
 
-    async def _ensure_gateway(self, running: RunningSandbox, network: NetworkRecord) -> None:
+    async def _update_gwbridge_or_roll_back(self, running: RunningSandbox, network: NetworkRecord) -> None:
         """Add or remove a sandbox's docker_gwbridge connection as needed, after it has joined ``network``.
 
         If that fails, disconnect the sandbox from ``network`` again.
         """
         try:
-            await self.update_gateway_bridge(running)
+            await self.update_gwbridge_connection(running)
         except Exception:
             await self.disconnect_container(running, network)
             raise
 
-    async def update_gateway_bridge(self, running: RunningSandbox) -> None:
+    async def update_gwbridge_connection(self, running: RunningSandbox) -> None:
         """Connect a sandbox to docker_gwbridge if no other network gives it a gateway; else disconnect it."""
         if not running.needs_gateway_bridge:
             await self._leave_gateway_bridge(running)
@@ -289,7 +294,7 @@ class EndpointLifecycle:
 
     async def _release_endpoint(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
         """Delete the endpoint's record, and release its address."""
-        self._compensations.mark_unused(endpoint.id)
+        self._compensations.mark_resource_unused(endpoint.id)
         cache = self._caches[network.scope]
         if not cache.connected:
             return  # the reconciler releases it when the store is back
@@ -303,7 +308,7 @@ class EndpointLifecycle:
 
     async def rename_endpoints(self, running: RunningSandbox, container: ContainerRecord) -> None:
         """Give a container's endpoints its new name, also in DNS. Raises Unavailable."""
-        for attachment in running.user_attachments:
+        for attachment in running.attachments_except_gwbridge:
             names = dns_names(container, attachment.spec)
             renamed = msgspec.structs.replace(attachment.endpoint, name=container.name, dns_names=names)
             cache = self._caches[attachment.network.scope]
@@ -346,7 +351,9 @@ def _address_replay_key(kind: str, endpoint: EndpointRecord) -> str:
     return f"{kind} address of {endpoint.name} (endpoint {endpoint.id})"
 
 
-async def _wait_for_recorded_addresses(rng: random.Random, cache: StoreCache, draft: EndpointRecord) -> None:
+async def _wait_for_free_replay_addresses(
+    rng: random.Random, cache: StoreCache, draft: EndpointRecord
+) -> None:
     """When replaying a run, wait briefly for an endpoint's originally recorded IP addresses to be free."""
     if wanted := {recorded_choice(rng, _address_replay_key(kind, draft)) for kind in ("IPv4", "IPv6")} - {
         None
@@ -361,7 +368,7 @@ async def _wait_for_recorded_addresses(rng: random.Random, cache: StoreCache, dr
 def _choose_replayable_address(
     rng: random.Random,
     draft: EndpointRecord,
-    reservations: AddressReservations,
+    reservations: PendingAddressTracker,
     view: View,
     network: NetworkRecord,
     seen: tuple[Any, str, Family],
@@ -379,7 +386,7 @@ def _choose_replayable_address(
     return record_choice(rng, what, address, lambda candidate: candidate not in taken)
 
 
-def _with_driver_join_result(endpoint: EndpointRecord, info: JoinInfo) -> EndpointRecord:
+def _with_driver_join_result(endpoint: EndpointRecord, info: NetworkJoinResult) -> EndpointRecord:
     """Return the endpoint with the interface, gateways and addresses that the network driver reported."""
     return msgspec.structs.replace(
         endpoint,

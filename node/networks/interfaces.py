@@ -11,7 +11,7 @@ from ipaddress import ip_address
 
 from ..drivers.options import check_device_name
 from ..errors import Failed, InvalidParameter
-from ..model.network import EndpointSpec, Family, NetworkRecord, family_of
+from ..model.network import EndpointSpec, Family, NetworkRecord, address_family_of
 from ..stack.interface import LOOPBACK
 from .running_sandbox import RunningSandbox
 from .sysctls import disables_ipv6, sysctls_of
@@ -23,7 +23,7 @@ LINK_LOCAL_PREFIX = {4: 16, 6: 64}
 """Lengths of the prefixes 169.254.0.0/16 (RFC 3927 section 2.1) and fe80::/64 (RFC 4291 section 2.5.6)."""
 
 
-def choose_name(
+def choose_interface_name(
     running: RunningSandbox, network: NetworkRecord, spec: EndpointSpec, rng: random.Random
 ) -> str:
     """Choose the interface name, such as "eth0", for a container's new connection to a network.
@@ -31,7 +31,7 @@ def choose_name(
     Return "" if the network gives containers no interface. Raises Failed or InvalidParameter if the
     endpoint's settings are invalid.
     """
-    _check_link_local(spec)
+    _check_link_local_addresses(spec)
     if not network.has_interfaces:
         return ""
     prefix = network.options.get(PREFIX_OPTION, "") if network.driver == "bridge" else ""
@@ -51,7 +51,7 @@ def choose_name(
     except Failed as error:
         raise Failed(f"failed to add interface {_random_veth_name(rng)} to sandbox: {error}") from None
     if 6 not in address_families(running, network, spec):
-        address = next((text for text in spec.link_local if family_of(text) == 6), None)
+        address = next((text for text in spec.link_local if address_family_of(text) == 6), None)
         if address is not None:
             device = _random_veth_name(rng)
             raise Failed(
@@ -79,7 +79,7 @@ def add_sysctls(running: RunningSandbox, interface: str, spec: EndpointSpec) -> 
         running.sandbox.sysctls.update(sysctls_of(spec, interface, emulated=False))
 
 
-def add_link_local(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
+def add_link_local_addresses(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
     """Add the spec's link-local addresses to an interface. Does nothing if ``interface`` is ""."""
     if not interface:
         return
@@ -89,7 +89,7 @@ def add_link_local(running: RunningSandbox, interface: str, spec: EndpointSpec) 
             running.sandbox.stack.interfaces[interface].add_address(cidr)
 
 
-def _check_link_local(spec: EndpointSpec) -> None:
+def _check_link_local_addresses(spec: EndpointSpec) -> None:
     """Raises InvalidParameter for an address that is not link-local."""
     for address in spec.link_local:
         if not ip_address(address).is_link_local:

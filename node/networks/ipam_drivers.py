@@ -40,7 +40,7 @@ WITH_ADDRESSES = ("bridge", "ipvlan", "macvlan", "overlay")
 
 
 @dataclass(eq=False, repr=False)
-class IpamDrivers:
+class IpamPluginManager:
     """Requests subnets and addresses from IPAM plugins, activating each plugin on first use."""
 
     _plugins: PluginTable
@@ -94,7 +94,7 @@ class IpamDrivers:
         if plugin.can is not None and plugin.can.RequiresMACAddress:
             draft = msgspec.structs.replace(draft, mac=draft.mac or format_mac(random_mac(self._rng)))
             options[MAC_LABEL] = draft.mac
-        subnet = _subnet_for(network, pinned)
+        subnet = _subnet_for_static_address(network, pinned)
         taken = set(self._caches[network.scope].view.allocated_addresses(network.id))
         given = await plugin.request_address(subnet, AllocationOwner(draft.id), pinned, options, taken)
         return msgspec.structs.replace(draft, address=given)
@@ -131,7 +131,7 @@ class IpamDrivers:
         ]
 
 
-def _subnet_for(network: NetworkRecord, pinned: str) -> Subnet:
+def _subnet_for_static_address(network: NetworkRecord, pinned: str) -> Subnet:
     """Return the network's subnet that contains the static IP address ``pinned``.
 
     If ``pinned`` is "", return the first subnet. Raises InvalidParameter if no subnet contains the address.

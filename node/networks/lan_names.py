@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from ..dns.zones import Zones
+from ..dns.zones import DnsZoneRegistry
 from ..errors import Unavailable
 from ..model.ids import short
 from ..model.network import NetworkRecord
@@ -20,7 +20,7 @@ from ..state.store_cache import StoreCache
 class MacvlanDnsNames:
     """Keeps the DNS zones of swarm-scoped macvlan and ipvlan networks in sync with the swarm's tasks."""
 
-    def __init__(self, node: str, swarm: StoreCache, zones: Zones) -> None:
+    def __init__(self, node: str, swarm: StoreCache, zones: DnsZoneRegistry) -> None:
         self._node = node
         self._swarm = swarm
         self._zones = zones

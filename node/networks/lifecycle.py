@@ -20,20 +20,20 @@ import msgspec
 
 from shoal.kvstore.store import Transaction
 
-from ..drivers.base import Driver, DriverTable
+from ..drivers.base import Driver, NetworkDriverRegistry
 from ..errors import NodeError, Unavailable
 from ..model.network import NetworkRecord, NetworkSpec
 from ..plugins.compensations import PluginUndoLog
 from ..state import transactions
-from ..state.ipam import DefaultPools
+from ..state.ipam import DefaultSubnetPools
 from ..state.store_cache import ATTEMPTS_MAX, StoreCache
 from ..state.transactions import NewNetworkProperties
 from ..state.view import View
-from .ipam_drivers import IpamDrivers
+from .ipam_drivers import IpamPluginManager
 from .validate_network import check_ip_versions
 
 
-class ConcurrentChange(Exception):
+class NetworkChangedConcurrently(Exception):
     """Raised if a concurrent write alters a new network's record after a driver plugin has accepted it."""
 
 
@@ -46,10 +46,10 @@ class NetworkLifecycle:
     """
 
     caches: Mapping[str, StoreCache]
-    drivers: DriverTable
-    _ipams: IpamDrivers
+    drivers: NetworkDriverRegistry
+    _ipams: IpamPluginManager
     _compensations: PluginUndoLog
-    _pools: DefaultPools
+    _pools: DefaultSubnetPools
     _retrying: asyncio.Lock = dataclasses.field(init=False, default_factory=asyncio.Lock)
 
     def derive_ipv6_pool(self, engine_id: str) -> None:
@@ -62,7 +62,7 @@ class NetworkLifecycle:
         If a concurrent write alters the network's record after a driver plugin has accepted it, the creation
         is retried. Only one network is retried at a time.
         """
-        self._compensations.mark_in_use(new.id)
+        self._compensations.mark_resource_in_use(new.id)
         try:
             if await self._try_create(spec, new):
                 return
@@ -71,7 +71,7 @@ class NetworkLifecycle:
                     if await self._try_create(spec, new):
                         return
         finally:
-            self._compensations.mark_unused(new.id)
+            self._compensations.mark_resource_unused(new.id)
         raise Unavailable(
             f"network {spec.name} conflicted with concurrent changes {ATTEMPTS_MAX} times: try again"
         )
@@ -86,7 +86,7 @@ class NetworkLifecycle:
                     lambda view: transactions.create_network(view, spec, new, self._pools)[1]
                 )
                 return True
-            spec = transactions.apply_config_network(self.caches["local"].view, spec)
+            spec = transactions.inherit_network_config(self.caches["local"].view, spec)
             if not spec.config_only:
                 check_ip_versions(spec, is_plugin=driver.is_plugin)
             if spec.enable_ipv6:
@@ -101,16 +101,16 @@ class NetworkLifecycle:
         def build_transaction(view: View) -> Transaction:
             record, transaction = self._build_create_transaction(view, spec, new)
             if driver.is_plugin and record != msgspec.structs.replace(agreed, driver_state=new.driver_state):
-                raise ConcurrentChange
+                raise NetworkChangedConcurrently
             return transaction
 
         try:
             await cache.commit_change(build_transaction)
         except Unavailable:
             raise  # outcome unknown: the compensations check later whether the network exists
-        except (ConcurrentChange, NodeError) as error:
+        except (NetworkChangedConcurrently, NodeError) as error:
             await self._undo_create(driver, new.id, agreed)
-            if isinstance(error, ConcurrentChange):
+            if isinstance(error, NetworkChangedConcurrently):
                 return False
             raise
         return True

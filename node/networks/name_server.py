@@ -10,12 +10,18 @@ from __future__ import annotations
 import asyncio
 from contextlib import closing
 
-from ..dns.resolver import QueryToForward, Resolver, is_final_response, refused_response, servfail_response
-from ..model.failpoint import Disruption, Failpoint
+from ..dns.resolver import (
+    QueryToForward,
+    Resolver,
+    is_usable_upstream_response,
+    refused_response,
+    servfail_response,
+)
+from ..model.failpoint import Failpoint, PacketFaultEffect
 from ..stack.name_sockets import ByteStream, DnsServerSockets
 from ..stack.sandbox import Sandbox
 from ..stack.sockets import TextAddress
-from ..tasks import TaskScope, report_bug
+from ..tasks import TaskScope, report_unexpected_exception
 
 FORWARD_S = 4.0
 """Timeout for each upstream server."""
@@ -33,7 +39,7 @@ class NameServer:
         self._sandbox = sandbox
         self._resolver = resolver
         self._failpoint = failpoint
-        self._tasks = TaskScope(report_bug)
+        self._tasks = TaskScope(report_unexpected_exception)
         self._streams = 0
         self._sockets = sandbox.name_sockets()
         self._sockets.set_query_handler(self._answer_datagram)
@@ -63,7 +69,7 @@ class NameServer:
         return None
 
     async def _answer_udp_in_background(
-        self, answer: bytes | QueryToForward, disruption: Disruption, client: TextAddress
+        self, answer: bytes | QueryToForward, disruption: PacketFaultEffect, client: TextAddress
     ) -> None:
         if disruption.delay_s > 0:
             await self._sandbox.clock.sleep(disruption.delay_s)
@@ -82,7 +88,7 @@ class NameServer:
                     )
             except OSError:
                 continue  # unreachable or timed out (TimeoutError is an OSError)
-            if is_final_response(forward.query, reply):
+            if is_usable_upstream_response(forward.query, reply):
                 response = reply
                 break
         self._sockets.send_udp_response(response, client)
@@ -135,7 +141,7 @@ class NameServer:
                     reply = await self._query_upstream_over_tcp(server, forward)
             except OSError:
                 continue
-            if is_final_response(forward.query, reply):
+            if is_usable_upstream_response(forward.query, reply):
                 return reply
         return servfail_response(forward.query)
 

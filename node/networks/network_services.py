@@ -21,7 +21,7 @@ class ServiceInNetwork(NamedTuple):
     """Endpoints, and the LAN addresses of their nodes."""
 
 
-def services_in(view: View, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
+def list_services_in_network(view: View, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
     """Return the services that have running tasks in a network, sorted by name.
 
     If the network also has containers that belong to no service, one extra entry for them comes first.

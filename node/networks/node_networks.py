@@ -29,7 +29,7 @@ def local_network_for(own: View, network: NetworkRecord) -> NetworkRecord | None
     return found if found is not None and found.swarm_id == network.id else None
 
 
-class LocalNetworkInstances:
+class NodeLocalNetworkManager:
     """Manages this node's local instances of swarm-scoped networks with a local driver, such as macvlan.
 
     An instance is created when the first container connects, and removed when the last container disconnects.
@@ -73,7 +73,7 @@ class LocalNetworkInstances:
             labels=network.labels,
         )
         driver = await self._lifecycle.drivers.find_and_activate(spec.driver)
-        whole = transactions.apply_config_network(self._own.view, spec)
+        whole = transactions.inherit_network_config(self._own.view, spec)
         driver.validate_options(whole)
         identity = (network.id + hashlib.sha256(self._node.encode()).hexdigest())[:ID_LENGTH]
         skips_gateway = await driver.skips_gateway(whole)

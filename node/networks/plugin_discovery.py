@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ..drivers.base import DriverTable
+from ..drivers.base import NetworkDriverRegistry
 from ..drivers.remote import RemoteDriver
 from ..errors import NodeError
 from ..interfaces import Telemetry
@@ -22,17 +22,17 @@ from ..model.network import NetworkRecord
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..tasks import TaskScope
-from .ipam_drivers import IpamDrivers
+from .ipam_drivers import IpamPluginManager
 
 
 @dataclass(eq=False, repr=False)
-class PluginDiscovery:
+class PluginMembershipNotifier:
     """Tells a node's network plugins when nodes join or leave the swarm."""
 
     _node: str
     _caches: Mapping[str, StoreCache]
-    _drivers: DriverTable
-    _ipams: IpamDrivers
+    _drivers: NetworkDriverRegistry
+    _ipams: IpamPluginManager
     _telemetry: Telemetry
     _tasks: TaskScope
 
@@ -43,13 +43,13 @@ class PluginDiscovery:
         self._pending: dict[str, asyncio.Event] = {}
         """By driver name: set when there are changes to announce."""
         for cache in self._caches.values():
-            cache.listeners.append(self._on_changes)
+            cache.listeners.append(self._on_store_changes)
 
-    def _on_changes(self, changes: Changes) -> None:
+    def _on_store_changes(self, changes: Changes) -> None:
         if changes.of_record_types(Member, NetworkRecord):
             self._changes.set()
 
-    async def activate_and_announce(self) -> None:
+    async def activate_and_notify_plugins(self) -> None:
         """Activate the plugins of existing networks, then announce membership changes until cancelled."""
         networks = [n for cache in self._caches.values() for n in cache.view.networks.values()]
         for network in {(n.driver, n.ipam_driver): n for n in networks}.values():

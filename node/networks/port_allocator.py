@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from ..errors import Failed
 from ..model.choices import Keep
-from ..model.network import PortRequest
+from ..model.network import PortPublishRequest
 
 DYNAMIC = (32_768, 60_999)
 """Linux's net.ipv4.ip_local_port_range."""
@@ -29,7 +29,7 @@ class PortAllocator:
         return tuple(self._taken)
 
     def allocate_port(
-        self, request: PortRequest, addresses: Sequence[str], keep: Keep[int] = lambda port, _: port
+        self, request: PortPublishRequest, addresses: Sequence[str], keep: Keep[int] = lambda port, _: port
     ) -> int:
         """Allocate a host port from the requested range, and return its number.
 

@@ -24,8 +24,15 @@ from ..drivers.firewall import PROTOCOLS, ROUTED
 from ..drivers.machine import HostNetworkHardware
 from ..drivers.remote import RemoteDriver
 from ..errors import Failed
-from ..interfaces import Clock, Closable, HostPort, NullPortPublisher, OutsidePortPublisher, ProgramConnection
-from ..model.address import format_ip, parse_ip, with_port
+from ..interfaces import (
+    Clock,
+    Closable,
+    HostPort,
+    NullPortPublisher,
+    ProgramConnection,
+    RealMachinePortPublisher,
+)
+from ..model.address import format_ip, join_address_and_port, parse_ip
 from ..model.choices import next_choice_key, record_choice
 from ..model.container import ContainerRecord, ContainerSpec
 from ..model.network import (
@@ -34,17 +41,17 @@ from ..model.network import (
     FAMILIES,
     Family,
     NetworkRecord,
-    PortRequest,
+    PortPublishRequest,
     PublishedPort,
-    family_of,
+    address_family_of,
 )
 from ..stack.errors import os_error
 from ..stack.sockets import Connect, Expose, TextAddress
 from ..tasks import TaskScope
 from .docker_proxy import Proxy, TcpProxy, UdpProxy, UdpStreamAdapter
 from .port_allocator import PortAllocator
-from .port_requests import exposed_ports, has_fixed_host_port, merge_wildcards, requested_ports
-from .running_sandbox import Attachment, RunningSandbox
+from .port_requests import exposed_ports, has_fixed_host_port, merge_ipv4_and_ipv6_wildcards, requested_ports
+from .running_sandbox import RunningSandbox, SandboxNetworkAttachment
 
 TRIES_MAX = 100
 """Attempts to bind a dynamic port. The engine makes ten, but does not share its machine with other hosts."""
@@ -52,12 +59,12 @@ LOCALHOST = "127.0.0.1"
 WILDCARDS = {4: ANY_IPV4, 6: ANY_IPV6}
 
 
-Gateways = dict[Family, Attachment]
+Gateways = dict[Family, SandboxNetworkAttachment]
 """For each address family, the network attachment to which the host forwards published ports."""
 
 
 @dataclass(frozen=True, slots=True)
-class Binding:
+class HostPortBinding:
     """A forwarding from a host address to a container's port, in one address family."""
 
     address: str
@@ -80,7 +87,7 @@ class PortMapper:
     """Publishes the ports of containers on the host, and remembers which host ports are taken."""
 
     _machine: HostNetworkHardware
-    _outside: OutsidePortPublisher
+    _outside: RealMachinePortPublisher
     _drivers: Mapping[str, Driver]
     _clock: Clock
     _tasks: TaskScope
@@ -124,11 +131,11 @@ class PortMapper:
         requests = requested_ports(container.spec, _default_host_address(first.network)) if through else ()
         published = self._published[container.id] = PublishedPorts(gateways)
         try:
-            for request in merge_wildcards(requests):
+            for request in merge_ipv4_and_ipv6_wildcards(requests):
                 published.ports.extend(
-                    self._publish_request(container.id, request, through, published.opened)
+                    self._publish_requested_port(container.id, request, through, published.opened)
                 )
-            ports = [port for port in published.ports if family_of(port.host_address) == 4]
+            ports = [port for port in published.ports if address_family_of(port.host_address) == 4]
             await self._drivers[first.network.driver].program_external_connectivity(first.endpoint, ports)
         except Failed as error:
             await self.unpublish_ports(container.id)
@@ -146,8 +153,8 @@ class PortMapper:
         await self._drivers[first.network.driver].revoke_external_connectivity(first.endpoint)
         published.opened.close()
 
-    def _publish_request(
-        self, container: str, request: PortRequest, gateways: Gateways, opened: contextlib.ExitStack
+    def _publish_requested_port(
+        self, container: str, request: PortPublishRequest, gateways: Gateways, opened: contextlib.ExitStack
     ) -> list[PublishedPort]:
         """Publish one requested port, and register its cleanup in ``opened``. Raises Failed."""
         if request.protocol not in PROTOCOLS:
@@ -157,7 +164,9 @@ class PortMapper:
         translated = [binding for binding in bindings if not binding.is_routed]
         number = self._bind_host_port(container, request, translated, opened) if translated else 0
         for binding in bindings:
-            if binding.is_routed and family_of(binding.address) == family_of(binding.target[0]):
+            if binding.is_routed and address_family_of(binding.address) == address_family_of(
+                binding.target[0]
+            ):
                 serving = parse_ip(binding.target[0]), binding.target[1]
                 firewall.allow_direct_access(request.protocol, serving)
                 opened.callback(firewall.revoke_direct_access, request.protocol, serving)
@@ -169,7 +178,11 @@ class PortMapper:
         ]
 
     def _bind_host_port(
-        self, container: str, request: PortRequest, bindings: Sequence[Binding], opened: contextlib.ExitStack
+        self,
+        container: str,
+        request: PortPublishRequest,
+        bindings: Sequence[HostPortBinding],
+        opened: contextlib.ExitStack,
     ) -> int:
         """Allocate a host port for a published container port, start forwarding it, and return its number.
 
@@ -199,8 +212,8 @@ class PortMapper:
                         continue
                     reason = os.strerror(error.errno or 0).lower()
                     raise Failed(
-                        f"failed to bind host port for {with_port(binding.address, number)}:"
-                        f"{with_port(*binding.target)}/{request.protocol}: {reason}"
+                        f"failed to bind host port for {join_address_and_port(binding.address, number)}:"
+                        f"{join_address_and_port(*binding.target)}/{request.protocol}: {reason}"
                     ) from None
                 opened.enter_context(trying.pop_all())
                 return number
@@ -246,20 +259,20 @@ class PortMapper:
 
     # -- outside the emulated hosts ---------------------------------------------------------------
 
-    def make_port_exposer(self, container: str) -> Expose:
+    def make_real_port_opener(self, container: str) -> Expose:
         """Return a callback that opens the ports of a `--network host` container on the real machine."""
         host = self._machine.host
 
         def expose(protocol: str, local: TextAddress, connect: Connect | None) -> Closable:
             server = (LOCALHOST if local[0] == ANY_IPV4 else local[0]), local[1]
 
-            async def connect_inside() -> ProgramConnection:
+            async def connect_to_container_port() -> ProgramConnection:
                 return (
                     await host.connect_tcp(*server) if protocol == "tcp" else UdpStreamAdapter(host, server)
                 )
 
             port = HostPort(container, protocol, *local, is_published=False)
-            return self._outside.open_real_port(port, connect or connect_inside)
+            return self._outside.open_real_port(port, connect or connect_to_container_port)
 
         return expose
 
@@ -270,7 +283,7 @@ class PortMapper:
         """
         if network.driver == "host":
             requests = [
-                PortRequest(number, protocol, ANY_IPV4, number, number)
+                PortPublishRequest(number, protocol, ANY_IPV4, number, number)
                 for number, protocol in exposed_ports(spec)
             ]
         elif network.driver in ("bridge", "overlay") and not network.internal:
@@ -299,7 +312,7 @@ def _default_host_address(network: NetworkRecord) -> str:
     return "" if address == ANY_IPV4 else address
 
 
-def _bindings_for_request(request: PortRequest, gateways: Gateways) -> list[Binding]:
+def _bindings_for_request(request: PortPublishRequest, gateways: Gateways) -> list[HostPortBinding]:
     """Work out which host addresses forward to which container addresses for one published port.
 
     There is one result for each requested IP version over which the container is reachable.
@@ -307,17 +320,21 @@ def _bindings_for_request(request: PortRequest, gateways: Gateways) -> list[Bind
     asked = request.host_address and format_ip(parse_ip(request.host_address.partition("%")[0]))
     found = []
     for family, attachment in gateways.items():
-        if not asked or family_of(asked) == family:
+        if not asked or address_family_of(asked) == family:
             network, own = attachment.network, attachment.endpoint
             is_routed = network.driver == "bridge" and gateway_mode(network.options, family) == ROUTED
             address = asked if asked and not is_routed else WILDCARDS[family]
             found.append(
-                Binding(address, (own.ip_of(family) or own.ip_of(4), request.container_port), is_routed)
+                HostPortBinding(
+                    address,
+                    (own.ip_for_family(family) or own.ip_for_family(4), request.container_port),
+                    is_routed,
+                )
             )
     return found
 
 
-def _can_forward_host_ports(attachment: Attachment, driver: Driver) -> bool:
+def _can_forward_host_ports(attachment: SandboxNetworkAttachment, driver: Driver) -> bool:
     """Return whether published host ports can reach a container through this network connection.
 
     They cannot if the network bypasses the host, as macvlan does.

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ..errors import Failed
 from ..model.container import ContainerSpec
-from ..model.network import ANY_IPV4, ANY_IPV6, PortRequest
+from ..model.network import ANY_IPV4, ANY_IPV6, PortPublishRequest
 
 PORTS_MAX = 4096
 """Maximum number of published ports per container."""
@@ -20,25 +20,25 @@ def exposed_ports(spec: ContainerSpec) -> tuple[tuple[int, str], ...]:
     return tuple(sorted(_parse_port(port) for port in ports))
 
 
-def requested_ports(spec: ContainerSpec, default_address: str = "") -> tuple[PortRequest, ...]:
+def requested_ports(spec: ContainerSpec, default_address: str = "") -> tuple[PortPublishRequest, ...]:
     """Return the ports to publish for a container's `-p` and `-P`. Raises Failed if there are too many.
 
     Requests for a fixed host port come first, so that dynamic allocation cannot take those ports.
     ``default_address`` is the host address to use where the user gave none.
     """
-    requests: list[PortRequest] = []
+    requests: list[PortPublishRequest] = []
     bound = {_parse_port(port): bindings for port, bindings in spec.port_bindings.items()}
     for (number, protocol), bindings in sorted(bound.items()):
         for address, host_port in bindings:
             first, _, last = host_port.partition("-")
             requests.append(
-                PortRequest(
+                PortPublishRequest(
                     number, protocol, address or default_address, int(first or 0), int(last or first or 0)
                 )
             )
     if spec.publish_all:
         requests += [
-            PortRequest(number, protocol, default_address)
+            PortPublishRequest(number, protocol, default_address)
             for number, protocol in exposed_ports(spec)
             if (number, protocol) not in bound
         ]
@@ -47,7 +47,7 @@ def requested_ports(spec: ContainerSpec, default_address: str = "") -> tuple[Por
     return tuple(sorted(requests, key=lambda request: not has_fixed_host_port(request)))
 
 
-def merge_wildcards(requests: tuple[PortRequest, ...]) -> tuple[PortRequest, ...]:
+def merge_ipv4_and_ipv6_wildcards(requests: tuple[PortPublishRequest, ...]) -> tuple[PortPublishRequest, ...]:
     """Merge each pair of equal requests for 0.0.0.0 and :: into one request without a host address."""
     left = Counter(requests)
     merged = []
@@ -62,7 +62,7 @@ def merge_wildcards(requests: tuple[PortRequest, ...]) -> tuple[PortRequest, ...
     return tuple(merged)
 
 
-def has_fixed_host_port(request: PortRequest) -> bool:
+def has_fixed_host_port(request: PortPublishRequest) -> bool:
     """Return whether the request is for one fixed host port, as opposed to a range or any port."""
     return request.first == request.last != 0
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ..dns.zones import Zones
+from ..dns.zones import DnsZoneRegistry
 from ..drivers.base import Driver, RemoteEndpointAddresses
 from ..drivers.machine import HostNetworkHardware
 from ..errors import Failed, NodeError, Unavailable
@@ -29,20 +29,20 @@ from ..state.view import Changes
 from ..swarm import node_changes
 from .endpoints import EndpointLifecycle
 from .lan_names import MacvlanDnsNames
-from .service_directory import ServiceDirectory
+from .service_directory import ServiceDiscoveryUpdater
 
 SWEEP_INTERVAL_S = 1.0
 
 
 @dataclass(eq=False, repr=False)
-class Reconciler:
+class NetworkStateReconciler:
     """Updates network drivers and DNS zones when the node's own store or the swarm's store changes."""
 
     _node: str
     _caches: Mapping[str, StoreCache]
     _drivers: Mapping[str, Driver]
     _endpoints: EndpointLifecycle
-    _zones: Zones
+    _zones: DnsZoneRegistry
     _machine: HostNetworkHardware
 
     def __post_init__(self) -> None:
@@ -50,7 +50,7 @@ class Reconciler:
         self._swarm = self._caches["swarm"]
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
-        self.services = ServiceDirectory(self._caches.get("swarm", self._own), self._zones)
+        self.services = ServiceDiscoveryUpdater(self._caches.get("swarm", self._own), self._zones)
         self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones)
         self._by_kind: dict[type, Callable[[Any, Any], None]] = {
             NetworkRecord: self._on_network_changed,
@@ -58,9 +58,11 @@ class Reconciler:
             EndpointRecord: lambda before, after: (
                 self._add_endpoint(after) if after else self._remove_endpoint(before)
             ),
-            TaskRecord: lambda before, after: self._update_tasks([(after or before).id]),
-            TaskStatusRecord: lambda _, after: self._update_tasks([after.task] if after else ()),
-            ServiceRecord: lambda _, after: self._update_tasks(
+            TaskRecord: lambda before, after: self._refresh_task_dns_and_back_ends([(after or before).id]),
+            TaskStatusRecord: lambda _, after: self._refresh_task_dns_and_back_ends(
+                [after.task] if after else ()
+            ),
+            ServiceRecord: lambda _, after: self._refresh_task_dns_and_back_ends(
                 self._swarm.view.services.tasks_of_service(after.id) if after else ()
             ),
         }
@@ -113,7 +115,7 @@ class Reconciler:
         view = self._swarm.view
         if before is not None and before.name != self._node:
             self._machine.remove_from_lan(before.underlay_address)
-            for endpoint in view.endpoints_on(before.name).values():
+            for endpoint in view.endpoints_on_node(before.name).values():
                 self._remove_endpoint(endpoint)
         if view.services.tasks:
             self._lan_names.refresh_task_names(view.services.tasks)
@@ -122,7 +124,7 @@ class Reconciler:
         if after.name != self._node:
             self._machine.add_to_lan(after.underlay_address)
         if self._followed or after.name == self._node:
-            for endpoint in view.endpoints_on(after.name).values():
+            for endpoint in view.endpoints_on_node(after.name).values():
                 self._add_endpoint(endpoint)
 
     def _start_tracking_network(self, network_id: str) -> None:
@@ -155,7 +157,7 @@ class Reconciler:
                 )
                 self._drivers[network.driver].add_peer(network, peer)
 
-    def _update_tasks(self, tasks: Collection[str]) -> None:
+    def _refresh_task_dns_and_back_ends(self, tasks: Collection[str]) -> None:
         """Refresh the DNS names and service back ends of tasks whose records have changed."""
         view = self._swarm.view
         self._lan_names.refresh_task_names(tasks)
@@ -209,7 +211,7 @@ class Reconciler:
     def _left_over_endpoints(self, cache: StoreCache) -> list[EndpointRecord]:
         """Return stale endpoint records: this node's unused endpoints, and all endpoints of removed nodes."""
         in_use, view = self._endpoints.in_use, cache.view
-        records = [e for e in view.endpoints_on(self._node).values() if e.id not in in_use]
+        records = [e for e in view.endpoints_on_node(self._node).values() if e.id not in in_use]
         if cache is not self._own:
             # Keep the node's endpoint in the ingress network: it is reused (balancers.py).
             records = [

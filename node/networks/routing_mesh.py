@@ -15,9 +15,9 @@ from collections.abc import Callable
 
 from ..interfaces import Clock, HostPort, Telemetry
 from ..model.network import ANY_IPV4
-from .balancers import Balancers
+from .balancers import BalancerSandboxManager
 from .port_mapper import PortMapper
-from .service_directory import IngressPort, ServiceDirectory
+from .service_directory import IngressPort, ServiceDiscoveryUpdater
 
 RETRY_S = 5.0
 """Delay between attempts to open a port that a container holds."""
@@ -26,7 +26,9 @@ RETRY_S = 5.0
 class RoutingMesh:
     """Keeps the services' published ports open on this host, forwarded to the ingress load balancer."""
 
-    def __init__(self, services: ServiceDirectory, balancers: Balancers, ports: PortMapper) -> None:
+    def __init__(
+        self, services: ServiceDiscoveryUpdater, balancers: BalancerSandboxManager, ports: PortMapper
+    ) -> None:
         self._services = services
         self._balancers = balancers
         self._ports = ports

@@ -19,7 +19,7 @@ EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
 
 
 @dataclass(frozen=True)
-class Attachment:
+class SandboxNetworkAttachment:
     """A sandbox's connection to one network: its endpoint, the user's settings for it, and the DNS zone."""
 
     network: NetworkRecord
@@ -37,7 +37,9 @@ class Attachment:
         """The IP versions (4, 6) for which this network can provide the sandbox's default route."""
         own = self.endpoint
         return tuple(
-            family for family in FAMILIES if own.gateway_of(family) or (self.on_link and own.ip_of(family))
+            family
+            for family in FAMILIES
+            if own.gateway_for_family(family) or (self.on_link and own.ip_for_family(family))
         )
 
 
@@ -63,7 +65,7 @@ class RunningSandbox:
         self.container = container
         self.shared = shared
         self.has_ipv6 = True
-        self.attachments: dict[str, Attachment] = {}
+        self.attachments: dict[str, SandboxNetworkAttachment] = {}
         """The sandbox's attachments by network name, in the order in which they were made."""
         self.resolver = Resolver(rng)
         self.hostname = ""
@@ -84,7 +86,7 @@ class RunningSandbox:
         return {attachment.endpoint.interface for attachment in self.attachments.values()}
 
     @property
-    def user_attachments(self) -> list[Attachment]:
+    def attachments_except_gwbridge(self) -> list[SandboxNetworkAttachment]:
         """The sandbox's network connections, except the automatic connection to docker_gwbridge."""
         return [
             attachment for attachment in self.attachments.values() if not attachment.network.is_gateway_bridge
@@ -102,7 +104,7 @@ class RunningSandbox:
             number += 1
         return f"{prefix}{number}"
 
-    def add_network_attachment(self, attachment: Attachment) -> None:
+    def add_network_attachment(self, attachment: SandboxNetworkAttachment) -> None:
         """Register a new network connection, and update the sandbox's routes and DNS.
 
         The caller must already have created the network's interface.
@@ -110,7 +112,7 @@ class RunningSandbox:
         self.attachments[attachment.network.name] = attachment
         self._update_routes_and_dns()
 
-    def detach_network(self, network: NetworkRecord) -> Attachment:
+    def detach_network(self, network: NetworkRecord) -> SandboxNetworkAttachment:
         """Unregister and return the connection to a network, and update the sandbox's routes and DNS.
 
         The caller removes the network's interface afterwards.
@@ -119,7 +121,7 @@ class RunningSandbox:
         self._update_routes_and_dns()
         return attachment
 
-    def default_route_attachment(self, family: Family = 4) -> Attachment | None:
+    def default_route_attachment(self, family: Family = 4) -> SandboxNetworkAttachment | None:
         """Return the network connection that provides the default route for an IP version, or None.
 
         Networks that route both IPv4 and IPv6 are preferred. Ties are broken by highest gateway priority,
@@ -148,7 +150,7 @@ class RunningSandbox:
         This is the case if one of its networks allows external traffic, but none of them provides a default
         gateway (moby: libnetwork/default_gateway.go, needDefaultGW).
         """
-        chosen = self.user_attachments
+        chosen = self.attachments_except_gwbridge
         outward = any(
             attachment.network.driver not in ("host", "null")
             and not attachment.network.internal
@@ -180,7 +182,7 @@ class RunningSandbox:
         This preserves a default route that a program in the container has set itself.
         """
         chosen = self.default_route_attachment(family)
-        way = (chosen.endpoint.gateway_of(family), chosen.endpoint.interface) if chosen else None
+        way = (chosen.endpoint.gateway_for_family(family), chosen.endpoint.interface) if chosen else None
         if way == self._default_routes.get(family):
             return
         self._default_routes[family] = way
@@ -203,7 +205,7 @@ class RunningSandbox:
         self.sandbox.close()
 
 
-def _dns_lookup_order(attachment: Attachment) -> tuple[int, int, bool, int, str]:
+def _dns_lookup_order(attachment: SandboxNetworkAttachment) -> tuple[int, int, bool, int, str]:
     """Return the key that orders a container's networks for DNS lookups.
 
     User-defined overlays come first, then ingress, then local networks. Each group is ordered by its
@@ -215,7 +217,7 @@ def _dns_lookup_order(attachment: Attachment) -> tuple[int, int, bool, int, str]
     return kind, -attachment.spec.gateway_priority, *leads_nowhere, network.name
 
 
-def _dns_zone_with_link_aliases(attachment: Attachment) -> ZoneWithAliases:
+def _dns_zone_with_link_aliases(attachment: SandboxNetworkAttachment) -> ZoneWithAliases:
     assert attachment.zone is not None, "only networks with names are attached"
     links = dict(_parse_link(text) for text in attachment.spec.links)
     return ZoneWithAliases(attachment.zone, links)

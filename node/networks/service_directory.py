@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..dns.zones import Zones
+from ..dns.zones import DnsZoneRegistry
 from ..drivers.firewall import PROTOCOLS
 from ..model.address import parse_ipv4
 from ..model.failpoint import Failpoint, no_fault
 from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord
-from ..stack.balancing_sandbox import BalancingSandbox
-from ..stack.translation.back_ends import BackEnds
+from ..stack.balancing_sandbox import LoadBalancerSandbox
+from ..stack.translation.back_ends import BalancerBackendPool
 from ..state.store_cache import StoreCache
 from ..state.view import View
 
@@ -37,10 +37,10 @@ class IngressPort(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class ServiceBinding:
+class ServiceBalancingState:
     """A service's state in one network: its virtual IP, published ports and back ends."""
 
-    back_ends: BackEnds
+    back_ends: BalancerBackendPool
     address: str = ""
     """The virtual IP, without prefix length; "" if the service's name resolves to its tasks (dnsrr)."""
     ports: tuple[IngressPort, ...] = ()
@@ -49,17 +49,17 @@ class ServiceBinding:
     """The tasks' addresses, by endpoint id."""
 
 
-class ServiceDirectory:
+class ServiceDiscoveryUpdater:
     """Keeps DNS zones and load balancers in sync with the endpoints of tasks and plain containers."""
 
-    def __init__(self, swarm: StoreCache, zones: Zones) -> None:
+    def __init__(self, swarm: StoreCache, zones: DnsZoneRegistry) -> None:
         self._swarm = swarm
         self._zones = zones
-        self._bindings: dict[str, dict[str, ServiceBinding]] = {}
+        self._bindings: dict[str, dict[str, ServiceBalancingState]] = {}
         """The service bindings, by network id and service id."""
         self._services: dict[str, str] = {}
         """Service id by endpoint id."""
-        self.balancing: dict[str, BalancingSandbox] = {}
+        self.balancing: dict[str, LoadBalancerSandbox] = {}
         """The balancers of this node, by network."""
         self.failpoint: Failpoint = no_fault
         """Can keep balancers from learning that a task is stopping."""
@@ -79,7 +79,7 @@ class ServiceDirectory:
             return
         is_stopping = not task.is_wanted or status.leaving
         is_stopping = is_stopping or task.service not in view.services.by_id
-        binding = self._refresh_binding(view, network, task)
+        binding = self._refresh_balancing_state(view, network, task)
         self._services[endpoint.id] = task.service
         binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
         binding.back_ends.add_or_update(binding.addresses[endpoint.id], takes_new=not is_stopping)
@@ -115,7 +115,9 @@ class ServiceDirectory:
             if balancing is not None:
                 self._remove_from_balancer(balancing, binding)
 
-    def _refresh_binding(self, view: View, network: NetworkRecord, task: TaskRecord) -> ServiceBinding:
+    def _refresh_balancing_state(
+        self, view: View, network: NetworkRecord, task: TaskRecord
+    ) -> ServiceBalancingState:
         """Update and return the load balancing state of a task's service in one network.
 
         The virtual IP and published ports are copied from the service's record, or cleared if the service has
@@ -124,7 +126,9 @@ class ServiceDirectory:
         bindings = self._bindings.setdefault(network.id, {})
         binding = bindings.get(task.service)
         if binding is None:
-            binding = bindings[task.service] = ServiceBinding(BackEnds(task.service_name, self.failpoint))
+            binding = bindings[task.service] = ServiceBalancingState(
+                BalancerBackendPool(task.service_name, self.failpoint)
+            )
         address = ""
         ports: tuple[IngressPort, ...] = ()
         if (service := view.services.by_id.get(task.service)) is not None:
@@ -143,7 +147,7 @@ class ServiceDirectory:
 
     # -- the balancers of this node ---------------------------------------------------------------
 
-    def start_balancing(self, network: str, balancing: BalancingSandbox) -> None:
+    def start_balancing(self, network: str, balancing: LoadBalancerSandbox) -> None:
         """Make a sandbox the load balancer for all services in a network."""
         self.balancing[network] = balancing
         for binding in self._bindings.get(network, {}).values():
@@ -163,14 +167,14 @@ class ServiceDirectory:
         ]
         return frozenset(port for binding in bindings for port in binding.ports)
 
-    def _add_to_balancer(self, balancing: BalancingSandbox, binding: ServiceBinding) -> None:
+    def _add_to_balancer(self, balancing: LoadBalancerSandbox, binding: ServiceBalancingState) -> None:
         if binding.address:
             balancing.add_virtual_ip(binding.address, binding.back_ends)
         for port in binding.ports:
             balancing.balancer.published[_port_key(port)] = binding.back_ends, port.serving
         self._notify_listeners(binding)
 
-    def _remove_from_balancer(self, balancing: BalancingSandbox, binding: ServiceBinding) -> None:
+    def _remove_from_balancer(self, balancing: LoadBalancerSandbox, binding: ServiceBalancingState) -> None:
         if binding.address:
             balancing.remove_virtual_ip(binding.address, binding.back_ends)
         published = balancing.balancer.published
@@ -180,7 +184,7 @@ class ServiceDirectory:
                 del published[_port_key(port)]
         self._notify_listeners(binding)
 
-    def _notify_listeners(self, binding: ServiceBinding) -> None:
+    def _notify_listeners(self, binding: ServiceBalancingState) -> None:
         if binding.ports:
             for listener in self.listeners:
                 listener()

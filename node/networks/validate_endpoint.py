@@ -21,7 +21,7 @@ LINK_LOCAL_MAX = 16
 """Maximum number of link-local addresses per endpoint."""
 
 
-def validate_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSpec) -> list[str]:
+def find_endpoint_problems(network: NetworkRecord | None, name: str, spec: EndpointSpec) -> list[str]:
     """Return one error message for each problem in an endpoint's settings; empty if they are valid.
 
     ``name`` is the network as the user wrote it. ``network`` is None if it does not exist (yet).
@@ -32,7 +32,7 @@ def validate_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSp
         problems.append("user specified IP address is supported on user defined networks only")
     if spec.aliases and not user_defined:
         problems.append("network-scoped alias is supported only for containers in user defined networks")
-    static = {family: text for family in FAMILIES if (text := spec.ip_of(family))}
+    static = {family: text for family in FAMILIES if (text := spec.ip_for_family(family))}
     for family, text in static.items():
         if (address := _parse_address(text)) is None or address.version != family:
             problems.append(f"invalid IPv{family} address: {text}")
@@ -53,7 +53,7 @@ def validate_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSp
 
 def check_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSpec) -> None:
     """Validate endpoint settings for `docker network connect`. Raises InvalidParameter."""
-    if problems := validate_endpoint(network, name, spec):
+    if problems := find_endpoint_problems(network, name, spec):
         raise InvalidParameter(f"invalid endpoint settings:\n{join_error_messages(problems)}")
 
 
@@ -62,7 +62,7 @@ def check_endpoints(endpoints: Iterable[tuple[NetworkRecord | None, str, Endpoin
     refused = [
         f"invalid config for network {name}: invalid endpoint settings:\n{join_error_messages(problems)}"
         for network, name, spec in endpoints
-        if (problems := validate_endpoint(network, name, spec))
+        if (problems := find_endpoint_problems(network, name, spec))
     ]
     if refused:
         raise InvalidParameter(join_error_messages(refused))

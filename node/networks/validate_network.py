@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ipaddress import IPv6Network, ip_address, ip_network
 
 from .. import errors
-from ..drivers.options import announcement_schedule
+from ..drivers.options import parse_gratuitous_arp_schedule
 from ..errors import Forbidden, InvalidParameter, join_error_messages
 from ..model.address import format_ip, parse_cidr, parse_ip
 from ..model.ids import ALIAS_LABEL
@@ -43,7 +43,7 @@ def validate_network(spec: NetworkSpec) -> None:
     if not spec.name.strip():
         raise InvalidParameter("invalid name: name is empty")
     _check_config_only_and_config_from(spec)
-    announcement_schedule(spec.options)
+    parse_gratuitous_arp_schedule(spec.options)
     if not spec.config_only:
         check_ip_versions(spec)
 
@@ -71,9 +71,11 @@ def validate_swarm_network(spec: NetworkSpec) -> None:
     Raises InvalidParameter or NotImplemented.
     """
     if spec.ingress and spec.driver != "overlay":
-        raise swarm_errors.unsupported("only overlay driver is currently supported for ingress network")
+        raise swarm_errors.unimplemented_error(
+            "only overlay driver is currently supported for ingress network"
+        )
     if spec.ingress and spec.attachable:
-        raise swarm_errors.invalid_argument("ingress network cannot be attachable")
+        raise swarm_errors.invalid_argument_error("ingress network cannot be attachable")
     if ALIAS_LABEL not in spec.labels:  # else it stands for a bridge network, which can have any name
         validate_swarm_name(spec.name)
 
@@ -89,7 +91,7 @@ def validate_swarm_name(name: str) -> None:
         reason = f"name must be {SWARM_NAME_LENGTH_MAX} characters or fewer"
     else:
         return
-    raise swarm_errors.invalid_argument(reason)
+    raise swarm_errors.invalid_argument_error(reason)
 
 
 def _check_config_only_and_config_from(spec: NetworkSpec) -> None:

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 
 from ..model.address import format_ipv4
 from ..model.status import BackEndRow
-from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..stack.translation.balancer import Balancer
 from ..wire import ipv4
 
 PROTOCOLS = {ipv4.PROTOCOL_TCP: "tcp", ipv4.PROTOCOL_UDP: "udp"}
 
 
-def back_end_rows(balancer: Balancer, now: float) -> tuple[BackEndRow, ...]:
+def balancer_table_rows(balancer: Balancer, now: float) -> tuple[BackEndRow, ...]:
     """Return a load balancer's table: one row per task of each service, with its number of connections.
 
     The rows are sorted by service and address.
@@ -37,19 +37,19 @@ def back_end_rows(balancer: Balancer, now: float) -> tuple[BackEndRow, ...]:
             connections=connections[called, task],
         )
         for called, back_ends in services.items()
-        for task, takes_new in back_ends.list_address_states()
+        for task, takes_new in back_ends.list_backend_states()
     ]
     return tuple(sorted(found, key=lambda row: (row.service, row.called, row.task)))
 
 
-def back_end_addresses(balancing: Mapping[str, BalancingSandbox]) -> dict[str, dict[str, tuple[str, ...]]]:
+def back_end_addresses(balancing: Mapping[str, LoadBalancerSandbox]) -> dict[str, dict[str, tuple[str, ...]]]:
     """Return the IP addresses of the load balancers' back ends, keyed by network id and then by service."""
     found: dict[str, dict[str, tuple[str, ...]]] = {}
     for network, sandbox in balancing.items():
         balancer = sandbox.balancer
         known = (*balancer.virtual.values(), *(pool for pool, _ in balancer.published.values()))
         found[network] = {
-            pool.service: tuple(format_ipv4(address) for address, _ in pool.list_address_states())
+            pool.service: tuple(format_ipv4(address) for address, _ in pool.list_backend_states())
             for pool in known
         }
     return found

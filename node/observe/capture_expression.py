@@ -12,9 +12,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
-from ..model.address import is_within, parse_cidr, parse_ip
+from ..model.address import is_in_subnet, parse_cidr, parse_ip
 from ..wire import arp, ethernet, ip, ipv4
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 
 WORDS_MAX = 100
 SERVICES = {"ssh": 22, "domain": 53, "http": 80, "https": 443, "iperf3": 5201}
@@ -50,10 +50,10 @@ def summarize_frame(frame: bytes) -> PacketSummary:
     if frame[12:14] == ethernet.ARP:
         try:
             asked = arp.parse(frame[ethernet.HEADER_BYTES :])
-        except Malformed:
+        except MalformedPacket:
             return PacketSummary("")
         return PacketSummary("arp", source=asked.sender_ip, destination=asked.target_ip)
-    if (head := ip.peek_frame(frame)) is None:
+    if (head := ip.peek_ip_header_in_frame(frame)) is None:
         return PacketSummary("")
     kind = "ip" if len(head.source) == 4 else "ip6"
     return PacketSummary(kind, head.protocol, head.source, head.destination, head.ports)
@@ -126,7 +126,7 @@ class _Parser:
             if not 0 <= number <= 65535:
                 raise ExpressionError(f"unknown port '{word}'")
             return lambda asked: (
-                asked.ports is not None and number in _select_by_direction(asked.ports, direction)
+                asked.ports is not None and number in _select_source_or_destination(asked.ports, direction)
             )
         if kind == "net":
             try:
@@ -134,12 +134,12 @@ class _Parser:
             except ValueError:
                 raise _syntax_error() from None
             return lambda asked: any(
-                is_within(address, network, prefix)
-                for address in _select_by_direction((asked.source, asked.destination), direction)
+                is_in_subnet(address, network, prefix)
+                for address in _select_source_or_destination((asked.source, asked.destination), direction)
             )
         wanted = {parse_ip(address) for address in self._resolve(word).split()}
         return lambda asked: (
-            not wanted.isdisjoint(_select_by_direction((asked.source, asked.destination), direction))
+            not wanted.isdisjoint(_select_source_or_destination((asked.source, asked.destination), direction))
         )
 
     def _accept_token(self, *words: str) -> str | None:
@@ -161,7 +161,7 @@ def _combine_predicates(first: Test, second: Test, *, is_and: bool) -> Test:
     return lambda asked: first(asked) or second(asked)
 
 
-def _select_by_direction(both: tuple[End, End], direction: str) -> tuple[End, ...]:
+def _select_source_or_destination(both: tuple[End, End], direction: str) -> tuple[End, ...]:
     """Pick the side of a (source, destination) pair that a filter tests: "src", "dst", or both for ""."""
     if direction:
         return both[:1] if direction == "src" else both[1:]

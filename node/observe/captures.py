@@ -16,10 +16,10 @@ from operator import is_, not_
 from msgspec.structs import replace
 
 from ..config import NodeConfig
-from ..containers.container_records import ContainerRecords
+from ..containers.container_records import ContainerRecordStore
 from ..datapath import hop
 from ..datapath.encryption import FrameWithEspPacket
-from ..datapath.ipvlan import ip_addresses
+from ..datapath.ipvlan import source_and_destination_ips
 from ..datapath.segment import Segment
 from ..datapath.switchboard import Switchboard
 from ..errors import InvalidParameter, NotFound
@@ -55,7 +55,7 @@ class PacketCaptureManager:
 
     config: NodeConfig
     _switchboard: Switchboard
-    _container_records: ContainerRecords
+    _container_records: ContainerRecordStore
     _caches: Collection[StoreCache]
     clock: Clock
     lead: Callable[[], float] = lambda: 0.0
@@ -79,7 +79,7 @@ class PacketCaptureManager:
             or self.container_ipvlan_addresses(wanted.container)
         ):
             raise NotFound(f"node {self.config.name} knows no running container {wanted.container}")
-        if wanted.network and not self._knows_network(wanted.network):
+        if wanted.network and not self._network_exists(wanted.network):
             raise NotFound(f"node {self.config.name} knows no network {wanted.network}")
         return Capture(self, wanted, test)
 
@@ -150,7 +150,7 @@ class PacketCaptureManager:
             endpoint for endpoint in endpoints if _matches_name_or_id(term, endpoint.name, endpoint.container)
         ]
 
-    def _knows_network(self, network: str) -> bool:
+    def _network_exists(self, network: str) -> bool:
         return network == LAN or any(cache.view.index.named.get(network) for cache in self._caches)
 
     def _resolve_filter_host(self, host: str) -> str:
@@ -226,7 +226,7 @@ class Capture:
             self._stale_at = now + FRESH_S
             self._wall_offset_s = measure_wall_clock_offset_s(clock)
             self.refresh_filter()
-            new_interfaces = self._take_unreported_interfaces()
+            new_interfaces = self._new_interfaces_since_last_call()
         at, places, moved = self._pop_batch()
         if lead := self._captures.lead():
             at = [timestamp - lead for timestamp in at]
@@ -237,7 +237,7 @@ class Capture:
         }
         where, keys = list(map(numbers.__getitem__, places)), tuple[EspKey, ...]()
         if FrameWithEspPacket in set(map(type, moved)):
-            keys = _rewrite_encrypted_frames(self._wanted, points, where, moved)
+            keys = _convert_to_esp_or_plaintext(self._wanted, points, where, moved)
         again = list(map(is_, moved, [None, *moved]))
         frames = list(compress(moved, map(not_, again)))
         cut = self._wanted.frame_bytes_max
@@ -274,7 +274,7 @@ class Capture:
         self._sandboxes = frozenset(sandbox for sandbox, name in names.items() if name == wanted.container)
         self._segments = captures.network_segment_names(wanted.network) if wanted.network else frozenset()
 
-    def _take_unreported_interfaces(self) -> tuple[CaptureInterface, ...]:
+    def _new_interfaces_since_last_call(self) -> tuple[CaptureInterface, ...]:
         """Return the network interfaces that have appeared since the previous call, to tell the client."""
         now = self._captures.list_capture_interfaces()
         new_interfaces = tuple(interface for interface in now if interface not in self._sent_interfaces)
@@ -299,7 +299,7 @@ class Capture:
                 not wanted.container
                 or frame[6:12] in self._macs
                 or frame[0:6] in self._macs
-                or (bool(self._ips) and not self._ips.isdisjoint(ip_addresses(frame)))
+                or (bool(self._ips) and not self._ips.isdisjoint(source_and_destination_ips(frame)))
                 or point.port.partition("/")[0] in self._sandboxes
             )
             and (self._test is None or self._test(summarize_frame(frame)))
@@ -332,7 +332,7 @@ class Capture:
         )
 
 
-def _rewrite_encrypted_frames(
+def _convert_to_esp_or_plaintext(
     wanted: CaptureFilter, points: dict[CapturePoint, int], where: list[int], frames: list[bytes]
 ) -> tuple[EspKey, ...]:
     """Convert frames captured on encrypted overlay networks to the form that the client asked for.

@@ -79,7 +79,7 @@ def _frame_counts(counters: Counters) -> Frames:
     )
 
 
-class DropGrowthDetector:
+class DropCountIncreaseDetector:
     """Detects packet drop counters that increase after a quiet period, by comparing successive metrics."""
 
     def __init__(self, first: NodeMetrics) -> None:
@@ -88,7 +88,7 @@ class DropGrowthDetector:
         self._grown: dict[tuple[str, str], int] = {}
         """The number of the reading at which each (segment, drop name) last grew."""
 
-    def detect_growth(self, metrics: NodeMetrics) -> Iterator[tuple[str, dict[str, object]]]:
+    def detect_increases(self, metrics: NodeMetrics) -> Iterator[tuple[str, dict[str, object]]]:
         """Compare new metrics with the previous metrics, and yield (event name, fields) pairs.
 
         There is a "drop.grows" event for each drop counter that has increased after a quiet period.
@@ -110,8 +110,8 @@ async def report_growing_drop_counters(
     read: Callable[[], NodeMetrics], clock: Clock, telemetry: Telemetry
 ) -> None:
     """Poll the metrics forever, and emit an event when a drop counter increases after a quiet period."""
-    comparison = DropGrowthDetector(read())
+    comparison = DropCountIncreaseDetector(read())
     while True:
         await clock.sleep(LOOK_S)
-        for event, fields in comparison.detect_growth(read()):
+        for event, fields in comparison.detect_increases(read()):
             telemetry.emit(event, **fields)

@@ -14,16 +14,16 @@ from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, O
 from ..stack.sandbox import Sandbox
 from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
-from .status import StatusReader
+from .status import NodeStatusReader
 
 SERVICE_LABEL = "com.docker.swarm.service.name"
 
 
 @dataclass(frozen=True, slots=True)
-class OverviewReader:
+class HostOverviewBuilder:
     """Builds a node's Overview for the live page: containers, networks, services and packet counts."""
 
-    status: StatusReader
+    status: NodeStatusReader
     own: StoreCache
     instances: ContainerInstanceRegistry
     host: Sandbox
@@ -67,13 +67,13 @@ class OverviewReader:
     def _container_overview(self, container: ContainerRecord, sent: Counter[str]) -> ContainerOverview:
         instance, addresses, addresses6 = self.instances.by_id.get(container.id), {}, {}
         if instance is not None and (running := instance.running_sandbox) is not None:
-            for attachment in running.user_attachments:
+            for attachment in running.attachments_except_gwbridge:
                 if attachment.endpoint.ip_addresses and (
                     interface := running.sandbox.stack.interfaces.get(attachment.endpoint.interface)
                 ):
                     addresses[attachment.network.name] = attachment.endpoint.ip_addresses[0]
                     if attachment.endpoint.address6:
-                        addresses6[attachment.network.name] = attachment.endpoint.ip_of(6)
+                        addresses6[attachment.network.name] = attachment.endpoint.ip_for_family(6)
                     sent[attachment.network.name] += interface.sent.packets
         is_unhealthy = (
             instance and instance.is_running and instance.health and instance.health.status == "unhealthy"

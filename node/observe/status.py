@@ -8,14 +8,14 @@ from dataclasses import dataclass
 import msgspec
 
 from ..config import NodeConfig
-from ..containers.container_records import ContainerRecords
+from ..containers.container_records import ContainerRecordStore
 from ..containers.instances import ContainerInstanceRegistry
 from ..datapath.counters import Counters
 from ..datapath.segment import Port, Segment
 from ..datapath.switchboard import Switchboard
-from ..dns.zones import Zones
+from ..dns.zones import DnsZoneRegistry
 from ..errors import NotFound
-from ..interfaces import Clock, HostPort, OutsidePortPublisher
+from ..interfaces import Clock, HostPort, RealMachinePortPublisher
 from ..model.address import format_ip, format_ipv4, format_mac
 from ..model.status import (
     CheckerState,
@@ -29,21 +29,21 @@ from ..model.status import (
     SegmentTables,
     StoredItem,
 )
-from ..networks.balancers import Balancers
+from ..networks.balancers import BalancerSandboxManager
 from ..networks.port_mapper import PortMapper
-from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..state import keys
 from ..state.store_cache import StoreCache
 from ..swarm.membership import MemberHealth, Membership
 from .balancing import back_end_addresses
-from .balancing import back_end_rows as balancing_rows
+from .balancing import balancer_table_rows as balancing_rows
 
 TUNNEL = "tunnel"
 """The port of a forwarding row that leads to other nodes."""
 
 
 @dataclass(frozen=True, slots=True)
-class StatusReader:
+class NodeStatusReader:
     """Reads the status, the forwarding tables and the drop counters of a running node."""
 
     config: NodeConfig
@@ -53,9 +53,9 @@ class StatusReader:
     switchboard: Switchboard
     swarm: StoreCache
     membership: Membership
-    container_records: ContainerRecords
-    outside: OutsidePortPublisher
-    balancing: Mapping[str, BalancingSandbox]
+    container_records: ContainerRecordStore
+    outside: RealMachinePortPublisher
+    balancing: Mapping[str, LoadBalancerSandbox]
     """The node's balancers, by network."""
     clock: Clock
 
@@ -97,7 +97,7 @@ class StatusReader:
         return tuple(self._segment_tables(selected, self.clock.now()) for selected in chosen)
 
     def _segment_tables(self, segment: Segment, now: float) -> SegmentTables:
-        tables, balancing = _segment_tables(segment, now), self.balancing.get(segment.id)
+        tables, balancing = _segment_forwarding_tables(segment, now), self.balancing.get(segment.id)
         if balancing is None:
             return tables
         return msgspec.structs.replace(tables, back_ends=balancing_rows(balancing.balancer, now))
@@ -148,7 +148,7 @@ def _port_row(port: Port) -> PortRow:
     return PortRow(name=port.name, mac=format_mac(port.mac), mtu=port.mtu, addresses=addresses)
 
 
-def _segment_tables(segment: Segment, now: float) -> SegmentTables:
+def _segment_forwarding_tables(segment: Segment, now: float) -> SegmentTables:
     bridge, vtep = segment.bridge, segment.vtep
     rows = [ForwardingRow(mac=format_mac(mac), port=port.name) for mac, port in bridge.static.items()]
     rows += [
@@ -188,13 +188,13 @@ class InvariantStateReader:
 
     own: StoreCache
     swarm: StoreCache
-    container_records: ContainerRecords
+    container_records: ContainerRecordStore
     instances: ContainerInstanceRegistry
-    zones: Zones
+    zones: DnsZoneRegistry
     port_mapper: PortMapper
     counters: Counters
-    balancers: Balancers
-    balancing: Mapping[str, BalancingSandbox]
+    balancers: BalancerSandboxManager
+    balancing: Mapping[str, LoadBalancerSandbox]
 
     def read(self) -> CheckerState:
         """Return the node's in-memory state for invariant checks, without the records of its local store."""
@@ -224,7 +224,7 @@ class InvariantStateReader:
             back_ends=back_end_addresses(self.balancing),
         )
 
-    async def read_with_records(self) -> CheckerState:
+    async def read_state_and_store_records(self) -> CheckerState:
         """Return the node's in-memory state together with its local store's records, for invariant checks.
 
         The records are read first. The node's identity record is omitted, because it holds the private key

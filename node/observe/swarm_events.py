@@ -24,7 +24,7 @@ class SwarmEventEmitter:
         self._telemetry = telemetry
         self._begun = False
         cache.connection_listeners.append(self._on_connection_change)
-        cache.listeners.append(self._on_changes)
+        cache.listeners.append(self._on_store_changes)
 
     def _on_connection_change(self, connected: bool, reason: str) -> None:
         if connected:
@@ -32,7 +32,7 @@ class SwarmEventEmitter:
         else:
             self._telemetry.emit("store.away", revision=self._cache.view.revision, reason=reason)
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
+    def _on_store_changes(self, changes: tuple[Change, ...]) -> None:
         view = self._cache.view
         if not self._begun:
             self._begun = True

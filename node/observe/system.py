@@ -9,7 +9,7 @@ import msgspec
 from ..config import NodeConfig
 from ..containers.runtimes import Runtimes
 from ..drivers.base import Driver
-from ..model.facts import ARCHITECTURE, NodeFacts
+from ..model.facts import ARCHITECTURE, StaticNodeInfo
 from ..model.host_resources import HostResources
 from ..state.unreadable import UnreadableRecordReporter
 
@@ -30,7 +30,7 @@ class SystemInfoProvider:
         swarm_warnings: Callable[[], Iterable[str]],
     ) -> None:
         resources = HostResources.from_config(config)
-        self._facts = NodeFacts(
+        self._facts = StaticNodeInfo(
             id=engine_id,
             name=config.name,
             cpus=resources.cpus,
@@ -50,7 +50,7 @@ class SystemInfoProvider:
         self._unreadable = unreadable
         self._swarm_warnings = swarm_warnings
 
-    def node_facts(self) -> NodeFacts:
+    def node_info(self) -> StaticNodeInfo:
         """Return the node's static facts, with its current network drivers, limits and warnings."""
         drivers = tuple(sorted(name for name, driver in self._drivers.items() if driver.active))
         warnings = (*self._unreadable.warnings(), *self._swarm_warnings())

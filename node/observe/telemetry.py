@@ -34,12 +34,12 @@ class TelemetryReporter:
     def __init__(self, config: NodeConfig, started: str) -> None:
         self._cluster = config.cluster
         self._started = started
-        self.set_identity(config)
+        self.set_node_identity(config)
         self._sequence = 0
         self._recent: deque[TelemetryEvent] = deque(maxlen=RECENT_MAX)
         self.forget_published_state()
 
-    def set_identity(self, config: NodeConfig) -> None:
+    def set_node_identity(self, config: NodeConfig) -> None:
         """Set the node name, role and addresses that the MQTT state messages report.
 
         This is a separate step because a node that joins a swarm learns its role only during startup.

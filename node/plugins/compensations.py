@@ -29,7 +29,7 @@ from shoal.kvstore.store import Delete, Put, Transaction, absent
 
 from ..errors import Failed, Unavailable
 from ..interfaces import Clock, PluginUnavailable, Telemetry
-from ..model.compensation import Call, CompensationRecord
+from ..model.compensation import Call, PluginUndoCallRecord
 from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
@@ -74,11 +74,11 @@ class PluginUndoLog:
         """The ids of the networks being created, and of the endpoints being created or used, on this node."""
         return self._in_use.keys()
 
-    def mark_in_use(self, owner: str) -> None:
+    def mark_resource_in_use(self, owner: str) -> None:
         """Mark a network or endpoint id as in use, so that background cleanup keeps its plugin resources."""
         self._in_use[owner] = None
 
-    def mark_unused(self, owner: str) -> None:
+    def mark_resource_unused(self, owner: str) -> None:
         """Note that this node no longer uses the network or endpoint with the id ``owner``.
 
         Once its record has been deleted too, a background task tells the plugins to free its resources.
@@ -97,7 +97,7 @@ class PluginUndoLog:
             if len(view.compensations) >= COMPENSATIONS_MAX:
                 raise Failed(f"{COMPENSATIONS_MAX} cleanup calls are pending for plugins that do not answer")
             self._last_number = number = max(self._last_number, max(view.compensations, default=0)) + 1
-            record = CompensationRecord(number=number, owner=owner, call=call, network_scope=network_scope)
+            record = PluginUndoCallRecord(number=number, owner=owner, call=call, network_scope=network_scope)
             key = f"{keys.COMPENSATIONS}{number}"
             return Transaction((absent(key),), (Put(key, encode(record)),))
 
@@ -120,13 +120,13 @@ class PluginUndoLog:
         ]
         return all([await self._send_undo_call(record) for record in records])
 
-    def _records_of_owner(self, owner: str) -> list[CompensationRecord]:
+    def _records_of_owner(self, owner: str) -> list[PluginUndoCallRecord]:
         return [record for record in self._records_newest_first() if record.owner == owner]
 
-    def _records_newest_first(self) -> list[CompensationRecord]:
+    def _records_newest_first(self) -> list[PluginUndoCallRecord]:
         return sorted(self._local_cache.view.compensations.values(), key=lambda record: -record.number)
 
-    async def _send_undo_call(self, record: CompensationRecord) -> bool:
+    async def _send_undo_call(self, record: PluginUndoCallRecord) -> bool:
         if record.number in self._in_flight or record.number not in self._local_cache.view.compensations:
             return True
         call = record.call
@@ -134,7 +134,7 @@ class PluginUndoLog:
             return False
         self._in_flight.add(record.number)
         try:
-            await self._plugins[call.plugin].call_once(call)
+            await self._plugins[call.plugin].call_without_retry(call)
         except (PluginRefused, PluginMethodMissing) as error:
             # The plugin has nothing to undo, or cannot: calling it again would not help.
             self._telemetry.emit("plugin.refused", plugin=call.plugin, method=call.method, reason=str(error))
@@ -150,7 +150,7 @@ class PluginUndoLog:
             return False  # the call will be repeated, which plugins must tolerate
         return True
 
-    async def _delete_records(self, records: list[CompensationRecord]) -> None:
+    async def _delete_records(self, records: list[PluginUndoCallRecord]) -> None:
         def build_transaction(view: View) -> Transaction:
             left = [record.number for record in records if record.number in view.compensations]
             return Transaction((), tuple(Delete(f"{keys.COMPENSATIONS}{number}") for number in left))
@@ -171,7 +171,7 @@ class PluginUndoLog:
             ]
             pause = PAUSE_MIN_S if all(completed) else min(pause * 2, PAUSE_MAX_S)
 
-    async def _is_owner_gone(self, record: CompensationRecord) -> bool:
+    async def _is_owner_gone(self, record: PluginUndoCallRecord) -> bool:
         if record.owner in self._in_use:
             return False
         if not record.network_scope:
@@ -188,7 +188,7 @@ class PluginUndoLog:
         """Return whether an endpoint's record may still exist. If so, its address must stay allocated."""
         return any(
             (cache.is_present and not cache.connected)
-            or endpoint in cache.view.endpoints_on(self._node)
+            or endpoint in cache.view.endpoints_on_node(self._node)
             or any(key.endswith(f"/{endpoint}") for key in cache.view.undecodable)
             for cache in self._caches.values()
         )

@@ -36,7 +36,7 @@ class Capabilities(msgspec.Struct, frozen=True):
     RequiresRequestReplay: bool | None = None
 
 
-class AddressSpaces(msgspec.Struct, frozen=True):
+class DefaultAddressSpacesResponse(msgspec.Struct, frozen=True):
     """The response to IpamDriver.GetDefaultAddressSpaces."""
 
     LocalDefaultAddressSpace: str | None = None
@@ -84,7 +84,7 @@ class IpamPlugin:
 
     async def default_address_space(self, scope: Scope) -> str:
         """Return the plugin's default address space for networks of this scope."""
-        spaces = await self._call_plugin("GetDefaultAddressSpaces", None, AddressSpaces)
+        spaces = await self._call_plugin("GetDefaultAddressSpaces", None, DefaultAddressSpacesResponse)
         local, everywhere = spaces.LocalDefaultAddressSpace, spaces.GlobalDefaultAddressSpace
         return (everywhere if scope == "swarm" else local) or ""
 

@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv4Interface
 
 import msgspec
 
-from ..model.address import is_group, parse_mac
+from ..model.address import is_multicast_or_broadcast, parse_mac
 
 ROUTE_NEXT_HOP, ROUTE_CONNECTED = 0, 1
 ROUTES_MAX = 256
@@ -28,7 +28,7 @@ class Capabilities(msgspec.Struct, frozen=True):
     GwAllocChecker: bool | None = None
 
 
-class GatewayCheckResponse(msgspec.Struct, frozen=True):
+class GatewayAllocationCheckResponse(msgspec.Struct, frozen=True):
     """The response to NetworkDriver.GwAllocCheck."""
 
     SkipIPv4: bool | None = None
@@ -148,5 +148,5 @@ def check_mac(text: str) -> None:
         mac = parse_mac(text)
     except ValueError:
         raise ValueError(f"address {text[:80]}: invalid MAC address") from None
-    if is_group(mac) or not any(mac):
+    if is_multicast_or_broadcast(mac) or not any(mac):
         raise ValueError(f"address {text}: no interface can have this MAC address")

@@ -30,7 +30,7 @@ from .network_messages import (
     AllocateNetworkResponse,
     Capabilities,
     CreateEndpointResponse,
-    GatewayCheckResponse,
+    GatewayAllocationCheckResponse,
     JoinEndpointResponse,
 )
 from .plugin import NETWORK_DRIVER, Plugin, PluginMethodMissing, PluginRefused, Response
@@ -72,7 +72,7 @@ class NetworkPlugin:
         A gateway that the user gives is allocated in any case.
         """
         answer = await self._call_plugin(
-            "GwAllocCheck", {"Options": _network_options(spec)}, GatewayCheckResponse
+            "GwAllocCheck", {"Options": _network_options(spec)}, GatewayAllocationCheckResponse
         )
         return bool(answer.SkipIPv4)
 

@@ -48,7 +48,7 @@ class Response(msgspec.Struct, frozen=True):
     """A plugin response with no fields of interest apart from the error."""
 
 
-class Manifest(msgspec.Struct, frozen=True):
+class PluginActivateResponse(msgspec.Struct, frozen=True):
     """The response to Plugin.Activate."""
 
     Implements: tuple[str, ...] | None = None
@@ -76,7 +76,7 @@ class Plugin:
 
     def __init__(self, name: str, plugins: Plugins, clock: Clock, timeout_s: float) -> None:
         self.name = name
-        self.manifest: Manifest | None = None
+        self.manifest: PluginActivateResponse | None = None
         self._plugins = plugins
         self._clock = clock
         self._timeout_s = timeout_s
@@ -88,7 +88,7 @@ class Plugin:
             if not self.exists:
                 raise NotFound(f'plugin "{self.name}" not found')
             try:
-                self.manifest = await self.call_with_retries("Plugin.Activate", None, Manifest)
+                self.manifest = await self.call_with_retries("Plugin.Activate", None, PluginActivateResponse)
             except Failed as error:
                 raise Failed(f"legacy plugin: {error}") from None
         if kind not in (self.manifest.Implements or ()):
@@ -122,18 +122,18 @@ class Plugin:
             except PluginUnavailable as away:
                 if self._clock.now() - began + pause >= self._timeout_s:
                     raise PluginOutcomeUnknown(
-                        f'Post "http://{self._host_for_errors}/{method}": {away}'
+                        f'Post "http://{self._hostname_for_error_messages}/{method}": {away}'
                     ) from None
             await self._clock.sleep(pause)
             pause *= 2
         return _decode_response(method, response, answer)
 
     @property
-    def _host_for_errors(self) -> str:
+    def _hostname_for_error_messages(self) -> str:
         scheme, _, location = self._address.partition("://")
         return location if scheme == "tcp" else UNIX_HOST
 
-    async def call_once(self, call: Call) -> None:
+    async def call_without_retry(self, call: Call) -> None:
         """Send one request to the plugin, without retries.
 
         Raises PluginUnavailable, PluginRefused, PluginMethodMissing, PluginOutcomeUnknown.

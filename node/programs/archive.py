@@ -19,7 +19,7 @@ from ..errors import InvalidParameter, NotFound
 from ..interfaces import Clock
 from ..model.mount import VolumeRecord
 from ..runtime.runtime import Change, PathStat
-from .files import FILES_BYTES_MAX, InMemoryFileSystem, NonFileEntry, NoSpace
+from .files import FILES_BYTES_MAX, DirectoryOrWhiteoutMarker, InMemoryFileSystem, NoSpaceLeftError
 
 MEMBERS_MAX = 10_000
 DIRECTORY_MODE = 0o755
@@ -28,8 +28,11 @@ ARCHIVE_BYTES_MAX = 4 * 1024 * 1024
 NO_SPACE = "no space left on device: an emulated container keeps small files"
 
 
-class SimulatedFiles(InMemoryFileSystem):
-    """In-memory files with tar import and export; implements ContainerFiles (node/runtime/runtime.py)."""
+class InMemoryContainerFileSystem(InMemoryFileSystem):
+    """In-memory files with tar import and export.
+
+    Implements ContainerFileSystem (node/runtime/runtime.py).
+    """
 
     async def stat(self, path: str) -> PathStat | None:
         name, wants_directory, path = _base_name(path), path.endswith(("/", "/.")), _normalize_path(path)
@@ -46,7 +49,7 @@ class SimulatedFiles(InMemoryFileSystem):
         found: dict[str, Change] = {}
         for path, now in self._changes.items():
             if path not in self.given:
-                if now is NonFileEntry.NOTHING:
+                if now is DirectoryOrWhiteoutMarker.NOTHING:
                     found[path] = "deleted"
                 else:
                     found[path] = "changed" if path in self._image else "added"
@@ -101,7 +104,7 @@ class SimulatedFiles(InMemoryFileSystem):
                     if number >= MEMBERS_MAX:
                         raise InvalidParameter(f"the archive has more than {MEMBERS_MAX} files: send less")
                     self._extract_tar_entry(posixpath.join(path, entry.name.lstrip("/")), tar, entry)
-        except NoSpace:
+        except NoSpaceLeftError:
             raise InvalidParameter(NO_SPACE) from None
         except (tarfile.TarError, ValueError, EOFError, OSError, zlib.error, lzma.LZMAError) as error:
             raise InvalidParameter(f"the body is not a tar archive: {error}") from None
@@ -120,7 +123,7 @@ class SimulatedFiles(InMemoryFileSystem):
         if self.is_directory(path):
             raise InvalidParameter(f'cannot overwrite directory "{path}" with non-directory "{entry.name}"')
         if entry.size > FILES_BYTES_MAX:
-            raise NoSpace  # check before reading: a small archive may hold a sparse file of any size
+            raise NoSpaceLeftError  # check before reading: a small archive may hold a sparse file of any size
         content = tar.extractfile(entry)
         assert content is not None, "a regular file has content"
         self.write(path, content.read())
@@ -129,14 +132,14 @@ class SimulatedFiles(InMemoryFileSystem):
 def _decompress(archive: bytes) -> bytes:
     """Decompress a gzip, bzip2 or xz archive; return any other data unchanged.
 
-    Raises NoSpace if the decompressed data is larger than ARCHIVE_BYTES_MAX.
+    Raises NoSpaceLeftError if the decompressed data is larger than ARCHIVE_BYTES_MAX.
     """
     for magic, reader in ((b"\x1f\x8b\x08", gzip.open), (b"BZh", bz2.open), (b"\xfd7zXZ\x00", lzma.open)):
         if archive.startswith(magic):
             with reader(io.BytesIO(archive)) as file:
                 plain: bytes = file.read(ARCHIVE_BYTES_MAX + 1)
             if len(plain) > ARCHIVE_BYTES_MAX:
-                raise NoSpace
+                raise NoSpaceLeftError
             return plain
     return archive
 
@@ -151,22 +154,24 @@ def _normalize_path(path: str) -> str:
     return "/" + posixpath.normpath("/" + path).lstrip("/")
 
 
-class SimulatedVolumes:
+class InMemoryVolumeStorage:
     """Holds an in-memory file system for each Docker volume of a node.
 
-    It implements two protocols of node/runtime/runtime.py: VolumeFiles, to create and remove volumes, and
-    SavedFiles, so that the node can save their contents and restore them after a crash.
+    It implements two protocols of node/runtime/runtime.py: VolumeStorage, to create and remove volumes, and
+    PersistableFiles, so that the node can save their contents and restore them after a crash.
     """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._files: dict[str, SimulatedFiles] = {}
+        self._files: dict[str, InMemoryContainerFileSystem] = {}
         self.listeners: list[Callable[[], None]] = []
 
-    def files_of_volume(self, name: str) -> SimulatedFiles:
+    def files_of_volume(self, name: str) -> InMemoryContainerFileSystem:
         """Return the files of a volume, creating it if necessary."""
         if name not in self._files:
-            files = self._files[name] = SimulatedFiles(None, self._clock.wall(), self._clock.wall, ("/",))
+            files = self._files[name] = InMemoryContainerFileSystem(
+                None, self._clock.wall(), self._clock.wall, ("/",)
+            )
             files.listeners.append(self._notify_listeners)
         return self._files[name]
 

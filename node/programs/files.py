@@ -26,11 +26,11 @@ DIRECTORIES = (
 """The directories that every image has."""
 
 
-class NoSpace(Exception):
+class NoSpaceLeftError(Exception):
     """The container's files have reached their size or count limit (ENOSPC)."""
 
 
-class NonFileEntry(Enum):
+class DirectoryOrWhiteoutMarker(Enum):
     """Marks a path in a file system layer as a directory, or as absent (like an overlayfs whiteout)."""
 
     DIRECTORY = "directory"
@@ -38,7 +38,7 @@ class NonFileEntry(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class MountedFiles:
+class InMemoryMount:
     """Files that are mounted at a path of the container."""
 
     destination: str
@@ -61,15 +61,17 @@ class InMemoryFileSystem:
         ``made_s`` is the mtime of those files, and ``now()`` returns the time, both in seconds since the
         epoch.
         """
-        self._image: dict[str, bytes | NonFileEntry] = dict.fromkeys(directories, NonFileEntry.DIRECTORY)
+        self._image: dict[str, bytes | DirectoryOrWhiteoutMarker] = dict.fromkeys(
+            directories, DirectoryOrWhiteoutMarker.DIRECTORY
+        )
         self._image |= {path: text.encode() for path, text in (image or {}).items()}
         self.given: Mapping[str, str] = {}
         """Files that the engine provides. They are looked up on each read, so /etc/hosts stays current."""
         self.private: Mapping[str, bytes] = {}
         """Secrets and configs. Programs can only read them."""
-        self._changes: MutableMapping[str, bytes | NonFileEntry] = {}
+        self._changes: MutableMapping[str, bytes | DirectoryOrWhiteoutMarker] = {}
         self._bytes_max = FILES_BYTES_MAX
-        self._mounts: tuple[MountedFiles, ...] = ()
+        self._mounts: tuple[InMemoryMount, ...] = ()
         """The mounts, the innermost first."""
         self._made_s = made_s
         self._now = now
@@ -94,7 +96,7 @@ class InMemoryFileSystem:
                 for path, data in self._image.items():
                     if path.startswith(f"{mount.destination}/") and isinstance(data, bytes):
                         files.write(path.removeprefix(mount.destination), data)
-            self._mounts = (MountedFiles(mount.destination, files, mount.read_only), *self._mounts)
+            self._mounts = (InMemoryMount(mount.destination, files, mount.read_only), *self._mounts)
 
     def resolve_mount(self, path: str) -> tuple[InMemoryFileSystem, str, bool]:
         """Find the file system that holds a path: either a mounted file system or this one.
@@ -109,7 +111,7 @@ class InMemoryFileSystem:
                 return mount.files, path.removeprefix(mount.destination) or "/", mount.is_read_only
         return self, path, False
 
-    def _entry_at(self, path: str) -> bytes | NonFileEntry:
+    def _entry_at(self, path: str) -> bytes | DirectoryOrWhiteoutMarker:
         if path in self.private:
             return self.private[path]
         files, inner_path, _ = self.resolve_mount(path)
@@ -117,7 +119,7 @@ class InMemoryFileSystem:
             return files._changes[inner_path]
         if inner_path in files.given:
             return files.given[inner_path].encode()
-        return files._image.get(inner_path, NonFileEntry.NOTHING)
+        return files._image.get(inner_path, DirectoryOrWhiteoutMarker.NOTHING)
 
     # -- reading ----------------------------------------------------------------------------------
 
@@ -132,7 +134,7 @@ class InMemoryFileSystem:
 
     def is_directory(self, path: str) -> bool:
         """Whether a path is a directory."""
-        return self._entry_at(path) is NonFileEntry.DIRECTORY
+        return self._entry_at(path) is DirectoryOrWhiteoutMarker.DIRECTORY
 
     def mtime_s(self, path: str) -> float:
         """Return the mtime of a file or directory, in seconds since the epoch."""
@@ -151,23 +153,27 @@ class InMemoryFileSystem:
         return sorted(
             candidate
             for candidate in known
-            if candidate.startswith(inside) and self._entry_at(candidate) is not NonFileEntry.NOTHING
+            if candidate.startswith(inside)
+            and self._entry_at(candidate) is not DirectoryOrWhiteoutMarker.NOTHING
         )
 
     # -- changing ---------------------------------------------------------------------------------
 
-    def _set_entry(self, path: str, to: bytes | NonFileEntry) -> None:
-        """Store a file, a directory or a deletion marker in the writable layer. Raises NoSpace, OSError."""
+    def _set_entry(self, path: str, to: bytes | DirectoryOrWhiteoutMarker) -> None:
+        """Store a file, a directory or a deletion marker in the writable layer.
+
+        Raises NoSpaceLeftError, OSError.
+        """
         files, inner_path, is_read_only = self.resolve_mount(path)
         if is_read_only or path in self.private:
             raise OSError(errno.EROFS, "Read-only file system")
-        now, is_gone = files._now(), to is NonFileEntry.NOTHING
+        now, is_gone = files._now(), to is DirectoryOrWhiteoutMarker.NOTHING
         if is_gone and inner_path == "/":
             raise OSError(errno.EBUSY, "Device or resource busy")
-        if is_gone != (self._entry_at(path) is NonFileEntry.NOTHING):
+        if is_gone != (self._entry_at(path) is DirectoryOrWhiteoutMarker.NOTHING):
             files._changed_s[posixpath.dirname(inner_path)] = now
         if not is_gone and inner_path not in files._changes and len(files._changes) >= FILES_MAX:
-            raise NoSpace
+            raise NoSpaceLeftError
         files._changes[inner_path] = to
         files._changed_s[inner_path] = now
         if is_gone:
@@ -178,35 +184,35 @@ class InMemoryFileSystem:
             listener()
 
     def write(self, path: str, data: bytes) -> None:
-        """Create or replace a file. Raises NoSpace, OSError."""
+        """Create or replace a file. Raises NoSpaceLeftError, OSError."""
         files, inner_path, _ = self.resolve_mount(path)
         before = files._changes.get(inner_path)
         others = files.written_bytes - (len(before) if isinstance(before, bytes) else 0)
         if others + len(data) > self._bytes_max:
-            raise NoSpace
+            raise NoSpaceLeftError
         self.make_directory(posixpath.dirname(path))
         self._set_entry(path, data)
 
     def make_directory(self, path: str) -> None:
-        """Create a directory and its parents. Raises NoSpace, OSError."""
-        if self._entry_at(path) is NonFileEntry.NOTHING:
+        """Create a directory and its parents. Raises NoSpaceLeftError, OSError."""
+        if self._entry_at(path) is DirectoryOrWhiteoutMarker.NOTHING:
             self.make_directory(posixpath.dirname(path))
-            self._set_entry(path, NonFileEntry.DIRECTORY)
+            self._set_entry(path, DirectoryOrWhiteoutMarker.DIRECTORY)
 
     def remove(self, path: str) -> None:
         """Remove a file, or a directory with all that is in it. Raises OSError."""
         for removed_path in [*reversed(self.list_recursively(path)), path]:
-            self._set_entry(removed_path, NonFileEntry.NOTHING)
+            self._set_entry(removed_path, DirectoryOrWhiteoutMarker.NOTHING)
 
     # -- layers and storage -----------------------------------------------------------------------
 
     @property
-    def mounted(self) -> Sequence[MountedFiles]:
+    def mounted(self) -> Sequence[InMemoryMount]:
         """The mounts of this file system, with outer mount points before nested ones."""
         return self._mounts[::-1]
 
     @property
-    def read_only_layers(self) -> Mapping[str, bytes | NonFileEntry]:
+    def read_only_layers(self) -> Mapping[str, bytes | DirectoryOrWhiteoutMarker]:
         """The container's original files and directories, keyed by path, before any program changed them.
 
         They come from the image, from Docker (such as /etc/hosts), and from secrets and configs.
@@ -215,11 +221,13 @@ class InMemoryFileSystem:
         return {**self._image, **given, **self.private}
 
     @property
-    def writable_layer(self) -> MutableMapping[str, bytes | NonFileEntry]:
+    def writable_layer(self) -> MutableMapping[str, bytes | DirectoryOrWhiteoutMarker]:
         """The writable layer: the mapping that holds all changes."""
         return self._changes
 
-    def use_storage(self, storage: MutableMapping[str, bytes | NonFileEntry], bytes_max: int) -> None:
+    def set_writable_layer_storage(
+        self, storage: MutableMapping[str, bytes | DirectoryOrWhiteoutMarker], bytes_max: int
+    ) -> None:
         """Keep the changes that programs make in ``storage``, such as a mapping backed by a folder on disk.
 
         ``bytes_max`` is the new limit on written data. Changes that are kept on disk are not included when
@@ -248,7 +256,7 @@ class InMemoryFileSystem:
             f"changed{path}": f"{timestamp:.3f}".encode() for path, timestamp in self._changed_s.items()
         }
         for path, now in self._changes.items():
-            if isinstance(now, NonFileEntry):
+            if isinstance(now, DirectoryOrWhiteoutMarker):
                 written[f"{now.value}{path}"] = b""
             else:
                 written[f"file{path}"] = now
@@ -264,7 +272,9 @@ class InMemoryFileSystem:
                 self._changes[slash + rest] = data
             else:
                 self._changes[slash + rest] = (
-                    NonFileEntry.DIRECTORY if kind == "directory" else NonFileEntry.NOTHING
+                    DirectoryOrWhiteoutMarker.DIRECTORY
+                    if kind == "directory"
+                    else DirectoryOrWhiteoutMarker.NOTHING
                 )
 
     # The earlier names, for users' stub programs that read files through `process.userland.files`.

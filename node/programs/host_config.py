@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from ..errors import Failed
 from ..model.container import ContainerSpec
-from ..stack.stack import Stack
+from ..stack.stack import IpStack
 from . import sysctl
 
 NOT_STARTED = (
@@ -35,7 +35,7 @@ def ignored_option_warnings(spec: ContainerSpec) -> Sequence[str]:
     return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []
 
 
-def apply_sysctls(spec: ContainerSpec, stack: Stack) -> None:
+def apply_sysctls(spec: ContainerSpec, stack: IpStack) -> None:
     """Apply a container's `--sysctl` options to its network stack. Raises Failed for an invalid value."""
     for name, value in _effective_sysctls(spec).items():
         try:

@@ -10,7 +10,7 @@ from ..stack.interface import LOOPBACK, Interface, InterfaceAddress
 from ..wire import ipv6
 from .options import UnsupportedUsage, WrongUsage, whole
 from .process import Process
-from .routes import INCOMPLETE, check_may_configure_network, expand_keyword, parse_prefix
+from .routes import INCOMPLETE, check_may_configure_network, expand_abbreviated_keyword, parse_prefix
 
 MTU_MIN_BYTES = 576
 
@@ -37,7 +37,7 @@ def change_address(process: Process, action: str, words: Sequence[str], version:
         raise UnsupportedUsage("address delete without the length of the prefix")
 
 
-def set_link(process: Process, words: Sequence[str]) -> None:
+def run_ip_link_set(process: Process, words: Sequence[str]) -> None:
     """Run `ip link set [dev] INTERFACE [up] [mtu BYTES]`. Raises OSError, UnsupportedUsage."""
     check_may_configure_network(process, "link set")
     names, mtu, rest = list[str](), "", iter(words)
@@ -45,7 +45,7 @@ def set_link(process: Process, words: Sequence[str]) -> None:
         if word == "mtu":
             if not (mtu := next(rest, "")):
                 raise WrongUsage(INCOMPLETE)
-        elif not expand_keyword(word, ("up", "dev")):  # an interface is always up
+        elif not expand_abbreviated_keyword(word, ("up", "dev")):  # an interface is always up
             names.append(word)
     if len(names) != 1:
         raise UnsupportedUsage(f"link set {' '.join(words)}")

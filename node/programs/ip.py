@@ -12,12 +12,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ..model.address import format_ip
-from ..model.network import family_of
-from ..stack.inspect import InterfaceView, NeighborView, RouteView
+from ..model.network import address_family_of
+from ..stack.inspect import InterfaceSnapshot, NeighborSnapshot, RouteSnapshot
 from ..stack.translation.flow import Flow
 from ..wire import ipv4
 from . import routes
-from .interfaces import change_address, set_link
+from .interfaces import change_address, run_ip_link_set
 from .options import UnsupportedUsage, WrongUsage
 from .process import Process
 
@@ -70,7 +70,7 @@ async def ip(process: Process) -> int:
         elif kind == "address":
             change_address(process, action, words, version)
         else:
-            set_link(process, words)
+            run_ip_link_set(process, words)
     except OSError as error:
         return process.fail(f"ip: RTNETLINK answers: {os.strerror(error.errno or 0)}", NETLINK_CODE)
     return 0
@@ -81,9 +81,9 @@ def _expand_abbreviation(word: str, keywords: Sequence[str]) -> str:
 
     Raises UnsupportedUsage if the word abbreviates none of ``keywords``.
     """
-    if keyword := routes.expand_keyword(word, keywords):
+    if keyword := routes.expand_abbreviated_keyword(word, keywords):
         return keyword
-    if routes.expand_keyword(word, _UNSUPPORTED.split()):
+    if routes.expand_abbreviated_keyword(word, _UNSUPPORTED.split()):
         raise UnsupportedUsage(word)
     raise WrongUsage(f"invalid argument '{word}' to 'ip'")
 
@@ -95,7 +95,7 @@ def _run_show_command(process: Process, kind: str, words: list[str], version: in
     """
     view = process.sandbox.describe_network_namespace()
     bridges = process.sandbox.bridges
-    interfaces = [*view.interfaces, *_host_veth_views(view.interfaces, bridges)]
+    interfaces = [*view.interfaces, *_host_side_veth_interfaces(view.interfaces, bridges)]
     masters = {veth: bridge for bridge, veths in bridges.items() for veth in veths}
     if len(words) > 1 or (words and all(words[0] != interface.name for interface in interfaces)):
         raise UnsupportedUsage(f"{kind} {' '.join(words)}")
@@ -112,7 +112,7 @@ def _run_show_command(process: Process, kind: str, words: list[str], version: in
         lines = [
             (neighbor.interface, _format_neighbor(neighbor))
             for neighbor in view.neighbors
-            if version in (0, family_of(neighbor.address))
+            if version in (0, address_family_of(neighbor.address))
         ]
     elif is_brief:
         lines = [(interface.name, _format_interface_briefly(interface)) for interface in interfaces]
@@ -130,20 +130,21 @@ def _run_show_command(process: Process, kind: str, words: list[str], version: in
     return 0
 
 
-def _filter_by_ip_version(interfaces: Sequence[InterfaceView], version: int) -> list[InterfaceView]:
+def _filter_by_ip_version(interfaces: Sequence[InterfaceSnapshot], version: int) -> list[InterfaceSnapshot]:
     """Return the interfaces that have addresses of an IP version, without their other addresses."""
     chosen = [
         replace(
-            interface, addresses=tuple(own for own in interface.addresses if family_of(own.cidr) == version)
+            interface,
+            addresses=tuple(own for own in interface.addresses if address_family_of(own.cidr) == version),
         )
         for interface in interfaces
     ]
     return [interface for interface in chosen if interface.addresses]
 
 
-def _host_veth_views(
-    interfaces: Sequence[InterfaceView], bridges: dict[str, dict[str, str]]
-) -> list[InterfaceView]:
+def _host_side_veth_interfaces(
+    interfaces: Sequence[InterfaceSnapshot], bridges: dict[str, dict[str, str]]
+) -> list[InterfaceSnapshot]:
     """Return an interface for the host side of each container's veth pair, for `ip link` on a host.
 
     Their interface indexes follow the highest index in ``interfaces``.
@@ -156,12 +157,12 @@ def _host_veth_views(
     ]
 
 
-def _interface_display_name(interface: InterfaceView) -> str:
+def _interface_display_name(interface: InterfaceSnapshot) -> str:
     parent_link = f"if{interface.peer_index}" if interface.peer_index else interface.parent_link
     return f"{interface.name}@{parent_link}" if parent_link else interface.name
 
 
-def _format_interface(view: InterfaceView, master: str, *, with_addresses: bool) -> str:
+def _format_interface(view: InterfaceSnapshot, master: str, *, with_addresses: bool) -> str:
     name = _interface_display_name(view)
     flags, master = ",".join(view.flags), master and f" master {master}"
     text = (
@@ -171,7 +172,7 @@ def _format_interface(view: InterfaceView, master: str, *, with_addresses: bool)
     if not with_addresses:
         return text
     for address in view.addresses:
-        if family_of(address.cidr) == 6:
+        if address_family_of(address.cidr) == 6:
             text += f"    inet6 {address.cidr} scope {address.scope} \n{_LIFETIME}"
             continue
         broadcast = f" brd {address.broadcast}" if address.broadcast else ""
@@ -179,12 +180,12 @@ def _format_interface(view: InterfaceView, master: str, *, with_addresses: bool)
     return text
 
 
-def _format_interface_briefly(interface: InterfaceView) -> str:
+def _format_interface_briefly(interface: InterfaceSnapshot) -> str:
     addresses = " ".join(address.cidr for address in interface.addresses)
     return f"{_interface_display_name(interface):<16} {interface.state:<14} {addresses} \n"
 
 
-def _format_route(route: RouteView) -> str:
+def _format_route(route: RouteSnapshot) -> str:
     to = route.destination.removesuffix("/32" if route.version == 4 else "/128")
     via = f" via {route.gateway}" if route.gateway else ""
     protocol = "" if route.protocol == "boot" else f" proto {route.protocol}"
@@ -196,7 +197,7 @@ def _format_route(route: RouteView) -> str:
     return f"{to}{via} dev {route.interface}{protocol}{scope}{source}{metric} \n"
 
 
-def _format_neighbor(neighbor: NeighborView) -> str:
+def _format_neighbor(neighbor: NeighborSnapshot) -> str:
     mac = f" lladdr {neighbor.mac}" if neighbor.mac else ""
     return f"{neighbor.address} dev {neighbor.interface}{mac} {neighbor.state} \n"
 

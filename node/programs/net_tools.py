@@ -9,7 +9,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network, ip_interface
 
 from ..model.address import format_ip, parse_ip
 from ..stack.errors import os_error
-from ..stack.inspect import InterfaceView
+from ..stack.inspect import InterfaceSnapshot
 from ..stack.interface import LOOPBACK, Interface
 from ..stack.routes import Route
 from . import routes
@@ -172,7 +172,7 @@ def _replace_address(interface: Interface, prefix: str) -> None:
         interface.add_address(wanted)
 
 
-def _format_interface(view: InterfaceView) -> str:
+def _format_interface(view: InterfaceSnapshot) -> str:
     is_loopback = view.name == LOOPBACK
     link = "Local Loopback" if is_loopback else f"Ethernet  HWaddr {view.mac.upper()}"
     lines = [f"{view.name:<9} Link encap:{link}  "]

@@ -10,13 +10,13 @@ import asyncio
 import contextlib
 from dataclasses import replace
 
-from ..model.address import with_port
+from ..model.address import join_address_and_port
 from ..stack.sockets import BOTH, UdpSocket
 from ..stack.streams import TcpStream
 from .options import MissingArgument, ParsedArguments, UnsupportedUsage, read, whole
 from .process import Process
 from .resolve import address_of
-from .streams import Pipe, Writer
+from .streams import Pipe, ProgramOutputStream
 from .table import find_program_or_report_missing, run_stub_program
 
 PORT_MAX = 65_535
@@ -66,9 +66,9 @@ async def _run_tcp_client(
     except TimeoutError:
         return process.fail("nc: timed out")
     except OSError as error:
-        return process.fail(f"nc: {host} ({with_port(*to)}): {error.strerror}")
+        return process.fail(f"nc: {host} ({join_address_and_port(*to)}): {error.strerror}")
     if "-v" in options:
-        process.stderr.write(f"{host} ({with_port(*to)}) open\n")
+        process.stderr.write(f"{host} ({join_address_and_port(*to)}) open\n")
     if "-z" in options:
         stream.close()
         return 0
@@ -97,7 +97,7 @@ async def _exec_on_connection(process: Process, stream: TcpStream) -> int:
         process.start(_send_stdin, replace(process, stdin=to_send), stream),
     )
     try:
-        stdout = Writer(to_send.write_nowait, to_send.drain)
+        stdout = ProgramOutputStream(to_send.write_nowait, to_send.drain)
         code = await run_stub_program(program, replace(process, stdin=received, stdout=stdout))
         to_send.close_write_end()
         await sending

@@ -12,7 +12,7 @@ from contextlib import closing
 from ..model.address import parse_ip
 from ..runtime.signals import SIGINT
 from ..stack.echo import EchoError, EchoReply
-from ..stack.sockets import EchoSocket
+from ..stack.sockets import PingSocket
 from ..wire import icmp, ip
 from .options import read
 from .process import Process
@@ -43,7 +43,7 @@ async def ping(process: Process) -> int:
     address = await address_of(process, host, requested_ip_version(process, options))
     process.signals.on(SIGINT, run.done.set)
     process.stdout.write(f"PING {host} ({address}): {size} data bytes\n")
-    socket = process.sandbox.echo_socket()
+    socket = process.sandbox.open_ping_socket()
     receiving = process.start(run.receive, socket)
     try:
         await run.send_echo_requests(socket, address, interval, linger, ttl)
@@ -72,7 +72,7 @@ class _PingSession:
         self._errors = 0
 
     async def send_echo_requests(
-        self, socket: EchoSocket, address: str, interval: float, linger: float, ttl: int
+        self, socket: PingSocket, address: str, interval: float, linger: float, ttl: int
     ) -> None:
         """Send an echo request every ``interval`` seconds, until the count of -c is reached or ^C is pressed.
 
@@ -91,7 +91,7 @@ class _PingSession:
                 if is_last:
                     return
 
-    async def receive(self, socket: EchoSocket) -> None:
+    async def receive(self, socket: PingSocket) -> None:
         """Receive and print echo replies until cancelled.
 
         ICMP errors are counted as responses but not printed, as in BusyBox.
@@ -130,13 +130,13 @@ async def traceroute(process: Process) -> int:
     wait_s = options.number("-w", 3.0)
     address = await address_of(process, options.words[0], requested_ip_version(process, options))
     try:
-        process.sandbox.stack.output.path_to(parse_ip(address))
+        process.sandbox.stack.output.resolve_route_to(parse_ip(address))
     except OSError as error:
         return process.fail(f"traceroute: can't connect to remote host ({address}): {error.strerror}")
     out = process.stdout.write
-    size = ip.header_bytes(parse_ip(address)) + icmp.HEADER_BYTES + PROBE_BYTES
+    size = ip.fixed_header_length(parse_ip(address)) + icmp.HEADER_BYTES + PROBE_BYTES
     out(f"traceroute to {options.words[0]} ({address}), {hops} hops max, {size} byte packets\n")
-    with closing(process.sandbox.echo_socket()) as socket:
+    with closing(process.sandbox.open_ping_socket()) as socket:
         for hop in range(1, hops + 1):
             out(f"{hop:2d}")
             source, is_end = "", False
@@ -159,7 +159,7 @@ async def traceroute(process: Process) -> int:
     return 0
 
 
-async def _wait_for_reply(socket: EchoSocket, number: int, wait_s: float) -> EchoReply | EchoError | None:
+async def _wait_for_reply(socket: PingSocket, number: int, wait_s: float) -> EchoReply | EchoError | None:
     """Wait for the reply or error for one sequence number; None on timeout."""
     try:
         async with asyncio.timeout(wait_s):

@@ -15,7 +15,7 @@ from ..stack.sandbox import Sandbox
 from ..tasks import start_task
 from .files import InMemoryFileSystem
 from .pausing import PausableCoroutine, PauseSwitch
-from .streams import BrokenPipe, Pipe, Writer
+from .streams import BrokenPipe, Pipe, ProgramOutputStream
 
 IGNORED_BY_DEFAULT = (17, 18, 23, 28)
 """CHLD, CONT, URG, WINCH."""
@@ -70,7 +70,7 @@ class ProcessEntry:
 
 
 @dataclass(slots=True, eq=False)
-class ContainerContext:
+class SharedStubContainerState:
     """The state that all stub programs of a container share, such as files, network and process table."""
 
     sandbox: Sandbox
@@ -129,13 +129,13 @@ class ContainerContext:
 class Process:
     """The context in which a stub program runs: its arguments, streams, environment, network and files."""
 
-    userland: ContainerContext
+    userland: SharedStubContainerState
     arguments: tuple[str, ...]
     environment: MutableMapping[str, str]
     working_directory: str
     stdin: Pipe
-    stdout: Writer
-    stderr: Writer
+    stdout: ProgramOutputStream
+    stderr: ProgramOutputStream
     tty: bool
     pid: int
     signals: SignalHandlers

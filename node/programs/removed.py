@@ -41,7 +41,7 @@ SHELL_INSTEAD = {
 """Commands that were built into the shell."""
 
 
-def replacement_hint(command: str) -> str:
+def hint_for_removed_stub(command: str) -> str:
     """Return advice to append to a "not found" error if the command's stub was removed from Shoal.
 
     The advice names an alternative, such as wget for curl. For any other command, return "".

@@ -18,8 +18,8 @@ import dns.rcode
 import dns.rdatatype
 import dns.reversename
 
-from ..model.address import LOOPBACK_IPV6, format_ip, parse_ip, with_port
-from ..model.network import family_of
+from ..model.address import LOOPBACK_IPV6, format_ip, join_address_and_port, parse_ip
+from ..model.network import address_family_of
 from ..stack.sockets import BOTH, UdpSocket
 from .options import ParsedArguments, UnsupportedUsage, read
 from .process import Process
@@ -77,17 +77,17 @@ async def address_of(process: Process, name: str, version: int = 0) -> str:
 
     ``version`` is 4, 6, or 0 for either IP version. Raises NameNotResolved.
     """
-    return (await addresses_of(process, name, version))[0]
+    return (await resolve_host_name(process, name, version))[0]
 
 
-async def addresses_of(process: Process, name: str, version: int = 4) -> list[str]:
+async def resolve_host_name(process: Process, name: str, version: int = 4) -> list[str]:
     """Resolve a host name to one or more IP addresses. Raises NameNotResolved.
 
     ``version`` is 4, 6, or 0 for both IP versions. If ``name`` is already an IP address, it needs no lookup.
     Addresses of the same version keep the order in which the name server returned them.
     """
-    if is_address(name):
-        if version not in (0, family_of(name)):
+    if is_ip_address(name):
+        if version not in (0, address_family_of(name)):
             raise NameNotResolved(name)
         return [format_ip(parse_ip(name))]
     if found := _look_up_in_hosts_file(process, name, version):
@@ -121,7 +121,7 @@ def _sort_by_preference(process: Process, addresses: list[str]) -> list[str]:
     Addresses with a route come first. Then the precedence of RFC 6724 section 6 applies: ::1 and global IPv6
     addresses, then IPv4, then unique local IPv6 addresses (fc00::/7).
     """
-    if len({family_of(address) for address in addresses}) == 1:
+    if len({address_family_of(address) for address in addresses}) == 1:
         return addresses
     stack = process.sandbox.stack
 
@@ -146,7 +146,7 @@ async def reverse_lookup(process: Process, address: str) -> str:
         if len(words) > 1 and words[0] == address:
             return words[1]
     response = await query_name_servers(
-        process, reverse_name(address), "PTR", read_resolv_conf(process).servers
+        process, reverse_dns_name(address), "PTR", read_resolv_conf(process).servers
     )
     names = [] if response is None else _answer_records(response, dns.rdatatype.PTR)
     if not names:
@@ -216,12 +216,12 @@ def _parse_response(body: bytes) -> dns.message.Message:
     return dns.message.from_wire(b"\0\0" + body)
 
 
-def reverse_name(address: str) -> str:
+def reverse_dns_name(address: str) -> str:
     """Return the reverse lookup name of an address: "3.1.0.10.in-addr.arpa" for "10.0.1.3"."""
     return dns.reversename.from_address(address).to_text(omit_final_dot=True)
 
 
-def is_address(text: str) -> bool:
+def is_ip_address(text: str) -> bool:
     """Whether a text is an IPv4 or IPv6 address."""
     try:
         parse_ip(text)
@@ -234,9 +234,13 @@ def _look_up_in_hosts_file(process: Process, name: str, version: int) -> list[st
     found = []
     for line in process.userland.files.read_text("/etc/hosts").splitlines():
         words = line.partition("#")[0].split()
-        if len(words) > 1 and name.lower() in (word.lower() for word in words[1:]) and is_address(words[0]):
+        if (
+            len(words) > 1
+            and name.lower() in (word.lower() for word in words[1:])
+            and is_ip_address(words[0])
+        ):
             found.append(words[0])
-    return [address for address in found if version in (0, family_of(address))]
+    return [address for address in found if version in (0, address_family_of(address))]
 
 
 def _names_with_search_domains(name: str, config: ResolverSettings) -> list[str]:
@@ -254,13 +258,15 @@ async def nslookup(process: Process) -> int:
     """Query a name server directly and print its answers: `nslookup NAME [SERVER]`."""
     words = read(process, least=1, most=2).words
     server = await address_of(process, words[1]) if len(words) > 1 else read_resolv_conf(process).servers[0]
-    name, kinds = (reverse_name(words[0]), ("PTR",)) if is_address(words[0]) else (words[0], ("A", "AAAA"))
+    name, kinds = (
+        (reverse_dns_name(words[0]), ("PTR",)) if is_ip_address(words[0]) else (words[0], ("A", "AAAA"))
+    )
     answers = [await query_name_servers(process, name, kind, (server,)) for kind in kinds]
     out = process.stdout.write
     if answers == [None] * len(kinds):
         out(";; connection timed out; no servers could be reached\n\n")
         return 1
-    out(f"Server:\t\t{server}\nAddress:\t{with_port(server, DNS_PORT)}\n\n")
+    out(f"Server:\t\t{server}\nAddress:\t{join_address_and_port(server, DNS_PORT)}\n\n")
     code = 1
     for answer in answers:
         if answer is None:

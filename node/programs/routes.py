@@ -12,7 +12,7 @@ from ..model.address import format_ip, is_link_local, parse_ip
 from ..stack.errors import os_error
 from ..stack.interface import LOOPBACK, is_loopback
 from ..stack.routes import Route
-from ..stack.stack import Stack
+from ..stack.stack import IpStack
 from .options import UnsupportedUsage, WrongUsage, whole
 from .process import Process
 
@@ -45,7 +45,7 @@ class RouteRequest:
         return self.target.network.network_address.packed, self.target.network.prefixlen
 
 
-def expand_keyword(word: str, keywords: Sequence[str]) -> str:
+def expand_abbreviated_keyword(word: str, keywords: Sequence[str]) -> str:
     """Expand an abbreviation: return the first of ``keywords`` that starts with ``word``, or "" if none."""
     return next((keyword for keyword in keywords if word and keyword.startswith(word)), "")
 
@@ -78,7 +78,7 @@ def run_route_action(process: Process, action: str, words: Sequence[str], versio
     change_route(stack, "change" if action == "chg" else action, _parse_route_request(stack, words, version))
 
 
-def change_route(stack: Stack, action: str, request: RouteRequest) -> None:
+def change_route(stack: IpStack, action: str, request: RouteRequest) -> None:
     """Add, append, prepend, change, replace or delete a route. Raises OSError, UnsupportedUsage."""
     if request.gateway is not None and not any(request.gateway):
         request = replace(request, gateway=None)
@@ -100,14 +100,14 @@ def _parse_keywords(words: Sequence[str]) -> dict[str, str]:
     given, rest = dict[str, str](), list(words)
     while rest:
         word = rest.pop(0)
-        keyword = expand_keyword(word, _KEYWORDS)
+        keyword = expand_abbreviated_keyword(word, _KEYWORDS)
         if keyword == "onlink":
             given[keyword] = ""
         elif keyword:
             if not rest:
                 raise WrongUsage(INCOMPLETE)
             given[keyword] = rest.pop(0)
-        elif expand_keyword(word, _UNSUPPORTED.split()) or given.get("via") in ("inet", "inet6"):
+        elif expand_abbreviated_keyword(word, _UNSUPPORTED.split()) or given.get("via") in ("inet", "inet6"):
             raise UnsupportedUsage(f"the route {' '.join(words)}")
         elif "to" in given:
             raise WrongUsage(f'either "to" is duplicate, or "{word}" is garbage')
@@ -116,7 +116,7 @@ def _parse_keywords(words: Sequence[str]) -> dict[str, str]:
     return given
 
 
-def _parse_route_request(stack: Stack, words: Sequence[str], version: int) -> RouteRequest:
+def _parse_route_request(stack: IpStack, words: Sequence[str], version: int) -> RouteRequest:
     """Parse "PREFIX [via ADDRESS] [dev INTERFACE] [metric NUMBER] ...", in any order.
 
     Raises UnsupportedUsage.
@@ -175,7 +175,7 @@ def parse_address(text: str, version: int) -> bytes:
     return address
 
 
-def _add_route(stack: Stack, request: RouteRequest, action: str) -> None:
+def _add_route(stack: IpStack, request: RouteRequest, action: str) -> None:
     """Add a route, or replace the first route with the same network and metric. Raises OSError."""
     if request.source is not None and not stack.own.is_local(request.source):
         raise os_error(errno.EINVAL)
@@ -202,7 +202,7 @@ def _add_route(stack: Stack, request: RouteRequest, action: str) -> None:
     stack.routes.insert(route, is_first=action != "append")
 
 
-def _outgoing_interface(stack: Stack, request: RouteRequest) -> str:
+def _outgoing_interface(stack: IpStack, request: RouteRequest) -> str:
     """Return the name of the outgoing interface for a new route.
 
     Raises OSError if no interface fits, for example because the gateway is not directly reachable.
@@ -222,7 +222,7 @@ def _outgoing_interface(stack: Stack, request: RouteRequest) -> str:
     return interface
 
 
-def _delete_route(stack: Stack, request: RouteRequest) -> None:
+def _delete_route(stack: IpStack, request: RouteRequest) -> None:
     """Delete the first route that matches all fields given in the request. Raises OSError ESRCH."""
     for route in stack.routes.routes_to_subnet(*request.destination_network):
         if (
@@ -237,9 +237,9 @@ def _delete_route(stack: Stack, request: RouteRequest) -> None:
     raise os_error(errno.ESRCH)
 
 
-def _describe_route_to(stack: Stack, address: bytes) -> str:
+def _describe_route_to(stack: IpStack, address: bytes) -> str:
     """Return the output of `ip route get`. Raises OSError ENETUNREACH."""
-    path, shown = stack.output.path_to(address), format_ip(address)
+    path, shown = stack.output.resolve_route_to(address), format_ip(address)
     local = "local " if path.interface.name == LOOPBACK else ""
     via = f" via {format_ip(path.next_hop)}" if path.next_hop != address else ""
     return f"{local}{shown}{via} dev {path.interface.name} src {format_ip(path.source)} \n"

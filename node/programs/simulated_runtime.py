@@ -18,7 +18,7 @@ from ..datapath.counters import Counters
 from ..errors import Failed, InvalidParameter
 from ..interfaces import Clock
 from ..model import times
-from ..model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
+from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint
 from ..model.output import STDERR, STDOUT
 from ..runtime import capabilities, users
@@ -30,12 +30,12 @@ from ..runtime.users import User
 from ..stack.sandbox import Sandbox
 from ..tasks import start_task
 from . import applets, host_config
-from .archive import SimulatedFiles, SimulatedVolumes
+from .archive import InMemoryContainerFileSystem, InMemoryVolumeStorage
 from .files import InMemoryFileSystem
 from .pausing import PausableCoroutine
-from .process import IGNORED_BY_DEFAULT, ContainerContext, Process, Program, SignalHandlers
-from .removed import replacement_hint
-from .streams import BrokenPipe, Pipe, Writer
+from .process import IGNORED_BY_DEFAULT, Process, Program, SharedStubContainerState, SignalHandlers
+from .removed import hint_for_removed_stub
+from .streams import BrokenPipe, Pipe, ProgramOutputStream
 from .terminal import LineDiscipline, to_terminal_newlines
 
 BROKEN_PIPE_CODE = 141
@@ -52,7 +52,7 @@ class SimulatedTask:
     out_of_memory = False
     ended_cpu_s = 0.0
 
-    userland: ContainerContext
+    userland: SharedStubContainerState
     process: Process
     console: Console
     _bug: Callable[[Exception], None]
@@ -200,11 +200,11 @@ class SimulatedTask:
         task._work.add_done_callback(lambda _: self.others.pop(task, None))
         return task
 
-    async def list_processes(self) -> list[ProcessRow]:
+    async def list_processes(self) -> list[DockerTopRow]:
         """List all processes of the container, as the host sees them."""
         base = self.userland.pid_base
         return [
-            ProcessRow(
+            DockerTopRow(
                 user=self.userland.user_name_of(entry),
                 pid=base + entry.pid,
                 parent=base + entry.parent if entry.parent else 1,
@@ -245,17 +245,19 @@ class SimulatedRuntime:
         self._rng = rng
         self._counters = counters
         self._bug = bug
-        self.volumes = SimulatedVolumes(clock)
+        self.volumes = InMemoryVolumeStorage(clock)
         self.clock_of: Callable[[str], Clock] = lambda name: clock
         """Returns the clock for a container that starts. Faults can make it differ from the node's."""
         self.report_gap: Callable[[ContainerRecord, str, str], None] = lambda *_: None
-        """Gets the container, and the arguments of ``ContainerContext.report_gap``."""
+        """Gets the container, and the arguments of ``SharedStubContainerState.report_gap``."""
         self.sends_super_frames = False
         """Whether the TCP stacks of its containers send super-frames (node/stack/tcp/protocol.py)."""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         if not image.is_simulated:
-            return f"{image.name} has real programs only{''.join(map(replacement_hint, image.entrypoint))}"
+            return (
+                f"{image.name} has real programs only{''.join(map(hint_for_removed_stub, image.entrypoint))}"
+            )
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
         if sources:
             return (
@@ -276,11 +278,11 @@ class SimulatedRuntime:
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
         return host.share_namespace(host.name)
 
-    def container_file_system(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
+    def container_file_system(self, container: ContainerRecord, image: Image) -> InMemoryContainerFileSystem:
         """Return a new file system with the image's files and the container's mounts."""
         release = {"/etc/os-release": image.os_release}
         given = {"/etc/passwd": users.USERS, "/etc/group": users.GROUPS, **release}
-        files = SimulatedFiles(given, times.parse_rfc3339(container.created), self._clock.wall)
+        files = InMemoryContainerFileSystem(given, times.parse_rfc3339(container.created), self._clock.wall)
         files.mount(container.mounts, self.file_system_for_mount)
         return files
 
@@ -293,7 +295,7 @@ class SimulatedRuntime:
     async def start(self, program: ProgramSpec) -> SimulatedTask:
         container, files = program.container, program.files
         spec, arguments = container.spec, container.arguments
-        assert isinstance(files, SimulatedFiles), "each runtime gets the files that it has made"
+        assert isinstance(files, InMemoryContainerFileSystem), "each runtime gets the files that it has made"
         files.given = program.etc_files
         files.mount(container.mounts, self.file_system_for_mount)
         for file in program.private_files:
@@ -312,7 +314,7 @@ class SimulatedRuntime:
             message = f'{host_config.NOT_STARTED}exec: "{arguments[0]}": {refusal}'
             raise NotExecutable(message, exists=refusal.exists)
         host_config.apply_sysctls(spec, program.sandbox.stack)
-        userland = ContainerContext(
+        userland = SharedStubContainerState(
             sandbox=program.sandbox,
             clock=self.clock_of(container.name),
             rng=self._rng,
@@ -348,16 +350,16 @@ def _exec_error(
     if applets.find(command, programs) is not None:
         return None
     if "/" not in command:
-        return NotExecutable(f"executable file not found in $PATH{replacement_hint(command)}")
+        return NotExecutable(f"executable file not found in $PATH{hint_for_removed_stub(command)}")
     if files.is_directory(command):
         return NotExecutable("is a directory", exists=True)
     if files.read(command) is not None:
         return NotExecutable("permission denied", exists=True)
-    return NotExecutable(f"stat {command}: no such file or directory{replacement_hint(command)}")
+    return NotExecutable(f"stat {command}: no such file or directory{hint_for_removed_stub(command)}")
 
 
 def _new_process(
-    userland: ContainerContext,
+    userland: SharedStubContainerState,
     arguments: tuple[str, ...],
     environment: dict[str, str],
     console: Console,
@@ -373,8 +375,10 @@ def _new_process(
         environment=environment,
         working_directory="/",
         stdin=Pipe(),
-        stdout=Writer(lambda data: console.write(STDOUT, shown(data)), console.wait_for_slow_readers),
-        stderr=Writer(
+        stdout=ProgramOutputStream(
+            lambda data: console.write(STDOUT, shown(data)), console.wait_for_slow_readers
+        ),
+        stderr=ProgramOutputStream(
             lambda data: console.write(STDOUT if tty else STDERR, shown(data)), console.wait_for_slow_readers
         ),
         tty=tty,

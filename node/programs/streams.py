@@ -99,7 +99,7 @@ class Pipe:
         await self._changed.wait()
 
 
-class Writer:
+class ProgramOutputStream:
     """A program's output stream: passes what it writes to a console, a pipe, a file or /dev/null."""
 
     def __init__(self, take: Callable[[bytes], None], drain: Callable[[], object] | None = None) -> None:

@@ -9,7 +9,7 @@ import errno
 import re
 
 from ..stack.errors import os_error
-from ..stack.stack import Stack
+from ..stack.stack import IpStack
 from .options import MissingArgument, UnsupportedUsage, WrongUsage, read
 from .process import Process
 
@@ -55,12 +55,12 @@ def _read_config_files(process: Process, names: tuple[str, ...]) -> list[str]:
     return [setting for line in lines if (setting := re.sub(r"[#;].*|\s", "", line))]
 
 
-def get_value(stack: Stack, name: str) -> int:
+def get_value(stack: IpStack, name: str) -> int:
     """Return the value of an IP forwarding sysctl: 0 or 1."""
     return int(stack.is_forwarding_enabled(FORWARDING[name]))
 
 
-def set_value(stack: Stack, name: str, value: str) -> None:
+def set_value(stack: IpStack, name: str, value: str) -> None:
     """Set an IP forwarding sysctl. Raises OSError EINVAL."""
     if not re.fullmatch(r"-?[0-9]{1,9}", value.strip()):
         raise os_error(errno.EINVAL)

@@ -12,7 +12,7 @@ from ..runtime import users
 from ..runtime.signals import SIGTERM
 from .options import UnsupportedUsage, WrongUsage, read, whole
 from .process import Process
-from .removed import replacement_hint
+from .removed import hint_for_removed_stub
 from .table import find_program_or_report_missing, run_stub_program
 
 SLEEP_MAX_S = 10 * 365 * 86_400
@@ -33,7 +33,7 @@ async def timeout(process: Process) -> int:
     words = read(process, least=2, until_word=True).words
     program = find_program_or_report_missing(words[1], process)
     if program is None:
-        reason = f"No such file or directory{replacement_hint(words[1])}"
+        reason = f"No such file or directory{hint_for_removed_stub(words[1])}"
         return process.fail(f"timeout: can't execute '{words[1]}': {reason}", 127)
     try:
         async with asyncio.timeout(_parse_seconds(words[0])):
@@ -163,12 +163,12 @@ async def print_hello_world(process: Process) -> int:
     return 0
 
 
-async def exec_arguments(process: Process) -> int:
+async def exec_program_from_arguments(process: Process) -> int:
     """Execute the program in the arguments, as `/docker-entrypoint.sh PROGRAM` and `busybox PROGRAM` do."""
     words = process.arguments[1:]
     program = find_program_or_report_missing(words[0], process) if words else None
     if program is None:
-        reason = f"not found{replacement_hint(words[0]) if words else ''}"
+        reason = f"not found{hint_for_removed_stub(words[0]) if words else ''}"
         return process.fail(f"{process.arguments[0]}: exec: {' '.join(words)}: {reason}", 127)
     entry = process.userland.processes.get(process.pid)
     if entry is not None:

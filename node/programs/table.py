@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from .files import NoSpace
+from .files import NoSpaceLeftError
 from .options import UnsupportedUsage
 from .process import Process, Program
 from .resolve import NameNotResolved
@@ -44,7 +44,7 @@ async def run_stub_program(program: Program, process: Process) -> int:
         return refusal.print_error(process, name)
     except NameNotResolved as error:
         return process.fail(f"{name}: bad address '{error}'")
-    except NoSpace:
+    except NoSpaceLeftError:
         return process.fail(f"{name}: write error: No space left on device")
     except OSError as error:
         return process.fail(f"{name}: {error.strerror or error or 'timed out'}")

@@ -6,8 +6,8 @@ import posixpath
 import re
 from collections.abc import AsyncIterator
 
-from ..model.pattern import BadPattern, compile_pattern
-from .files import NoSpace
+from ..model.pattern import InvalidRegex, compile_regex
+from .files import NoSpaceLeftError
 from .options import UnsupportedUsage, read
 from .process import Process
 from .shell.expansion import open_writer
@@ -76,7 +76,7 @@ async def grep(process: Process) -> int:
         text = _TURNED.sub(lambda match: match[2] if match[1] else f"\\{match[2]}", text)
     found = 0
     try:
-        pattern = compile_pattern(text, ignores_case="-i" in options)
+        pattern = compile_regex(text, ignores_case="-i" in options)
         async for line in _read_lines(process, options.words[1:]):
             if pattern.is_found_in(line) == ("-v" in options):
                 continue
@@ -86,7 +86,7 @@ async def grep(process: Process) -> int:
             if "-c" not in options:
                 process.stdout.write(line + "\n")
                 await process.stdout.drain()
-    except BadPattern as error:
+    except InvalidRegex as error:
         return process.fail(f"grep: {error}", 2)
     if "-c" in options:
         process.stdout.write(f"{found}\n")
@@ -140,7 +140,7 @@ async def make_directory(process: Process) -> int:
             return process.fail(f"mkdir: can't create directory '{name}': File exists")
         try:
             files.make_directory(process.path(name))
-        except NoSpace:
+        except NoSpaceLeftError:
             return process.fail(f"mkdir: can't create directory '{name}': No space left on device")
     return 0
 

@@ -11,12 +11,12 @@ import re
 from datetime import UTC, datetime
 from email.utils import formatdate
 
-from ..model.address import with_port
+from ..model.address import join_address_and_port
 from ..runtime.signals import SIGINT, SIGQUIT, SIGTERM
 from ..stack.sockets import BOTH
 from ..stack.streams import TcpStream
 from ..tasks import TaskScope
-from .files import FILES_BYTES_MAX, NoSpace
+from .files import FILES_BYTES_MAX, NoSpaceLeftError
 from .options import UnsupportedUsage, read
 from .process import Process
 from .resolve import address_of
@@ -57,11 +57,11 @@ async def _serve_http(process: Process) -> int:
     for signal in (SIGQUIT, SIGTERM, SIGINT):
         process.signals.on(signal, listener.close)
 
-    def stop_after_bug(name: str, error: BaseException) -> None:
+    def stop_on_internal_error(name: str, error: BaseException) -> None:
         bugs.append(error)
         listener.close()
 
-    scope = TaskScope(stop_after_bug)
+    scope = TaskScope(stop_on_internal_error)
     try:
         while True:
             try:
@@ -133,8 +133,8 @@ def _build_response(process: Process, stream: TcpStream, lines: list[str]) -> tu
         return "404 Not Found", b"404 Not Found\n"
     text = (
         f"Server name: {process.userland.hostname}\n"
-        f"Server address: {with_port(*stream.local)}\n"
-        f"Client address: {with_port(*stream.remote)}\n\n"
+        f"Server address: {join_address_and_port(*stream.local)}\n"
+        f"Client address: {join_address_and_port(*stream.remote)}\n\n"
     )
     return "200 OK", (text + "\n".join(lines) + "\n").encode("latin-1")
 
@@ -151,7 +151,7 @@ async def wget(process: Process) -> int:
         async with asyncio.timeout(options.number("-T", DOWNLOAD_S)):
             address = await address_of(process, host.strip("[]"))
             if "-q" not in options:
-                process.stderr.write(f"Connecting to {host} ({with_port(address, number)})\n")
+                process.stderr.write(f"Connecting to {host} ({join_address_and_port(address, number)})\n")
             try:
                 stream = await process.sandbox.connect_tcp(address, number)
             except OSError as error:
@@ -243,7 +243,7 @@ class _ResponseReader:
 async def _save_body(process: Process, response: _ResponseReader, name: str) -> None:
     """Write an HTTP response body to the file ``name``, or to stdout if ``name`` is "-".
 
-    If the response is truncated, the part that arrived is still written. Raises NoSpace.
+    If the response is truncated, the part that arrived is still written. Raises NoSpaceLeftError.
     """
     if name == "-":
         while piece := await response.read():
@@ -254,7 +254,7 @@ async def _save_body(process: Process, response: _ResponseReader, name: str) -> 
     try:
         while piece := await response.read():
             if len(kept := kept + piece) > FILES_BYTES_MAX:
-                raise NoSpace
+                raise NoSpaceLeftError
     except _BadResponse:
         process.userland.files.write(process.path(name), kept)
         raise

@@ -17,14 +17,14 @@ from ..model.container import ContainerRecord
 from ..model.image import (
     Description,
     HistoryEntry,
+    ImageBaseAndLayers,
     ImageConfig,
-    ImageFiles,
     ImageRecord,
     Layer,
-    RootFileSystem,
+    RootFsLayerDigests,
     new_image,
 )
-from ..model.reference import Reference
+from ..model.reference import ImageReference
 
 TAG = "built-in"
 """The tag that `docker images` shows, so that nobody mistakes a built-in image for the original."""
@@ -53,13 +53,13 @@ class Image:
     """The approximate size in bytes; most of it is copies of the machine's programs."""
     is_simulated: bool = True
     """Whether the simulated runtime can run it."""
-    stored: ImageFiles | None = None
+    stored: ImageBaseAndLayers | None = None
     """Its files, if it is not built in."""
 
     @property
-    def root_filesystem_sources(self) -> ImageFiles:
+    def root_filesystem_sources(self) -> ImageBaseAndLayers:
         """The sources of the image's root filesystem: its built-in base image and the ids of its layers."""
-        return self.stored or ImageFiles(self.name)
+        return self.stored or ImageBaseAndLayers(self.name)
 
     @property
     def id(self) -> str:
@@ -154,12 +154,12 @@ def find_built_in_image(reference: str) -> Image | None:
     return next((image for image in IMAGES if image.name == name), None)
 
 
-def must_be_built_in_image(name: Reference) -> bool:
+def can_only_name_built_in_image(name: ImageReference) -> bool:
     """Return whether a reference can only mean a built-in image, so that no registry is contacted."""
     return name.tag == TAG or name.repository_name == "host" or name.digest in built_in_image_records()
 
 
-def image_for_files(files: ImageFiles, name: str) -> Image:
+def image_from_base_and_layers(files: ImageBaseAndLayers, name: str) -> Image:
     """Return the Image whose root filesystem consists of the base image and layers in ``files``.
 
     If ``files`` is just a built-in image without extra layers, return that image. Otherwise create an Image
@@ -169,12 +169,14 @@ def image_for_files(files: ImageFiles, name: str) -> Image:
     return built_in or Image(name, (), "", is_simulated=False, stored=files)
 
 
-def image_of(container: ContainerRecord) -> Image:
+def image_of_container(container: ContainerRecord) -> Image:
     """Return a container's image.
 
     If an older Shoal stored the container without its image's layers, the image is looked up by name.
     """
-    return image_for_files(container.files or ImageFiles(container.spec.image), container.spec.image)
+    return image_from_base_and_layers(
+        container.files or ImageBaseAndLayers(container.spec.image), container.spec.image
+    )
 
 
 @functools.cache
@@ -203,7 +205,7 @@ def _image_record(image: Image) -> ImageRecord:
         created=step.created,
         comment=step.comment,
         config=config,
-        rootfs=RootFileSystem(),
+        rootfs=RootFsLayerDigests(),
         history=(step,),
         base=image.name,
     )

@@ -14,8 +14,8 @@ from itertools import islice
 from typing import Literal
 
 from ..interfaces import Clock
-from ..model.output import STDERR, STDOUT, AttachSpec, LogSpec, Output
-from ..model.times import parse_rfc3339, rfc3339
+from ..model.output import STDERR, STDOUT, DockerAttachOptions, DockerLogsOptions, Output
+from ..model.times import format_rfc3339, parse_rfc3339
 
 LOG_BYTES_MAX = 16_777_216
 """The size limit of one container's log; beyond it, the oldest lines are dropped."""
@@ -44,7 +44,7 @@ class LogRotation:
     """The number of each file's first line."""
     _written: int = 0
 
-    def account_for_line(self, number: int, line: Output, oldest: int) -> int:
+    def count_line_and_rotate(self, number: int, line: Output, oldest: int) -> int:
         """Add a new line to the log's size, and return the number of the oldest line to keep.
 
         ``number`` is the line number of the new line, and ``oldest`` is that of the first line in the log.
@@ -161,13 +161,13 @@ class Console:
         if self._rotation is None and rotation is not None:
             self._rotation = rotation
             for number, line in enumerate(self._log, self.forgotten):
-                rotation.account_for_line(number, line, self.forgotten)
+                rotation.count_line_and_rotate(number, line, self.forgotten)
 
     # -- for the program ---------------------------------------------------------------------------
 
     def write(self, stream: Stream, data: bytes) -> None:
         """Append a program's stdout or stderr data to the log, and pass it to all attached clients."""
-        now = rfc3339(self._clock.wall())
+        now = format_rfc3339(self._clock.wall())
         for reader in list(self._readers):
             reader.enqueue_output(Output(stream, data, now))
         for tap in self.taps:
@@ -191,7 +191,9 @@ class Console:
     def _append_to_log(self, line: Output) -> None:
         number = self.forgotten + len(self._log)
         first = (
-            self._rotation.account_for_line(number, line, self.forgotten) if self._rotation is not None else 0
+            self._rotation.count_line_and_rotate(number, line, self.forgotten)
+            if self._rotation is not None
+            else 0
         )
         self._log.append(line)
         self._log_bytes += len(line.data)
@@ -218,9 +220,9 @@ class Console:
         for reader in list(self._readers):
             await reader.wait_until_drained()
 
-    def handle_program_exit(self) -> None:
+    def flush_and_close_readers(self) -> None:
         """Handle the program's exit: log any unterminated last line, and close all readers."""
-        now = rfc3339(self._clock.wall())
+        now = format_rfc3339(self._clock.wall())
         for stream, part in list(self._parts.items()):
             self._append_to_log(Output(stream, part, now))
         self._parts.clear()
@@ -229,7 +231,7 @@ class Console:
 
     # -- for readers ------------------------------------------------------------------------------
 
-    def attach_reader(self, spec: AttachSpec) -> ConsoleReader:
+    def attach_reader(self, spec: DockerAttachOptions) -> ConsoleReader:
         """Return a reader for `docker attach`: the log so far, live output, or both."""
         earlier = self._log if spec.logs else ()
         reader = ConsoleReader(self._remove_reader, earlier, stdout=spec.stdout, stderr=spec.stderr)
@@ -239,7 +241,7 @@ class Console:
             reader.close()
         return reader
 
-    def read(self, spec: LogSpec, *, running: bool) -> ConsoleReader:
+    def read(self, spec: DockerLogsOptions, *, running: bool) -> ConsoleReader:
         """Return a reader that yields the log lines for `docker logs`.
 
         If ``spec.follow`` is set and the program is running, the reader then streams new output.
@@ -259,6 +261,6 @@ class Console:
         self._readers.pop(reader, None)
 
 
-def _is_in_time_range(line: Output, spec: LogSpec) -> bool:
+def _is_in_time_range(line: Output, spec: DockerLogsOptions) -> bool:
     timestamp = parse_rfc3339(line.time)
     return timestamp >= spec.since_s and (not spec.until_s or timestamp <= spec.until_s)

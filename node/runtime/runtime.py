@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
 from ..errors import InvalidParameter
-from ..model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
+from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint, VolumeRecord
 from ..stack.sandbox import Sandbox
 from .catalogue import Image
@@ -52,7 +52,7 @@ class PathStat:
     link_target: str = ""
 
 
-class SavedFiles(Protocol):
+class PersistableFiles(Protocol):
     """An interface for saving and restoring in-memory files, so that they survive a crash of the node."""
 
     listeners: list[Callable[[], None]]
@@ -68,7 +68,7 @@ class SavedFiles(Protocol):
         """Restore the in-memory files from data that files_to_save() returned earlier."""
 
 
-class ContainerFiles(SavedFiles, Protocol):
+class ContainerFileSystem(PersistableFiles, Protocol):
     """The filesystem of one container. It outlives the program, and is deleted with the container.
 
     Paths are absolute. Archives are tar files; those to unpack may be compressed.
@@ -100,7 +100,7 @@ class ContainerFiles(SavedFiles, Protocol):
         """Delete all files. Called when the container is removed."""
 
 
-class VolumeFiles(Protocol):
+class VolumeStorage(Protocol):
     """The files of a node's volumes. They outlive the containers that mount them."""
 
     async def create(self, volume: VolumeRecord) -> None:
@@ -114,7 +114,7 @@ class VolumeFiles(Protocol):
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class PrivateFile:
+class MemoryOnlyFile:
     """A read-only file in a container that is never written to disk, such as a secret."""
 
     path: str
@@ -136,8 +136,8 @@ class ProgramSpec:
     hostname: str
     etc_files: Mapping[str, str]
     """The files that the engine writes, such as /etc/hosts: text by path. They may change later."""
-    private_files: Sequence[PrivateFile] = ()
-    files: ContainerFiles
+    private_files: Sequence[MemoryOnlyFile] = ()
+    files: ContainerFileSystem
     sandbox: Sandbox
     console: Console
     on_oom_kill: Callable[[], object] = lambda: None
@@ -202,7 +202,7 @@ class Task(Protocol):
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> Task:
         """Run another program in this task's container (`docker exec`). Raises NotExecutable."""
 
-    async def list_processes(self) -> list[ProcessRow]:
+    async def list_processes(self) -> list[DockerTopRow]:
         """List all processes of the container."""
 
 
@@ -220,7 +220,7 @@ class Runtime(Protocol):
     """The isolation features in use, as `docker info` lists them."""
 
     @property
-    def volumes(self) -> VolumeFiles:
+    def volumes(self) -> VolumeStorage:
         """The storage of the Docker volumes that this runtime's containers mount."""
 
     @property
@@ -245,7 +245,7 @@ class Runtime(Protocol):
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
         """Return a sandbox that shares the host's network (`--network host`)."""
 
-    def container_file_system(self, container: ContainerRecord, image: Image) -> ContainerFiles:
+    def container_file_system(self, container: ContainerRecord, image: Image) -> ContainerFileSystem:
         """Return a container's filesystem. Call it only once per container while the node runs."""
 
     async def start(self, program: ProgramSpec) -> Task:

@@ -8,15 +8,21 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ..containers.access import MachineAccessChecker, access_denied_error
+from ..containers.access import AccessLimitChecker, access_denied_error
 from ..errors import InvalidParameter
-from ..images.transfers import ImageTransfers
-from ..interfaces import HostPort, NullPortPublisher, OutsidePortPublisher, ProgramConnection, RealPort
-from ..model.access import MachineAccess, access_limit_of, is_below, with_access_limit
+from ..images.transfers import ImageTransferManager
+from ..interfaces import (
+    HostPort,
+    NullPortPublisher,
+    ProgramConnection,
+    RealMachinePortHandle,
+    RealMachinePortPublisher,
+)
+from ..model.access import RealMachinePermissions, access_limit_of, is_path_in_folders, with_access_limit
 from ..model.container import ContainerSpec
-from ..model.image import ImageFiles
+from ..model.image import ImageBaseAndLayers
 from ..model.mount import VOLUMES_ROOT
-from ..model.reference import parse_reference
+from ..model.reference import parse_image_reference
 from ..model.service import ServiceRecord, TaskRecord, TaskStatus
 from ..model.service_spec import ServiceSpec, TaskContainerSpec
 from ..model.times import NEVER
@@ -31,13 +37,13 @@ class AccessLimitEnforcer:
     ``host`` is this node's name.
     """
 
-    access: MachineAccess
-    rules: MachineAccessChecker
-    transfers: ImageTransfers
+    access: RealMachinePermissions
+    rules: AccessLimitChecker
+    transfers: ImageTransferManager
     swarm: StoreCache
     host: str
 
-    def apply_to_service(self, spec: ServiceSpec, before: ServiceRecord | None) -> ServiceSpec:
+    def attach_limit_to_service_spec(self, spec: ServiceSpec, before: ServiceRecord | None) -> ServiceSpec:
         """Attach the calling container's access limit to a normalized service spec, and return the result.
 
         Raises Forbidden if the spec is known to exceed the limit. An update that only scales the service
@@ -56,8 +62,8 @@ class AccessLimitEnforcer:
         if access_limit_of(spec.task_template) is None:  # the user's mounts follow symlinks
             limit = replace(limit, readable=(), writable=())
         limited = replace(spec, task_template=with_access_limit(spec.task_template, limit))
-        self.rules.check_task(
-            *TaskContainerPredictor(self.transfers, self.swarm, self.host).predict_container(limited)
+        self.rules.check_task_within_access_limit(
+            *TaskContainerSpecPredictor(self.transfers, self.swarm, self.host).predict_container_spec(limited)
         )
 
     def check_names(self, names: Sequence[str]) -> None:
@@ -77,24 +83,24 @@ class AccessLimitEnforcer:
                     template
                 )  # what the user's tasks have on other hosts is not known here
                 if template.container_spec is not None and (
-                    service_limit is None or service_limit.first_access_beyond(self.access)
+                    service_limit is None or service_limit.describe_limit_violation(self.access)
                 ):
                     users[template.container_spec.image] = f"the service {service.spec.name}"
-        by_repository = {parse_reference(image).repository_name: user for image, user in users.items()}
+        by_repository = {parse_image_reference(image).repository_name: user for image, user in users.items()}
         for name in names:
-            if user := by_repository.get(parse_reference(name).repository_name):
+            if user := by_repository.get(parse_image_reference(name).repository_name):
                 raise access_denied_error(f"{user} runs an image of the name {name}")
 
 
 @dataclass(frozen=True, slots=True)
-class TaskContainerPredictor:
+class TaskContainerSpecPredictor:
     """Predicts the containers that services would start on this host, whose name is ``host``."""
 
-    transfers: ImageTransfers
+    transfers: ImageTransferManager
     swarm: StoreCache
     host: str
 
-    def predict_container(self, spec: ServiceSpec) -> tuple[ContainerSpec, ImageFiles]:
+    def predict_container_spec(self, spec: ServiceSpec) -> tuple[ContainerSpec, ImageBaseAndLayers]:
         """Predict the container spec and image files that a task of this service would have.
 
         Raises NodeError.
@@ -110,10 +116,10 @@ class TaskContainerPredictor:
             assigned=TaskStatus(state="new", since=NEVER),
         )
         container = container_spec(task, self.swarm.view, self.host, spec.labels)
-        image = self.transfers.find_local(container.image)
-        return container, image.root_filesystem_sources if image is not None else ImageFiles()
+        image = self.transfers.find_local_image(container.image)
+        return container, image.root_filesystem_sources if image is not None else ImageBaseAndLayers()
 
-    def tasks_mounting_volume(self, name: str) -> Iterator[tuple[ContainerSpec, ImageFiles]]:
+    def tasks_mounting_volume(self, name: str) -> Iterator[tuple[ContainerSpec, ImageBaseAndLayers]]:
         """Predict which service containers could mount the named volume; yield their specs and image files.
 
         A service's previous spec is considered too, because a rollback can restore it.
@@ -122,14 +128,14 @@ class TaskContainerPredictor:
             for spec in filter(None, (service.spec, service.previous)):
                 mounts = (spec.task_template.container_spec or TaskContainerSpec()).mounts
                 if any(_may_refer_to_volume(mount, name) for mount in mounts):
-                    yield self.predict_container(spec)
+                    yield self.predict_container_spec(spec)
 
 
 def _may_refer_to_volume(mount: Mapping[str, Any], volume: str) -> bool:
     """Return whether a service's mount could refer to this volume once its templates are expanded."""
     source = mount.get("Source", "")
     if mount.get("Type") != "volume":
-        return is_below(source, f"{VOLUMES_ROOT}/{volume}")
+        return is_path_in_folders(source, f"{VOLUMES_ROOT}/{volume}")
     if "{{" not in source:
         return bool(source == volume)
     before, after = source.partition("{{")[0].strip(), source.rpartition("}}")[2].strip()
@@ -144,22 +150,24 @@ def _ports_open_on_real_machine(service: ServiceRecord) -> tuple[int, ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class AccessLimitedRealPorts:
+class AccessLimitedPortPublisher:
     """Opens published ports on the real machine, unless an access limit forbids it.
 
     This keeps a container from opening real ports by creating containers or services through docker.sock.
     """
 
-    inner: OutsidePortPublisher
+    inner: RealMachinePortPublisher
     own: StoreCache
     swarm: StoreCache
 
-    def open_real_port(self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]) -> RealPort:
+    def open_real_port(
+        self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
+    ) -> RealMachinePortHandle:
         limit = self._limit_of_port_owner(port)
         is_allowed = limit is None or not port.is_published or port.number in limit.ports
         return (self.inner if is_allowed else NullPortPublisher()).open_real_port(port, connect)
 
-    def _limit_of_port_owner(self, port: HostPort) -> MachineAccess | None:
+    def _limit_of_port_owner(self, port: HostPort) -> RealMachinePermissions | None:
         if (container := self.own.view.containers.get(port.container)) is not None:
             return container.spec.access_limit
         for service in self.swarm.view.services.by_id.values():
@@ -167,7 +175,7 @@ class AccessLimitedRealPorts:
                 try:
                     return access_limit_of(service.spec.task_template)
                 except InvalidParameter:  # its tasks are rejected with this error
-                    return MachineAccess()
+                    return RealMachinePermissions()
         return None
 
     def unavailable_reason(self, port: HostPort) -> str:

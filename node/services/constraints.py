@@ -75,7 +75,7 @@ def _parse_or_none(text: str) -> Constraint | None:
         return None
 
 
-def label_of(node: NodeRecord, key: str) -> str | None:
+def node_label_value(node: NodeRecord, key: str) -> str | None:
     """Return the value of the node label that a constraint key such as "node.labels.zone" refers to.
 
     Return "" if the node lacks that label, and None if the key does not refer to a label.
@@ -95,4 +95,4 @@ def _node_property(node: NodeRecord, key: str) -> str | None:
         "node.platform.os": SYSTEM,
         "node.platform.arch": ARCHITECTURE,
     }
-    return known.get(key.lower(), label_of(node, key))
+    return known.get(key.lower(), node_label_value(node, key))

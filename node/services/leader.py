@@ -28,14 +28,14 @@ from ..model.service import LeaderRecord, ServiceRecord, TaskRecord, TaskStatusR
 from ..model.swarm import SwarmRecord
 from ..state import keys, transactions
 from ..state.codec import encode
-from ..state.ipam import DefaultPools
+from ..state.ipam import DefaultSubnetPools
 from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
 from . import virtual_addresses
-from .orchestrator.context import DecisionContext
+from .orchestrator.context import OrchestratorPassInputs
 from .orchestrator.decide import Decision, decide
-from .orchestrator.observations import ORPHANED_AFTER_S, NodeAndTaskTimestamps
+from .orchestrator.observations import ORPHANED_AFTER_S, NodeDownAndTaskStartTimes
 from .orchestrator.task_facts import runs_or_has_ended
 
 QUIET_S = 0.05
@@ -63,13 +63,13 @@ class Leader:
     _rng: random.Random
     _telemetry: Telemetry
     _down_after_s: float
-    _pools: DefaultPools = field(default_factory=DefaultPools)
+    _pools: DefaultSubnetPools = field(default_factory=DefaultSubnetPools)
 
     def __post_init__(self) -> None:
         self._gone_after_s = self._down_after_s, ORPHANED_AFTER_S
         self._term = 0
         """The revision of the leader's key that this node has written; 0 while it does not lead."""
-        self._observations = NodeAndTaskTimestamps()
+        self._observations = NodeDownAndTaskStartTimes()
         self._gone: tuple[Set[str], Set[str]] = frozenset(), frozenset()
         """Names of the nodes that count as down, and of those whose tasks count as orphaned."""
         self._due: dict[str, float] = {}
@@ -78,13 +78,13 @@ class Leader:
         self._without_address: set[str] = set()
         """Ids of the services that wait for a virtual address."""
         self._wakeup = asyncio.Event()
-        self._cache.listeners.append(self._on_changes)
+        self._cache.listeners.append(self._on_store_changes)
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
+    def _on_store_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._membership.is_manager and not self._term:
             return
         self._observations.record_changes(changes, self._clock.now())
-        if self._term and any(map(_affects_addresses, changes)):
+        if self._term and any(map(_affects_ip_allocation, changes)):
             waiting = self._cache.view.services.waiting.values()
             new = {task.service for task in waiting if task.assigned.state == "new"} | self._without_address
             self._due |= dict.fromkeys(sorted(new), 0.0)
@@ -93,7 +93,7 @@ class Leader:
         for change in changes:
             match change.after or change.before:
                 case NetworkRecord() if any(
-                    network.is_unallocated for network in self._cache.view.networks.values()
+                    network.is_waiting_for_subnet for network in self._cache.view.networks.values()
                 ):
                     self._wakeup.set()
                 case Member() | NodeRecord() | LeaderRecord() | SwarmRecord():
@@ -202,7 +202,7 @@ class Leader:
     async def _allocate_networks(self) -> None:
         """Allocate subnets for the overlay networks that have none yet, oldest first. Raises Unavailable."""
         view = self._cache.view
-        waiting = [network for network in view.networks.values() if network.is_unallocated]
+        waiting = [network for network in view.networks.values() if network.is_waiting_for_subnet]
         for network in sorted(waiting, key=lambda network: network.created):
             pools = self._pools.with_swarm_pools(view.swarm)
             try:
@@ -216,7 +216,7 @@ class Leader:
         """Allocate virtual IPs for any of the given services that still lack one. Raises Unavailable."""
         for identity in services:
             service = self._cache.view.services.by_id.get(identity)
-            if service is not None and virtual_addresses.lacks_address(self._cache.view, service):
+            if service is not None and virtual_addresses.lacks_virtual_ip(self._cache.view, service):
                 self._without_address.add(identity)
                 await self._cache.commit_change(
                     partial(virtual_addresses.reserve_missing_virtual_ips, identity=identity, rng=self._rng)
@@ -224,14 +224,16 @@ class Leader:
             else:
                 self._without_address.discard(identity)
 
-    def _decision_context(self) -> DecisionContext:
+    def _decision_context(self) -> OrchestratorPassInputs:
         now = self._clock.now()
         ran_for = partial(self._observations.ran_for, now=now)
-        return DecisionContext(self._clock.wall(), self._rng, *self._gone, ran_for)
+        return OrchestratorPassInputs(self._clock.wall(), self._rng, *self._gone, ran_for)
 
     def _services_to_reconcile(self) -> Sequence[str]:
         view, now = self._cache.view, self._clock.now()
-        down, given_up = (self._observations.nodes_down_for(after_s, now) for after_s in self._gone_after_s)
+        down, given_up = (
+            self._observations.nodes_down_for_at_least(after_s, now) for after_s in self._gone_after_s
+        )
         if self._check_all or (down, given_up) != self._gone:
             self._check_all, self._gone = False, (down, given_up)
             self._observations.resync_with_view(view, now)
@@ -261,7 +263,7 @@ class Leader:
         self._wakeup.clear()
 
 
-def _affects_addresses(change: Change) -> bool:
+def _affects_ip_allocation(change: Change) -> bool:
     """Return whether a store change may free an IP address, or leaves a task waiting for an IP address."""
     match change.before, change.after:
         case (EndpointRecord() | TaskRecord(), None) | (ServiceRecord() | NetworkRecord(), _):

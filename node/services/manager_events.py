@@ -21,7 +21,7 @@ from ..swarm.membership import Membership
 Attributes = dict[str, str]
 
 
-class ManagerEvents:
+class ManagerEventEmitter:
     """Turns changes in the swarm's store into engine events while this node is a manager."""
 
     def __init__(self, cache: StoreCache, membership: Membership, events: EngineEventBus) -> None:
@@ -29,20 +29,20 @@ class ManagerEvents:
         self._membership = membership
         self._events = events
         self._knows_swarm = False
-        cache.listeners.append(self._on_changes)
+        cache.listeners.append(self._on_store_changes)
 
-    def _on_changes(self, changes: tuple[Change, ...]) -> None:
+    def _on_store_changes(self, changes: tuple[Change, ...]) -> None:
         """Emit Docker events for changed swarm records. The initial load of the store causes no events."""
         knew, self._knows_swarm = self._knows_swarm, self._cache.view.revision > 0
         if not knew or not self._membership.is_manager:
             return
         nodes = {record.id: record for record in self._cache.view.nodes.values()}
         for change in changes:
-            for event in events_of(change, nodes):
+            for event in events_for_store_change(change, nodes):
                 self._events.emit(event.kind, event.action, event.actor, event.attributes, "swarm")
 
 
-class ObjectEvent(NamedTuple):
+class SwarmObjectEvent(NamedTuple):
     """An engine event about one swarm object, without its time and scope."""
 
     kind: str
@@ -51,7 +51,7 @@ class ObjectEvent(NamedTuple):
     attributes: Attributes
 
 
-def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[ObjectEvent]:
+def events_for_store_change(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[SwarmObjectEvent]:
     """Yield the Docker events for one changed record in the swarm's store. ``nodes`` maps ids to nodes."""
     before, after = change.before, change.after
     match after or before:
@@ -81,14 +81,14 @@ def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[Objec
                 yield _leadership_event(nodes[after.node], leads=True)
 
 
-def _change_event(kind: str, change: Change, identity: str, attributes: Attributes) -> ObjectEvent:
+def _change_event(kind: str, change: Change, identity: str, attributes: Attributes) -> SwarmObjectEvent:
     if change.before is None:
         action = "create"
     elif change.after is None:
         action = "remove"
     else:
         action = "update"
-    return ObjectEvent(kind, action, identity, attributes)
+    return SwarmObjectEvent(kind, action, identity, attributes)
 
 
 def _old_and_new_attributes(name: str, before: str, after: str) -> Attributes:
@@ -128,17 +128,17 @@ def _node_attributes(before: Record | None, after: Record | None) -> Attributes:
     ) | _old_and_new_attributes("role", before.role, after.role)
 
 
-def _liveness_event(node: NodeRecord, *, is_alive: bool) -> ObjectEvent:
+def _liveness_event(node: NodeRecord, *, is_alive: bool) -> SwarmObjectEvent:
     old, new = ("down", "ready") if is_alive else ("ready", "down")
     attributes = {"name": node.name, **_old_and_new_attributes("state", old, new)}
     if node.role == "manager":
         old, new = ("unreachable", "reachable") if is_alive else ("reachable", "unreachable")
         attributes |= _old_and_new_attributes("reachability", old, new)
-    return ObjectEvent("node", "update", node.id, attributes)
+    return SwarmObjectEvent("node", "update", node.id, attributes)
 
 
-def _leadership_event(node: NodeRecord, *, leads: bool) -> ObjectEvent:
+def _leadership_event(node: NodeRecord, *, leads: bool) -> SwarmObjectEvent:
     old, new = ("false", "true") if leads else ("true", "false")
-    return ObjectEvent(
+    return SwarmObjectEvent(
         "node", "update", node.id, {"name": node.name, **_old_and_new_attributes("leader", old, new)}
     )

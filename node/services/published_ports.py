@@ -16,7 +16,7 @@ from ..errors import Failed
 from ..model.choices import record_choice
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServicePort, ServiceSpec
-from ..state.swarm_errors import invalid_argument
+from ..state.swarm_errors import invalid_argument_error
 
 FIRST, LAST = 30_000, 32_767
 """The range of dynamically allocated ports (swarmkit: manager/allocator/portallocator.go)."""
@@ -33,13 +33,13 @@ def check_ports(spec: ServiceSpec, others: Iterable[ServiceRecord]) -> None:
             clash = modes.get((port.protocol, port.published_port), set())
             if clash and (port.publish_mode == "ingress" or "ingress" in clash):
                 how = "an ingress port" if port.publish_mode == "ingress" else "a host-published port"
-                raise invalid_argument(
+                raise invalid_argument_error(
                     f"port '{port.published_port}' is already in "
                     f"use by service '{other.spec.name}' ({other.id}) as {how}"
                 )
 
 
-def choose_ports(
+def choose_published_ports(
     service: ServiceRecord,
     before: Iterable[ServicePort],
     others: Iterable[ServiceRecord],

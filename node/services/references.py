@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec
 from ..state.service_index import ServiceIndex
-from ..state.swarm_errors import failed_precondition, invalid_argument
+from ..state.swarm_errors import failed_precondition_error, invalid_argument_error
 from ..state.view import View
 
 
@@ -16,7 +16,7 @@ def check_no_explicit_ingress(view: View, spec: ServiceSpec) -> None:
     for attachment in spec.task_template.networks:
         network = view.networks.get(attachment.target)
         if network is not None and network.ingress:
-            raise invalid_argument(
+            raise invalid_argument_error(
                 f'Service cannot be explicitly attached to the ingress network "{network.name}"'
             )
 
@@ -24,7 +24,7 @@ def check_no_explicit_ingress(view: View, spec: ServiceSpec) -> None:
 def check_ingress_network_exists(view: View, spec: ServiceSpec) -> None:
     """Check that there is an ingress network if the service needs it. Raises InvalidParameter."""
     if spec.has_ingress_port and not any(network.ingress for network in view.networks.values()):
-        raise failed_precondition("service needs ingress network, but no ingress network is present")
+        raise failed_precondition_error("service needs ingress network, but no ingress network is present")
 
 
 def check_secrets_and_configs_exist(services: ServiceIndex, spec: ServiceSpec) -> None:
@@ -48,7 +48,9 @@ def check_secrets_and_configs_exist(services: ServiceIndex, spec: ServiceSpec) -
 def _check_references_exist(kind: str, references: Iterable[tuple[str, str]], names: dict[str, str]) -> None:
     missing = [name for identity, name in references if names.get(identity) != name]
     if missing:
-        raise invalid_argument(f"{kind}{'s' if len(missing) > 1 else ''} not found: {', '.join(missing)}")
+        raise invalid_argument_error(
+            f"{kind}{'s' if len(missing) > 1 else ''} not found: {', '.join(missing)}"
+        )
 
 
 def services_using_secret_or_config(services: ServiceIndex, identity: str) -> list[ServiceRecord]:

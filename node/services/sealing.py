@@ -22,7 +22,7 @@ NONCE = bytes(12)
 """A constant nonce is safe, because every key encrypts only one message."""
 
 
-class UnsealError(Exception):
+class DecryptionError(Exception):
     """Decryption failed: the key is wrong, or the data was tampered with."""
 
 
@@ -31,21 +31,21 @@ def public_key_of(private_key: bytes) -> bytes:
     return X25519PrivateKey.from_private_bytes(private_key).public_key().public_bytes_raw()
 
 
-def seal(data: bytes, rng: random.Random) -> tuple[bytes, bytes]:
+def encrypt_with_new_key(data: bytes, rng: random.Random) -> tuple[bytes, bytes]:
     """Encrypt data with a new key; return the sealed data, and the key."""
     key = rng.randbytes(KEY_BYTES)
     return AESGCM(key).encrypt(NONCE, data, None), key
 
 
-def unseal(sealed: bytes, key: bytes) -> bytes:
-    """Decrypt sealed data with its key. Raises UnsealError."""
+def decrypt_with_key(sealed: bytes, key: bytes) -> bytes:
+    """Decrypt sealed data with its key. Raises DecryptionError."""
     try:
         return AESGCM(key).decrypt(NONCE, sealed, None)
     except (InvalidTag, ValueError):
-        raise UnsealError("it was sealed with another key") from None
+        raise DecryptionError("it was sealed with another key") from None
 
 
-def seal_key(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
+def encrypt_key_for_node(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
     """Encrypt a key for the node with this public key."""
     once = X25519PrivateKey.from_private_bytes(rng.randbytes(KEY_BYTES))
     own = once.public_key().public_bytes_raw()
@@ -53,15 +53,15 @@ def seal_key(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
     return own + AESGCM(_derive_key(shared, own + public_key)).encrypt(NONCE, key, None)
 
 
-def unseal_key(sealed: bytes, private_key: bytes) -> bytes:
-    """Decrypt a data key with the private key of the node that it was sealed for. Raises UnsealError."""
+def decrypt_key_for_node(sealed: bytes, private_key: bytes) -> bytes:
+    """Decrypt a data key with the private key of the node that it was sealed for. Raises DecryptionError."""
     other, rest = sealed[:KEY_BYTES], sealed[KEY_BYTES:]
     try:
         own = X25519PrivateKey.from_private_bytes(private_key)
         shared = own.exchange(X25519PublicKey.from_public_bytes(other))
     except ValueError:
-        raise UnsealError("it is not a sealed key") from None
-    return unseal(rest, _derive_key(shared, other + own.public_key().public_bytes_raw()))
+        raise DecryptionError("it is not a sealed key") from None
+    return decrypt_with_key(rest, _derive_key(shared, other + own.public_key().public_bytes_raw()))
 
 
 def _derive_key(shared: bytes, pair: bytes) -> bytes:

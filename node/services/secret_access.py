@@ -25,12 +25,12 @@ from ..state.view import Changes, View
 from ..swarm.membership import Membership
 from .orchestrator.task_facts import has_ended
 from .sealing import (
-    UnsealError,
+    DecryptionError,
+    decrypt_key_for_node,
+    decrypt_with_key,
+    encrypt_key_for_node,
+    encrypt_with_new_key,
     public_key_of,
-    seal,
-    seal_key,
-    unseal,
-    unseal_key,
 )
 
 QUIET_S = 0.05
@@ -40,7 +40,7 @@ KEYS_MAX = 60
 """Maximum number of key writes and deletions per transaction."""
 
 
-class SecretAccess:
+class SecretKeyManager:
     """Encrypts and decrypts swarm secrets on one node. On a manager, it also gives their keys to other nodes.
 
     ``rng`` generates keys, so it must be unpredictable.
@@ -53,7 +53,7 @@ class SecretAccess:
         self._rng = rng
         self._private_key = b""
         self._wakeup = asyncio.Event()
-        swarm.listeners.append(self._on_changes)
+        swarm.listeners.append(self._on_store_changes)
 
     def set_private_key(self, private_key: bytes) -> None:
         """Set the node's private key. Call this before the node enters a swarm."""
@@ -67,10 +67,10 @@ class SecretAccess:
 
         The caller must commit the record and these writes in one transaction.
         """
-        sealed, key = seal(data, self._rng)
+        sealed, key = encrypt_with_new_key(data, self._rng)
         managers = [node for node in _nodes_with_public_key(self._swarm.view) if node.role == "manager"]
         return replace(record, sealed=sealed), tuple(
-            self._put_sealed_key(record.id, node, key) for node in managers
+            self._put_encrypted_key(record.id, node, key) for node in managers
         )
 
     def read(self, secret: SecretRecord) -> bytes | None:
@@ -79,30 +79,30 @@ class SecretAccess:
         if held is None or held.public_key != self._membership.public_key:
             return None
         try:
-            return unseal(secret.sealed, unseal_key(held.sealed, self._private_key))
-        except UnsealError as error:
+            return decrypt_with_key(secret.sealed, decrypt_key_for_node(held.sealed, self._private_key))
+        except DecryptionError as error:
             raise Failed(f"secret {secret.name} cannot be read: {error}") from None
 
     # -- access -----------------------------------------------------------------------------------
 
-    def _on_changes(self, changes: Changes) -> None:
+    def _on_store_changes(self, changes: Changes) -> None:
         kinds = NodeRecord, Member, SecretRecord, SecretKeyRecord, TaskRecord, TaskStatusRecord
         if self._membership.is_manager and changes.of_record_types(*kinds):
             self._wakeup.set()
 
-    async def sync_grants_forever(self) -> None:
+    async def distribute_keys_forever(self) -> None:
         """Keep granting and revoking nodes' keys to secrets as their needs change, until cancelled."""
         while True:
             await self._wakeup.wait()
             await self._clock.sleep(QUIET_S)
             self._wakeup.clear()
             try:
-                await self._swarm.commit_change(self._plan_key_changes)
+                await self._swarm.commit_change(self._plan_key_grants_and_revocations)
             except Unavailable:
                 await self._clock.sleep(RETRY_S)
                 self._wakeup.set()
 
-    def _plan_key_changes(self, view: View) -> Transaction:
+    def _plan_key_grants_and_revocations(self, view: View) -> Transaction:
         """Build the transaction that grants and revokes nodes' access to the decryption keys of secrets.
 
         One manager is responsible for each secret. Only the secrets for which this node is responsible are
@@ -124,10 +124,10 @@ class SecretAccess:
             ]
             if missing:
                 own = present[self._membership.me.id]
-                key = unseal_key(own.sealed, self._private_key)
-                operations += [self._put_sealed_key(secret, node, key) for node in missing]
+                key = decrypt_key_for_node(own.sealed, self._private_key)
+                operations += [self._put_encrypted_key(secret, node, key) for node in missing]
             operations += [
-                Delete(_sealed_key_path(secret, node)) for node in sorted(present.keys() - readers.keys())
+                Delete(_encrypted_key_path(secret, node)) for node in sorted(present.keys() - readers.keys())
             ]
         batch = tuple(operations[:KEYS_MAX])
         return Transaction(
@@ -150,13 +150,13 @@ class SecretAccess:
                 return node.id
         return ""
 
-    def _put_sealed_key(self, secret: str, node: NodeRecord, key: bytes) -> Put:
-        sealed = seal_key(key, node.public_key, self._rng)
+    def _put_encrypted_key(self, secret: str, node: NodeRecord, key: bytes) -> Put:
+        sealed = encrypt_key_for_node(key, node.public_key, self._rng)
         record = SecretKeyRecord(secret=secret, node=node.id, public_key=node.public_key, sealed=sealed)
-        return Put(_sealed_key_path(secret, node.id), encode(record))
+        return Put(_encrypted_key_path(secret, node.id), encode(record))
 
 
-def _sealed_key_path(secret: str, node: str) -> str:
+def _encrypted_key_path(secret: str, node: str) -> str:
     return f"{keys.SECRET_KEYS}{secret}/{node}"
 
 
@@ -173,13 +173,13 @@ def _authorized_nodes_by_secret(view: View) -> Mapping[str, Mapping[str, NodeRec
     for node in nodes.values():
         for task in view.services.tasks_on_node(node.id).values():
             if task.is_wanted and not has_ended(view.services.task_status(task)):
-                for secret in secrets_of(task):
+                for secret in secret_ids_of_task(task):
                     if secret in wanted:
                         wanted[secret][node.id] = node
     return wanted
 
 
-def secrets_of(task: TaskRecord) -> tuple[str, ...]:
+def secret_ids_of_task(task: TaskRecord) -> tuple[str, ...]:
     """Return the ids of the secrets that a task uses."""
     container = task.spec.container_spec
     return tuple(secret.secret_id for secret in container.secrets) if container is not None else ()

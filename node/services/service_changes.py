@@ -20,14 +20,14 @@ from ..state import keys
 from ..state.codec import encode
 from ..state.swarm_errors import (
     OUT_OF_SEQUENCE,
-    already_exists,
-    failed_precondition,
+    already_exists_error,
+    failed_precondition_error,
     not_found,
+    unimplemented_error,
     unknown_error,
-    unsupported,
 )
 from ..state.view import View
-from .published_ports import check_ports, choose_ports
+from .published_ports import check_ports, choose_published_ports
 from .references import (
     check_ingress_network_exists,
     check_no_explicit_ingress,
@@ -44,7 +44,7 @@ def create_service(view: View, service: ServiceRecord, rng: random.Random | None
     check_ingress_network_exists(view, service.spec)
     check_secrets_and_configs_exist(view.services, service.spec)
     if any(other.spec.name == service.spec.name for other in others):
-        raise already_exists(
+        raise already_exists_error(
             f"name conflicts with an existing object: service {service.spec.name} already exists"
         )
     return _build_write_transaction(view, service, None, rng)
@@ -61,9 +61,9 @@ def update_service(
     check_ingress_network_exists(view, spec)
     check_secrets_and_configs_exist(view.services, spec)
     if _mode_flags(before.spec) != _mode_flags(spec):
-        raise unsupported("service mode change is not allowed")
+        raise unimplemented_error("service mode change is not allowed")
     if before.spec.name != spec.name:
-        raise unsupported("renaming services is not supported")
+        raise unimplemented_error("renaming services is not supported")
     _check_version(view, identity, version)
     return _build_write_transaction(view, _with_new_spec(before, spec, now), before, rng)
 
@@ -74,7 +74,7 @@ def roll_back_service(
     """Swap a service's current and previous specs; a second rollback undoes the first. Raises NodeError."""
     before = _get_service(view, identity)
     if before.previous is None:
-        raise failed_precondition(f"service {identity} does not have a previous spec")
+        raise failed_precondition_error(f"service {identity} does not have a previous spec")
     _check_version(view, identity, version)
     status = UpdateStatus(state="rollback_started", started=now, message="manually requested rollback")
     return _build_write_transaction(
@@ -142,10 +142,12 @@ def _build_write_transaction(
 
     It commits only if the records that it relies on have not changed since ``view``.
     """
-    view.require_decodable(keys.SERVICES, keys.SERVICES_GUARD)
+    view.require_decodable_records(keys.SERVICES, keys.SERVICES_GUARD)
     others = [other for other in view.services.by_id.values() if other.id != service.id]
-    last = view.last_allocated_number(keys.SERVICES_GUARD)
-    ports, last = choose_ports(service, before.ports if before is not None else (), others, last, rng)
+    last = view.last_allocated_vni_or_port(keys.SERVICES_GUARD)
+    ports, last = choose_published_ports(
+        service, before.ports if before is not None else (), others, last, rng
+    )
     reserved = reserve_virtual_ips(view, service, before, rng)
     key = keys.SERVICES + service.id
     record = replace(service, ports=ports, virtual_addresses=reserved.addresses)

@@ -11,7 +11,7 @@ from contextlib import aclosing
 from typing import Any, NamedTuple
 
 from ..errors import NodeError
-from ..model.output import LogSpec, Output
+from ..model.output import DockerLogsOptions, Output
 from ..model.service import TaskRecord
 from ..state import swarm_errors
 from ..state.store_cache import StoreCache
@@ -21,7 +21,7 @@ from ..tasks import TaskScope
 LINES_WAITING_MAX = 256
 """Limit of the queue. A slow client thus applies backpressure to the nodes."""
 
-ReadLog = Callable[[TaskRecord, LogSpec], AsyncGenerator[Output, None]]
+ReadLog = Callable[[TaskRecord, DockerLogsOptions], AsyncGenerator[Output, None]]
 """Yields the lines of a task's log. Raises Unavailable if its node does not answer."""
 
 
@@ -35,7 +35,7 @@ class TaskLogLine(NamedTuple):
     output: Output
 
 
-class ServiceLogs:
+class ServiceLogMerger:
     """Merges the logs of many tasks into one stream.
 
     ``read`` reads the log of one task. ``cache`` returns the swarm's store cache, or raises Unavailable if
@@ -46,7 +46,7 @@ class ServiceLogs:
         self._cache = cache
         self._read = read
 
-    def of_service(self, identity: str, spec: LogSpec) -> AsyncGenerator[TaskLogLine, None]:
+    def of_service(self, identity: str, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine, None]:
         """Yield a service's log lines. With ``spec.follow``, include new tasks while the service exists.
 
         Raises Unavailable if this node is not a manager. If some nodes did not deliver their logs, Failed is
@@ -58,7 +58,7 @@ class ServiceLogs:
             lambda view: identity in view.services.by_id,
         )
 
-    def of_task(self, task: TaskRecord, spec: LogSpec) -> AsyncGenerator[TaskLogLine, None]:
+    def of_task(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine, None]:
         """Yield the log lines of one task.
 
         Raises Unavailable if this node is not a manager, or Failed at the end if the log is incomplete.
@@ -71,7 +71,7 @@ class ServiceLogs:
 class _MergedLogStream:
     """One client's merged log stream: a reader per task, all feeding one bounded queue."""
 
-    def __init__(self, cache: StoreCache, read: ReadLog, spec: LogSpec) -> None:
+    def __init__(self, cache: StoreCache, read: ReadLog, spec: DockerLogsOptions) -> None:
         self._cache = cache
         self._read = read
         self._spec = spec

@@ -18,11 +18,11 @@ from shoal.machine import timeouts
 from ..errors import Forbidden, NotFound
 from ..interfaces import Clock
 from ..model.choices import new_id, next_choice_key, record_choice
-from ..model.ids import container_name, swarm_id
+from ..model.ids import container_name, random_swarm_object_id
 from ..model.network import NetworkRecord
 from ..model.service import ServiceRecord
 from ..model.service_spec import NetworkAttachment, ServiceSpec
-from ..model.times import parse_rfc3339, rfc3339
+from ..model.times import format_rfc3339, parse_rfc3339
 from ..state import keys
 from ..state.store_cache import StoreCache
 from . import service_changes
@@ -69,11 +69,11 @@ class Services:
 
     async def create(self, spec: ServiceSpec, limit: AccessLimitEnforcer | None = None) -> str:
         """Create a service, and return its id. Raises NodeError."""
-        cache, now = self._cache(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), format_rfc3339(self._clock.wall())
         spec = self._normalize_and_validate(spec)
         if limit:
-            spec = self._normalize_and_validate(limit.apply_to_service(spec, None))
-        identity = new_id(self._rng, swarm_id, f"service {spec.name}")
+            spec = self._normalize_and_validate(limit.attach_limit_to_service_spec(spec, None))
+        identity = new_id(self._rng, random_swarm_object_id, f"service {spec.name}")
         service = ServiceRecord(id=identity, created=now, updated=now, spec=spec)
         await cache.commit_change(partial(service_changes.create_service, service=service, rng=self._rng))
         return service.id
@@ -82,11 +82,14 @@ class Services:
         self, term: str, version: int, spec: ServiceSpec, limit: AccessLimitEnforcer | None = None
     ) -> None:
         """Replace a service's spec. Raises NodeError, for example if ``version`` is out of date."""
-        cache, now = self._cache(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), format_rfc3339(self._clock.wall())
         spec = self._normalize_and_validate(spec)
         if limit:
             before = self.find(term)  # by id from here on: the name could pass to another service
-            term, spec = before.id, self._normalize_and_validate(limit.apply_to_service(spec, before))
+            term, spec = (
+                before.id,
+                self._normalize_and_validate(limit.attach_limit_to_service_spec(spec, before)),
+            )
         await self._wait_for_first_tasks(cache, self.find(term))
         change = partial(service_changes.update_service, version=version, spec=spec, now=now)
         await cache.commit_change(partial(change, identity=self.find(term).id, rng=self._rng))
@@ -106,7 +109,7 @@ class Services:
 
     async def roll_back(self, term: str, version: int, limit: AccessLimitEnforcer | None = None) -> None:
         """Restore a service's previous spec. Raises NodeError, for example if ``version`` is out of date."""
-        cache, now = self._cache(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), format_rfc3339(self._clock.wall())
         service = self.find(term)
         if limit and service.previous is not None:
             limit.check_service_spec(service.previous)

@@ -18,17 +18,23 @@ from shoal.kvstore.store import VALUE_BYTES_MAX, Compare, Delete, Put, Transacti
 from ..errors import Unavailable
 from ..interfaces import Clock
 from ..model.choices import new_id
-from ..model.ids import swarm_id
+from ..model.ids import random_swarm_object_id
 from ..model.service import ConfigRecord, SecretRecord
-from ..model.times import rfc3339
+from ..model.times import format_rfc3339
 from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
-from ..state.swarm_errors import OUT_OF_SEQUENCE, already_exists, invalid_argument, not_found, unknown_error
+from ..state.swarm_errors import (
+    OUT_OF_SEQUENCE,
+    already_exists_error,
+    invalid_argument_error,
+    not_found,
+    unknown_error,
+)
 from ..state.view import View
 from .lookup import find, sorted_by_id
 from .references import services_using_secret_or_config
-from .secret_access import SecretAccess
+from .secret_access import SecretKeyManager
 
 SharedFile = SecretRecord | ConfigRecord
 
@@ -53,7 +59,7 @@ class SecretOrConfigBackend:
     _kind: str
     _clock: Clock
     _rng: random.Random
-    _access: SecretAccess | None = None
+    _access: SecretKeyManager | None = None
 
     def list(self) -> Sequence[SharedFile]:
         """Return all secrets or configs, sorted by id. Raises Unavailable."""
@@ -75,9 +81,9 @@ class SecretOrConfigBackend:
 
         ``spec`` has no id and no timestamps yet, and its data is plaintext.
         """
-        cache, now = self._cache(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), format_rfc3339(self._clock.wall())
         _check_spec(self._kind, spec)
-        identity = new_id(self._rng, swarm_id, f"{self._kind} {spec.name}")
+        identity = new_id(self._rng, random_swarm_object_id, f"{self._kind} {spec.name}")
         record = replace(spec, id=identity, created=now, updated=now)
         further: tuple[Put, ...] = ()
         if isinstance(record, SecretRecord) and self._access is not None:
@@ -89,12 +95,12 @@ class SecretOrConfigBackend:
 
     async def update_labels(self, term: str, version: int, spec: SharedFile) -> None:
         """Change a secret's or config's labels. Raises NodeError, for example if ``version`` is outdated."""
-        cache, now = self._cache(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), format_rfc3339(self._clock.wall())
         record = self.find(term)
         if spec.name != record.name or (
             secret_or_config_data(spec) and secret_or_config_data(spec) != self._read_plaintext(record)
         ):
-            raise invalid_argument("only updates to Labels are allowed")
+            raise invalid_argument_error("only updates to Labels are allowed")
         after = replace(record, labels=spec.labels, updated=now)
         await cache.commit_change(
             partial(_build_update_transaction, record=after, version=version, kind=self._kind)
@@ -134,9 +140,9 @@ def _records_of_kind(view: View, kind: str) -> Mapping[str, SharedFile]:
 def _check_spec(kind: str, spec: SharedFile) -> None:
     """Validate the name, driver and size of a new secret or config. Raises InvalidParameter, Failed."""
     if not spec.name:
-        raise invalid_argument("name must be provided")
+        raise invalid_argument_error("name must be provided")
     if len(spec.name) > NAME_MAX or not _NAME.fullmatch(spec.name):
-        raise invalid_argument(
+        raise invalid_argument_error(
             f"invalid name, only {NAME_MAX} [a-zA-Z0-9-_.] characters allowed, "
             "and the start and end character must be [a-zA-Z0-9]"
         )
@@ -144,14 +150,14 @@ def _check_spec(kind: str, spec: SharedFile) -> None:
         raise unknown_error(f'plugin "{spec.driver.get("Name", "")}" not found')
     bytes_max = SECRET_BYTES_MAX if kind == "secret" else CONFIG_BYTES_MAX
     if not 0 < len(secret_or_config_data(spec)) < bytes_max:
-        raise invalid_argument(f"{kind} data must be larger than 0 and less than {bytes_max} bytes")
+        raise invalid_argument_error(f"{kind} data must be larger than 0 and less than {bytes_max} bytes")
 
 
 def _build_create_transaction(
     view: View, record: SharedFile, kind: str, further: tuple[Put, ...]
 ) -> Transaction:
     if any(other.name == record.name for other in _records_of_kind(view, kind).values()):
-        raise already_exists(f"{kind} {record.name} already exists")
+        raise already_exists_error(f"{kind} {record.name} already exists")
     written = _build_write_transaction(view, record, absent(store_key_of(record)))
     return Transaction(written.compares, (*written.operations, *further))
 
@@ -172,7 +178,7 @@ def _build_write_transaction(view: View, record: SharedFile, compare: Compare) -
     """
     value = encode(record)
     if len(value) >= VALUE_BYTES_MAX - len(keys.SERVICES_GUARD):
-        raise invalid_argument(
+        raise invalid_argument_error(
             f"{record.name} has too many labels: send less than {VALUE_BYTES_MAX} bytes in all"
         )
     guard, put = _guard_against_concurrent_changes(view)
@@ -188,7 +194,7 @@ def _build_remove_transaction(view: View, record: SharedFile, kind: str) -> Tran
         raise not_found(f"could not find {kind} {record.id}")
     if users := [service.spec.name for service in services_using_secret_or_config(view.services, record.id)]:
         noun = "service" if len(users) == 1 else "services"
-        raise invalid_argument(
+        raise invalid_argument_error(
             f"{kind} '{record.name}' is in use by the following {noun}: {', '.join(users)}"
         )
     guard, put = _guard_against_concurrent_changes(view)
@@ -196,7 +202,7 @@ def _build_remove_transaction(view: View, record: SharedFile, kind: str) -> Tran
 
 
 def _guard_against_concurrent_changes(view: View) -> tuple[Compare, Put]:
-    last = str(view.last_allocated_number(keys.SERVICES_GUARD)).encode()
+    last = str(view.last_allocated_vni_or_port(keys.SERVICES_GUARD)).encode()
     return Compare(keys.SERVICES_GUARD, view.revision_of_key(keys.SERVICES_GUARD)), Put(
         keys.SERVICES_GUARD, last
     )

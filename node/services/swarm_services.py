@@ -10,31 +10,31 @@ from functools import partial
 from ..config import NodeConfig
 from ..containers.containers import Containers
 from ..containers.instances import ContainerInstanceRegistry
-from ..images.transfers import ImageTransfers
+from ..images.transfers import ImageTransferManager
 from ..interfaces import Clock, ControlRpcTransport, Telemetry
 from ..networks.routing_mesh import RoutingMesh
-from ..state.ipam import DefaultPools
+from ..state.ipam import DefaultSubnetPools
 from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .leader import Leader
-from .secret_access import SecretAccess
+from .secret_access import SecretKeyManager
 from .shared_files import SecretOrConfigBackend
-from .task_controller import TaskContext
-from .task_logs import NodeControlHandler, TaskLogs
+from .task_controller import TaskControllerDependencies
+from .task_logs import NodeControlRpcHandler, TaskLogReader
 from .task_reports import TaskStatusWriter
 from .task_runner import TaskRunner
 
 
 @dataclass(slots=True)
-class SwarmServices:
+class SwarmServiceComponents:
     """Bundles a node's components for swarm services: leader, task runner, secrets and logs."""
 
     config: NodeConfig
     cache: StoreCache
     membership: Membership
     containers: Containers
-    transfers: ImageTransfers
+    transfers: ImageTransferManager
     instances: ContainerInstanceRegistry
     mesh: RoutingMesh
     clock: Clock
@@ -45,20 +45,23 @@ class SwarmServices:
     """An unpredictable rng, for the keys of secrets."""
     controllers: TaskScope
     """Runs the task controllers, which may outlive the node's swarm membership by seconds."""
-    secrets: SecretAccess = field(init=False)
-    logs: TaskLogs = field(init=False)
+    secrets: SecretKeyManager = field(init=False)
+    logs: TaskLogReader = field(init=False)
     leader: Leader = field(init=False)
     task_runner: TaskRunner = field(init=False)
 
     def __post_init__(self) -> None:
         cache, me, clock = self.cache, self.membership, self.clock
-        self.secrets = SecretAccess(cache, me, clock, self.key_rng)
-        down_after_s, pools = self.config.node_down_after_s, DefaultPools.from_config(self.config, self.rng)
+        self.secrets = SecretKeyManager(cache, me, clock, self.key_rng)
+        down_after_s, pools = (
+            self.config.node_down_after_s,
+            DefaultSubnetPools.from_config(self.config, self.rng),
+        )
         self.leader = Leader(cache, me, clock, self.rng, self.telemetry, down_after_s, pools)
-        self.logs = TaskLogs(cache, me, self.instances, self.calls)
-        self.calls.serve_control_calls(NodeControlHandler(me, self.logs))
+        self.logs = TaskLogReader(cache, me, self.instances, self.calls)
+        self.calls.serve_control_calls(NodeControlRpcHandler(me, self.logs))
         reports = TaskStatusWriter(cache, clock, self.telemetry)
-        context = TaskContext(
+        context = TaskControllerDependencies(
             self.containers,
             self.transfers,
             self.instances,
@@ -82,7 +85,7 @@ class SwarmServices:
         tasks.start_with_restarts(
             partial(self.leader.campaign_and_orchestrate, tasks.report_failure), "leader", clock
         )
-        tasks.start_with_restarts(self.secrets.sync_grants_forever, "access to secrets", clock)
+        tasks.start_with_restarts(self.secrets.distribute_keys_forever, "access to secrets", clock)
         tasks.start_with_restarts(self.task_runner.run, "tasks of services", clock)
         tasks.start_with_restarts(
             partial(self.mesh.sync_ports_forever, clock, self.telemetry), "ports of services", clock

@@ -14,10 +14,10 @@ from ..model.network import NetworkRecord
 from ..model.service import RANK, TaskRecord
 from ..state import ipam
 from ..state.view import View
-from .virtual_addresses import lacks_address, networks_by_id
+from .virtual_addresses import lacks_virtual_ip, networks_by_id
 
 
-class AddressBudget:
+class FreeIpAddressBudget:
     """Counts the free IP addresses in each network, so the scheduler assigns no more tasks than will fit.
 
     ``tasks`` returns a service's tasks, including the orchestrator's uncommitted changes.
@@ -36,14 +36,14 @@ class AddressBudget:
         """
         view = self._view
         service = view.services.by_id.get(task.service)
-        if service is not None and lacks_address(view, service):
+        if service is not None and lacks_virtual_ip(view, service):
             return False
         needed = self._needed_addresses(task)
         for network, holders in needed:
             promised = self._pending_allocations.get(network.id, set())
             count = len(promised) + len(holders - promised)
             taken = view.allocated_addresses(network.id)
-            if network.is_unallocated or ipam.count_free_addresses(network, taken, count) < count:
+            if network.is_waiting_for_subnet or ipam.count_free_addresses(network, taken, count) < count:
                 return False
         for network, holders in needed:
             self._pending_allocations.setdefault(network.id, set()).update(holders)
@@ -81,7 +81,7 @@ class AddressBudget:
                 | (set() if network.id in joined else {task.id}),
             )
             for network in networks_by_id(self._view, task.spec, ingress=ingress).values()
-            if network.has_ipv4_ipam or network.is_unallocated
+            if network.has_ipv4_ipam or network.is_waiting_for_subnet
         ]
 
     def _nodes_with_balancer(self, network: NetworkRecord) -> set[str]:

@@ -19,7 +19,7 @@ from ..model.service import TaskRecord
 from ..model.service_spec import DnsConfig, ServicePort, TaskContainerSpec, TaskSpec
 from ..model.times import NANOSECONDS
 from ..state.view import View
-from .templates import Values, expand_container, with_service_labels
+from .templates import Values, expand_container_templates, with_service_labels
 from .virtual_addresses import NODE_NETWORKS
 
 LABEL = "com.docker.swarm."
@@ -49,7 +49,7 @@ def container_spec(
     """
     values = template_values(task, view, host)
     try:
-        wanted = expand_container(
+        wanted = expand_container_templates(
             task.spec.container_spec or TaskContainerSpec(),
             values if labels is None else with_service_labels(values, labels),
         )
@@ -62,7 +62,7 @@ def container_spec(
         image=wanted.image,
         entrypoint=wanted.command or None,
         command=wanted.args,
-        environment=(*wanted.env, *host_resources.resource_environment(task.generic_resources)),
+        environment=(*wanted.env, *host_resources.generic_resource_env_vars(task.generic_resources)),
         access_limit=access_limit_of(task.spec),
         working_directory=wanted.dir,
         user=wanted.user,
@@ -73,10 +73,10 @@ def container_spec(
         stop_signal=wanted.stop_signal,
         stop_timeout_s=None if grace is None else grace // NANOSECONDS,
         network_mode=_network_mode(task.spec),
-        endpoints=_endpoints(task, view.networks),
-        exposed_ports=tuple(_format_port(port) for port in _host_ports(task)),
+        endpoints=_task_endpoint_specs(task, view.networks),
+        exposed_ports=tuple(_format_port(port) for port in _host_mode_ports(task)),
         port_bindings={
-            _format_port(port): (("", str(port.published_port or "")),) for port in _host_ports(task)
+            _format_port(port): (("", str(port.published_port or "")),) for port in _host_mode_ports(task)
         },
         dns=dns.nameservers if dns is not None else (),
         dns_options=dns.options if dns is not None else (),
@@ -113,7 +113,7 @@ def _swarm_networks(spec: TaskSpec) -> list[str]:
     return [attachment.target for attachment in spec.networks if attachment.target not in NODE_NETWORKS]
 
 
-def _endpoints(task: TaskRecord, networks: Mapping[str, NetworkRecord]) -> dict[str, EndpointSpec]:
+def _task_endpoint_specs(task: TaskRecord, networks: Mapping[str, NetworkRecord]) -> dict[str, EndpointSpec]:
     """Return the endpoint settings for a task's container, keyed by network name, ingress first.
 
     The endpoints get no DNS aliases, because aliases belong to the service rather than to its containers.
@@ -124,17 +124,17 @@ def _endpoints(task: TaskRecord, networks: Mapping[str, NetworkRecord]) -> dict[
     return {networks[target].name if target in networks else target: EndpointSpec() for target in targets}
 
 
-def _ports(task: TaskRecord) -> tuple[ServicePort, ...]:
+def _task_ports(task: TaskRecord) -> tuple[ServicePort, ...]:
     return task.endpoint.ports if task.endpoint is not None else ()
 
 
 def _has_ingress_port(task: TaskRecord) -> bool:
-    return any(port.publish_mode != "host" for port in _ports(task))
+    return any(port.publish_mode != "host" for port in _task_ports(task))
 
 
-def _host_ports(task: TaskRecord) -> list[ServicePort]:
+def _host_mode_ports(task: TaskRecord) -> list[ServicePort]:
     """Return a task's ports with `mode=host`, which are published only on the node that runs the task."""
-    return [port for port in _ports(task) if port.publish_mode == "host"]
+    return [port for port in _task_ports(task) if port.publish_mode == "host"]
 
 
 def _format_port(port: ServicePort) -> str:
@@ -185,7 +185,7 @@ def _host_config(task: TaskRecord, wanted: TaskContainerSpec) -> dict[str, Any]:
         "ExtraHosts": list(_extra_hosts(wanted.hosts)),
         "PortBindings": {
             _format_port(port): [{"HostIp": "", "HostPort": str(port.published_port or "")}]
-            for port in _host_ports(task)
+            for port in _host_mode_ports(task)
         },
         "LogConfig": {"Type": log.get("Name", ""), "Config": log.get("Options") or {}} if log else {},
     }

@@ -14,22 +14,22 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from ..containers.access import check_image_within_limit
+from ..containers.access import check_image_within_access_limit
 from ..containers.containers import Containers
 from ..containers.instances import ContainerInstance, ContainerInstanceRegistry
 from ..errors import Failed, NodeError, NotFound, NotModified, Unavailable
-from ..images.transfers import ImageTransfers, NoRegistry
+from ..images.transfers import ImageNotFoundOffline, ImageTransferManager
 from ..interfaces import Clock
 from ..model.container import ContainerExit, ContainerRecord, ContainerSpec
 from ..model.network import PublishedPort
-from ..model.reference import parse_reference
+from ..model.reference import parse_image_reference
 from ..model.service import RANK, TaskRecord, TaskState, TaskStatus
 from ..model.service_spec import ServicePort
-from ..model.times import rfc3339
-from ..runtime.runtime import PrivateFile
+from ..model.times import format_rfc3339
+from ..runtime.runtime import MemoryOnlyFile
 from ..state.store_cache import StoreCache
 from ..tasks import start_task
-from .secret_access import SecretAccess
+from .secret_access import SecretKeyManager
 from .task_container import container_spec, receives_service_traffic, template_values
 from .task_files import secret_and_config_files
 from .task_reports import TaskStatusWriter
@@ -47,14 +47,14 @@ STARTS_MAX = 4
 
 
 @dataclass(frozen=True, slots=True)
-class TaskContext:
+class TaskControllerDependencies:
     """The dependencies that all task controllers of a node share."""
 
     containers: Containers
-    transfers: ImageTransfers
+    transfers: ImageTransferManager
     instances: ContainerInstanceRegistry
     swarm: StoreCache
-    access: SecretAccess
+    access: SecretKeyManager
     host: str
     """The name of the node."""
     reports: TaskStatusWriter
@@ -70,7 +70,7 @@ class TaskController:
     ``status`` is the task's last known status, which may date from before this node restarted.
     """
 
-    def __init__(self, task: TaskRecord, status: TaskStatus, context: TaskContext) -> None:
+    def __init__(self, task: TaskRecord, status: TaskStatus, context: TaskControllerDependencies) -> None:
         self._task = task
         self._status = status
         self._context = context
@@ -134,7 +134,7 @@ class TaskController:
         self._report_status("preparing", "preparing")
         try:
             spec = container_spec(task, context.swarm.view, context.host)
-            if context.transfers.find_local(spec.image) is None and not await self._pull_image(spec):
+            if context.transfers.find_local_image(spec.image) is None and not await self._pull_image(spec):
                 self._report_status("shutdown", "shutdown")
                 return None
             identity, _ = await context.containers.create(task.name, spec)
@@ -149,7 +149,7 @@ class TaskController:
         image, transfers = spec.image, self._context.transfers
         if (limit := spec.access_limit) is not None:
             transfers = transfers.restricted_for_container(
-                lambda found: check_image_within_limit(found.root_filesystem_sources, limit)
+                lambda found: check_image_within_access_limit(found.root_filesystem_sources, limit)
             )
         pulling = start_task(transfers.pull_quietly(image), f"pull {image}", raises=(NodeError,))
         pulling.add_done_callback(lambda _: self._wakeup.set())
@@ -158,8 +158,8 @@ class TaskController:
                 self._wakeup.clear()
                 await self._wakeup.wait()
             return pulling.done() and bool(pulling.result())
-        except NoRegistry:
-            raise NotFound(f"No such image: {parse_reference(image)} {SEE_IMAGES}") from None
+        except ImageNotFoundOffline:
+            raise NotFound(f"No such image: {parse_image_reference(image)} {SEE_IMAGES}") from None
         finally:
             pulling.cancel()
 
@@ -185,7 +185,7 @@ class TaskController:
         finally:
             instance.private_files = ()
 
-    def _read_secrets_and_configs(self) -> Sequence[PrivateFile] | None:
+    def _read_secrets_and_configs(self) -> Sequence[MemoryOnlyFile] | None:
         """Return the task's secrets and configs; None if the node cannot read them yet. Raises Failed."""
         view = self._context.swarm.view
         values = template_values(self._task, view, self._context.host)
@@ -270,7 +270,7 @@ class TaskController:
         is_new = state != self._status.state
         self._status = TaskStatus(
             state=state,
-            since=rfc3339(self._context.clock.wall()) if is_new else self._status.since,
+            since=format_rfc3339(self._context.clock.wall()) if is_new else self._status.since,
             message=message or self._status.message,
             error=error,
             container=container.id if container is not None else self._status.container,
@@ -285,7 +285,7 @@ class TaskController:
         self._context.reports.queue_status(self._task.id, self._status)
 
 
-async def remove_container(context: TaskContext, identity: str) -> None:
+async def remove_container(context: TaskControllerDependencies, identity: str) -> None:
     """Force-remove a task's container with its anonymous volumes, retrying until it is gone."""
     while True:
         try:
@@ -297,7 +297,7 @@ async def remove_container(context: TaskContext, identity: str) -> None:
 
 
 def _macvlan_and_ipvlan_addresses(
-    context: TaskContext, container: ContainerRecord
+    context: TaskControllerDependencies, container: ContainerRecord
 ) -> dict[str, tuple[str, ...]]:
     """Return a container's IP addresses in swarm-scoped macvlan and ipvlan networks, by network id.
 
@@ -307,7 +307,7 @@ def _macvlan_and_ipvlan_addresses(
     for name, endpoint in context.containers.endpoints_by_network(container).items():
         network = context.swarm.view.index.named.get(name)
         if network is not None and network.node_local and network.driver in ("macvlan", "ipvlan"):
-            found[network.id] = tuple(filter(None, (endpoint.ip_of(4), endpoint.ip_of(6))))
+            found[network.id] = tuple(filter(None, (endpoint.ip_for_family(4), endpoint.ip_for_family(6))))
     return found
 
 

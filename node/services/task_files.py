@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 from ..errors import Failed
 from ..model.service import TaskRecord
-from ..model.service_spec import FileTarget, TaskContainerSpec
-from ..runtime.runtime import PrivateFile
+from ..model.service_spec import SecretOrConfigFileTarget, TaskContainerSpec
+from ..runtime.runtime import MemoryOnlyFile
 from ..state.service_index import ServiceIndex
 from .go_template.values import from_bytes
-from .secret_access import SecretAccess
+from .secret_access import SecretKeyManager
 from .templates import Values, expand_secret_or_config
 
 SECRETS = "/run/secrets"
@@ -32,14 +32,14 @@ class _SecretOrConfig(NamedTuple):
 
     kind: str
     identity: str
-    target: FileTarget
+    target: SecretOrConfigFileTarget
     data: bytes
     templating: Mapping[str, object] | None
 
 
 def secret_and_config_files(
-    task: TaskRecord, services: ServiceIndex, access: SecretAccess, values: Values
-) -> Sequence[PrivateFile] | None:
+    task: TaskRecord, services: ServiceIndex, access: SecretKeyManager, values: Values
+) -> Sequence[MemoryOnlyFile] | None:
     """Return the secret and config files to mount into a task's container. Raises Failed.
 
     Return None if this node cannot decrypt one of the secrets yet. ``values`` is the data for expanding
@@ -79,8 +79,8 @@ def secret_and_config_files(
     ]
 
 
-def _file_to_mount(folder: str, target: FileTarget, data: bytes) -> PrivateFile:
-    return PrivateFile(
+def _file_to_mount(folder: str, target: SecretOrConfigFileTarget, data: bytes) -> MemoryOnlyFile:
+    return MemoryOnlyFile(
         path=posixpath.normpath(posixpath.join(folder, target.name)),
         data=data,
         uid=_parse_numeric_id(target.uid),

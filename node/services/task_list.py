@@ -16,7 +16,7 @@ from .lookup import find, sorted_by_id
 from .orchestrator.up_to_date import is_up_to_date
 
 
-class TaskAttachment(NamedTuple):
+class TaskNetworkAttachment(NamedTuple):
     """A task's attachment to a network: the network, the revision of its last change, and the endpoint."""
 
     network: NetworkRecord
@@ -36,7 +36,7 @@ class TaskDetails:
     """None if the service is gone."""
     up_to_date: bool
     """False if the task no longer matches its service's spec."""
-    attached: Sequence[TaskAttachment] = ()
+    attached: Sequence[TaskNetworkAttachment] = ()
 
     @property
     def id(self) -> str:
@@ -90,7 +90,7 @@ def task_details(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskDetai
             service=(service := services.by_id.get(task.service)),
             up_to_date=service is not None and is_up_to_date(service, task, nodes.get(task.node)),
             attached=[
-                TaskAttachment(network, view.revision_of_key(keys.NETWORKS + network.id), endpoint)
+                TaskNetworkAttachment(network, view.revision_of_key(keys.NETWORKS + network.id), endpoint)
                 for endpoint in services.task_endpoints(task.id).values()
                 if (network := view.networks.get(endpoint.network)) is not None
             ],

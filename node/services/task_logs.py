@@ -17,8 +17,8 @@ import msgspec
 from ..containers.instances import ContainerInstanceRegistry
 from ..containers.log_drivers import check_log_readable
 from ..errors import NodeError, Unavailable
-from ..interfaces import ControlRpcTransport, Unreachable
-from ..model.output import LogSpec, Output
+from ..interfaces import ControlRpcTransport, NodeUnreachable
+from ..model.output import DockerLogsOptions, Output
 from ..model.service import RANK, TaskRecord
 from ..state.codec import UndecodableRecord, decode, encode
 from ..state.store_cache import StoreCache
@@ -37,11 +37,11 @@ class LogRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A manager's request to another node for a task's log: the task's id, and which lines to send."""
 
     task: str
-    lines: LogSpec
+    lines: DockerLogsOptions
 
 
 @dataclass(eq=False, repr=False)
-class TaskLogs:
+class TaskLogReader:
     """Reads the logs of tasks, here and on other nodes."""
 
     _swarm: StoreCache
@@ -49,7 +49,7 @@ class TaskLogs:
     _instances: ContainerInstanceRegistry
     _calls: ControlRpcTransport
 
-    async def read(self, task: TaskRecord, spec: LogSpec) -> AsyncGenerator[Output, None]:
+    async def read(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[Output, None]:
         """Yield the lines of a task's log in order; none if its container is gone.
 
         With ``spec.follow``, wait for the container, and end when it exits. Use with contextlib.aclosing.
@@ -75,18 +75,21 @@ class TaskLogs:
                 async for piece in pieces:
                     for line in _lines.decode(piece):
                         yield line
-        except (Unreachable, msgspec.MsgspecError):
+        except (NodeUnreachable, msgspec.MsgspecError):
             raise Unavailable(f"node {task.node} is not available") from None
 
     def answer(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Serve another node's log request. Raises Unreachable if it is malformed or not from a manager."""
+        """Serve another node's log request.
+
+        Raises NodeUnreachable if it is malformed or not from a manager.
+        """
         node = self._swarm.view.nodes.get(sender)
         if node is None or node.role != "manager":
-            raise Unreachable(f"{sender} is not a manager, and only managers may read logs of services")
+            raise NodeUnreachable(f"{sender} is not a manager, and only managers may read logs of services")
         try:
             request = decode(wanted, LogRequest)
         except UndecodableRecord as error:
-            raise Unreachable(f"the request cannot be read: {error}") from None
+            raise NodeUnreachable(f"the request cannot be read: {error}") from None
         return self._encode_log(request)
 
     async def _encode_log(self, request: LogRequest) -> AsyncGenerator[bytes, None]:
@@ -94,7 +97,9 @@ class TaskLogs:
             async for lines in own:
                 yield encode(lines)
 
-    async def _read_local_log(self, task: str, spec: LogSpec) -> AsyncGenerator[Sequence[Output], None]:
+    async def _read_local_log(
+        self, task: str, spec: DockerLogsOptions
+    ) -> AsyncGenerator[Sequence[Output], None]:
         """Yield the log of a task on this node, in batches of lines."""
 
         def has_container(view: View) -> bool:
@@ -119,11 +124,11 @@ class TaskLogs:
 
 
 @dataclass(frozen=True, slots=True)
-class NodeControlHandler:
+class NodeControlRpcHandler:
     """Handles RPCs from other nodes: membership probes and announcements, and requests for task logs."""
 
     membership: Membership
-    logs: TaskLogs
+    logs: TaskLogReader
 
     def on_probe(self, sender: str) -> None:
         self.membership.on_probe(sender)

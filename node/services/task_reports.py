@@ -71,16 +71,16 @@ def _plan_status_writes(view: View, reported: dict[str, TaskStatus]) -> Transact
         task
         for task in reported
         if task in view.services.tasks
-        and not view.undecodable.keys() & {keys.TASKS + task, _status_key(task)}
+        and not view.undecodable.keys() & {keys.TASKS + task, _task_status_store_key(task)}
     ]
     return Transaction(
         tuple(Compare(keys.TASKS + task, view.revision_of_key(keys.TASKS + task)) for task in readable),
         tuple(
-            Put(_status_key(task), encode(TaskStatusRecord(task=task, status=reported[task])))
+            Put(_task_status_store_key(task), encode(TaskStatusRecord(task=task, status=reported[task])))
             for task in readable
         ),
     )
 
 
-def _status_key(task: str) -> str:
+def _task_status_store_key(task: str) -> str:
     return keys.TASK_STATUS + task

@@ -11,13 +11,13 @@ from ..state.view import Changes
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .orchestrator.task_facts import is_awaiting_scheduling
-from .task_controller import TaskContext, TaskController, remove_container
+from .task_controller import TaskController, TaskControllerDependencies, remove_container
 
 
 class TaskRunner:
     """Starts a controller for each task of this node, and forwards changes of the task's record to it."""
 
-    def __init__(self, context: TaskContext, membership: Membership, tasks: TaskScope) -> None:
+    def __init__(self, context: TaskControllerDependencies, membership: Membership, tasks: TaskScope) -> None:
         self._context = context
         self._swarm = context.swarm
         self._membership = membership

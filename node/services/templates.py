@@ -15,8 +15,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from ..model.service_spec import TaskContainerSpec
-from .go_template.functions import Function
-from .go_template.printing import go_quote, join_within_limit
+from .go_template.functions import TemplateFunction
+from .go_template.printing import go_quote, join_with_size_limit
 from .go_template.runner import TemplateRunner
 from .go_template.values import Struct, Value, from_bytes, to_bytes
 
@@ -47,11 +47,11 @@ def with_service_labels(values: Values, labels: Mapping[str, str]) -> Values:
     return {**values, "Service": {**values["Service"], "Labels": labels}}
 
 
-def _join(*texts: str) -> str:
+def _join_with_separator(*texts: str) -> str:
     """Join all arguments but the first, which is the separator."""
     if not texts:
         raise ValueError("the separator is missing")
-    return join_within_limit(texts[0] + text for text in texts[1:])[len(texts[0]) :]
+    return join_with_size_limit(texts[0] + text for text in texts[1:])[len(texts[0]) :]
 
 
 def _to_go_struct(type_name: str, values: Values) -> Struct:
@@ -61,14 +61,16 @@ def _to_go_struct(type_name: str, values: Values) -> Struct:
     return Struct(type_name, fields)
 
 
-def _new_runner(values: Values, type_name: str = "*template.Context", **more: Function) -> TemplateRunner:
-    join = Function(_join, 0, is_variadic=True, strings=None)
+def _new_template_runner(
+    values: Values, type_name: str = "*template.Context", **more: TemplateFunction
+) -> TemplateRunner:
+    join = TemplateFunction(_join_with_separator, 0, is_variadic=True, strings=None)
     return TemplateRunner("expansion", _to_go_struct(type_name, values), {"join": join, **more})
 
 
-def expand(text: str, values: Values) -> str:
+def expand_template(text: str, values: Values) -> str:
     """Expand the templates in ``text``. Raises ValueError with the engine's message."""
-    return _new_runner(values).render_template(text)
+    return _new_template_runner(values).render_template(text)
 
 
 def expand_secret_or_config(
@@ -78,18 +80,20 @@ def expand_secret_or_config(
 
     ``lookups`` holds extra functions that the template may call, such as `env` and `secret`.
     """
-    functions = {name: Function(lookup, 1, strings=1) for name, lookup in lookups.items()}
+    functions = {name: TemplateFunction(lookup, 1, strings=1) for name, lookup in lookups.items()}
     return to_bytes(
-        _new_runner(values, "*template.PayloadContext", **functions).render_template(from_bytes(data))
+        _new_template_runner(values, "*template.PayloadContext", **functions).render_template(
+            from_bytes(data)
+        )
     )
 
 
-def expand_container(container: TaskContainerSpec, values: Values) -> TaskContainerSpec:
+def expand_container_templates(container: TaskContainerSpec, values: Values) -> TaskContainerSpec:
     """Expand the templates in a container spec's environment, mounts and hostname. Raises ValueError."""
-    runner = _new_runner(values)  # one for all, so that they share its limits
+    runner = _new_template_runner(values)  # one for all, so that they share its limits
     return replace(
         container,
-        env=tuple(_expand_variable(variable, runner) for variable in container.env),
+        env=tuple(_expand_env_variable(variable, runner) for variable in container.env),
         mounts=tuple(_expand_mount(mount, runner) for mount in container.mounts),
         hostname=_expand_field(container.hostname, runner, "expanding hostname failed"),
     )
@@ -107,7 +111,7 @@ def _expand_field(text: str, runner: TemplateRunner, what: str, *names: str) -> 
         raise ValueError(f"{what} {'='.join(map(go_quote, names))}".rstrip() + f": {error}") from None
 
 
-def _expand_variable(text: str, runner: TemplateRunner) -> str:
+def _expand_env_variable(text: str, runner: TemplateRunner) -> str:
     name, equals, value = text.partition("=")
     return name + equals + _expand_field(value, runner, "expanding env failed: expanding env", text)
 

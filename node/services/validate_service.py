@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..model.service_spec import (
-    FileTarget,
     Limits,
     Reservations,
+    SecretOrConfigFileTarget,
     ServiceEndpointSpec,
     ServiceMode,
     ServiceSpec,
@@ -22,9 +22,9 @@ from ..model.service_spec import (
     TaskSpec,
     UpdateConfig,
 )
-from ..state.swarm_errors import invalid_argument, unknown_error
+from ..state.swarm_errors import invalid_argument_error, unknown_error
 from .constraints import parse as parse_constraint
-from .templates import EXAMPLE, expand_container, with_service_labels
+from .templates import EXAMPLE, expand_container_templates, with_service_labels
 
 NAME_MAX = 63
 """Maximum length of a service name, which is a DNS label."""
@@ -52,12 +52,12 @@ def validate_service(spec: ServiceSpec) -> None:
     """Validate a normalized service spec. Raises InvalidParameter, Failed."""
     _check_name(spec.name)
     _check_task_template(spec.task_template, spec.labels)
-    _check_mode(spec.mode)
+    _check_service_mode(spec.mode)
     if spec.mode.replicated_job is not None or spec.mode.global_job is not None:
         if spec.update_config is not None:
-            raise invalid_argument("Jobs may not have an update config")
+            raise invalid_argument_error("Jobs may not have an update config")
     else:
-        _check_update(spec.update_config)
+        _check_update_config(spec.update_config)
     _check_endpoint(spec.endpoint_spec)
 
 
@@ -73,7 +73,7 @@ def _templates_need_service_labels(container: TaskContainerSpec) -> bool:
     Docker validates templates without labels, so it rejects such a spec.
     """
     try:
-        expand_container(container, EXAMPLE)
+        expand_container_templates(container, EXAMPLE)
     except ValueError:
         return True
     return False
@@ -81,16 +81,16 @@ def _templates_need_service_labels(container: TaskContainerSpec) -> bool:
 
 def _check_name(name: str) -> None:
     if not _NAME.fullmatch(name):
-        raise invalid_argument("name must be valid as a DNS name component")
+        raise invalid_argument_error("name must be valid as a DNS name component")
     if len(name) > NAME_MAX:
-        raise invalid_argument(f"name must be {NAME_MAX} characters or fewer")
+        raise invalid_argument_error(f"name must be {NAME_MAX} characters or fewer")
 
 
 def _check_task_template(template: TaskSpec, labels: Mapping[str, str]) -> None:
     if template.resources is not None:
         _check_resources(template.resources.limits)
         _check_resources(template.resources.reservations)
-    _check_restart(template.restart_policy)
+    _check_restart_policy(template.restart_policy)
     if template.placement is not None:
         for text in template.placement.constraints:
             try:
@@ -100,13 +100,13 @@ def _check_task_template(template: TaskSpec, labels: Mapping[str, str]) -> None:
     container = template.container_spec
     assert container is not None, "the normal form has a container"
     secrets = [(secret.secret_id, secret.secret_name, secret.file) for secret in container.secrets]
-    _check_references("secret", secrets)
+    _check_secret_or_config_refs("secret", secrets)
     configs = [
         (config.config_id, config.config_name, config.file)
         for config in container.configs
         if config.runtime is None
     ]
-    _check_references("config", configs)
+    _check_secret_or_config_refs("config", configs)
     _check_container(container, labels)
 
 
@@ -114,31 +114,35 @@ def _check_resources(amounts: Limits | Reservations | None) -> None:
     if amounts is None:
         return
     if amounts.nano_cpus != 0 and amounts.nano_cpus < NANO_CPUS_MIN:
-        raise invalid_argument(f"invalid cpu value {amounts.nano_cpus / 1e9:g}: Must be at least 0.001")
+        raise invalid_argument_error(f"invalid cpu value {amounts.nano_cpus / 1e9:g}: Must be at least 0.001")
     if amounts.memory_bytes != 0 and amounts.memory_bytes < MEMORY_BYTES_MIN:
-        raise invalid_argument(f"invalid memory value {amounts.memory_bytes}: Must be at least 4MiB")
+        raise invalid_argument_error(f"invalid memory value {amounts.memory_bytes}: Must be at least 4MiB")
 
 
-def _check_restart(policy: TaskRestartPolicy | None) -> None:
+def _check_restart_policy(policy: TaskRestartPolicy | None) -> None:
     if policy is not None and (policy.delay or 0) < 0:
-        raise invalid_argument("TaskSpec: restart-delay cannot be negative")
+        raise invalid_argument_error("TaskSpec: restart-delay cannot be negative")
     if policy is not None and (policy.window or 0) < 0:
-        raise invalid_argument("TaskSpec: restart-window cannot be negative")
+        raise invalid_argument_error("TaskSpec: restart-window cannot be negative")
 
 
-def _check_references(kind: str, references: Sequence[tuple[str, str, FileTarget | None]]) -> None:
+def _check_secret_or_config_refs(
+    kind: str, references: Sequence[tuple[str, str, SecretOrConfigFileTarget | None]]
+) -> None:
     """Validate a task's secret or config references: each needs its own target file."""
     names: dict[str, str] = {}
     for identity, name, file in references:
         if not identity or not name:
-            raise invalid_argument(f"malformed {kind} reference")
+            raise invalid_argument_error(f"malformed {kind} reference")
         if file is None:
-            raise invalid_argument(f"malformed {kind} reference, no target provided")
+            raise invalid_argument_error(f"malformed {kind} reference, no target provided")
         if not file.name:
-            raise invalid_argument(f"malformed file {kind} reference, invalid target file name provided")
+            raise invalid_argument_error(
+                f"malformed file {kind} reference, invalid target file name provided"
+            )
         if file.name in names:
             both = f"'{names[file.name]}' and '{name}'"
-            raise invalid_argument(f"{kind} references {both} have a conflicting target: '{file.name}'")
+            raise invalid_argument_error(f"{kind} references {both} have a conflicting target: '{file.name}'")
         names[file.name] = name
 
 
@@ -148,18 +152,18 @@ def _check_container(container: TaskContainerSpec, labels: Mapping[str, str]) ->
         values = (
             with_service_labels(EXAMPLE, labels) if _templates_need_service_labels(container) else EXAMPLE
         )
-        container = expand_container(container, values)
+        container = expand_container_templates(container, values)
     except ValueError as error:
-        raise invalid_argument(str(error)) from None
+        raise invalid_argument_error(str(error)) from None
     if not container.image:
-        raise invalid_argument("ContainerSpec: image reference must be provided")
+        raise invalid_argument_error("ContainerSpec: image reference must be provided")
     if not is_valid_image_reference(container.image):
-        raise invalid_argument(f'ContainerSpec: "{container.image}" is not a valid repository/tag')
+        raise invalid_argument_error(f'ContainerSpec: "{container.image}" is not a valid repository/tag')
     targets = [str(mount.get("Target", "")) for mount in container.mounts]
     for number, target in enumerate(targets):
         if target in targets[:number]:
-            raise invalid_argument(f"ContainerSpec: duplicate mount point: {target}")
-    _check_health(container.healthcheck or {})
+            raise invalid_argument_error(f"ContainerSpec: duplicate mount point: {target}")
+    _check_healthcheck_config(container.healthcheck or {})
 
 
 def is_valid_image_reference(image: str) -> bool:
@@ -170,26 +174,28 @@ def is_valid_image_reference(image: str) -> bool:
     return _REPOSITORY.fullmatch(image) is not None
 
 
-def _check_health(check: Mapping[str, Any]) -> None:
+def _check_healthcheck_config(check: Mapping[str, Any]) -> None:
     for name in ("Interval", "Timeout", "StartPeriod", "StartInterval"):
         duration = check.get(name) or 0
         if isinstance(duration, int) and duration != 0 and duration < INTERVAL_NS_MIN:
-            raise invalid_argument(f"ContainerSpec: {name} in HealthConfig cannot be less than 1ms")
+            raise invalid_argument_error(f"ContainerSpec: {name} in HealthConfig cannot be less than 1ms")
     retries = check.get("Retries") or 0
     if isinstance(retries, int) and retries < 0:
-        raise invalid_argument("ContainerSpec: Retries in HealthConfig cannot be negative")
+        raise invalid_argument_error("ContainerSpec: Retries in HealthConfig cannot be negative")
 
 
-def _check_mode(mode: ServiceMode) -> None:
+def _check_service_mode(mode: ServiceMode) -> None:
     if mode.replicated is not None and (mode.replicated.replicas or 0) < 0:
-        raise invalid_argument("Number of replicas must be non-negative")
+        raise invalid_argument_error("Number of replicas must be non-negative")
     if (job := mode.replicated_job) is not None:
         if (job.max_concurrent or 0) < 0:
-            raise invalid_argument("Maximum concurrent jobs must not be negative")
+            raise invalid_argument_error("Maximum concurrent jobs must not be negative")
         if (job.total_completions or 0) < 0:
-            raise invalid_argument("Total completed jobs must not be negative")
+            raise invalid_argument_error("Total completed jobs must not be negative")
     if (wanted := _requested_task_count(mode)) > TASKS_MAX:
-        raise invalid_argument(f"a service can have {TASKS_MAX} tasks here, and this one wants {wanted}")
+        raise invalid_argument_error(
+            f"a service can have {TASKS_MAX} tasks here, and this one wants {wanted}"
+        )
 
 
 def _requested_task_count(mode: ServiceMode) -> int:
@@ -198,15 +204,17 @@ def _requested_task_count(mode: ServiceMode) -> int:
     return (mode.replicated.replicas or 0) if mode.replicated is not None else 0
 
 
-def _check_update(config: UpdateConfig | None) -> None:
+def _check_update_config(config: UpdateConfig | None) -> None:
     if config is None:
         return
     if config.delay < 0:
-        raise invalid_argument("TaskSpec: update-delay cannot be negative")
+        raise invalid_argument_error("TaskSpec: update-delay cannot be negative")
     if config.monitor < 0:
-        raise invalid_argument("TaskSpec: update-monitor cannot be negative")
+        raise invalid_argument_error("TaskSpec: update-monitor cannot be negative")
     if not 0 <= config.max_failure_ratio <= 1:
-        raise invalid_argument("TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1")
+        raise invalid_argument_error(
+            "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1"
+        )
 
 
 def _check_endpoint(endpoint: ServiceEndpointSpec | None) -> None:
@@ -215,14 +223,14 @@ def _check_endpoint(endpoint: ServiceEndpointSpec | None) -> None:
     published = set()
     for port in endpoint.ports:
         if endpoint.mode == "dnsrr" and port.publish_mode == "ingress":
-            raise invalid_argument(
+            raise invalid_argument_error(
                 "EndpointSpec: port published with ingress mode can't be used with dnsrr mode"
             )
         for number in (port.target_port, port.published_port):
             if not 0 <= number <= PORT_MAX:
-                raise invalid_argument(f"EndpointSpec: {number} is not a valid port")
+                raise invalid_argument_error(f"EndpointSpec: {number} is not a valid port")
         if not port.published_port:
             continue
         if (port.protocol, port.published_port) in published:
-            raise invalid_argument("EndpointSpec: duplicate published ports provided")
+            raise invalid_argument_error("EndpointSpec: duplicate published ports provided")
         published.add((port.protocol, port.published_port))

@@ -23,7 +23,7 @@ from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec, TaskSpec
 from ..state import ipam, keys
 from ..state.codec import encode
-from ..state.swarm_errors import invalid_argument
+from ..state.swarm_errors import invalid_argument_error
 from ..state.transactions import taken_addresses
 from ..state.view import View
 
@@ -52,12 +52,14 @@ def reserve_virtual_ips(
     network's last_address key, so a concurrent removal must retry, and then sees that the network is in use.
     Raises NodeError.
     """
-    joined = _networks_of(view, service.spec)
+    joined = _networks_of_service(view, service.spec)
     if len(joined) > NETWORKS_MAX:
-        raise invalid_argument(
+        raise invalid_argument_error(
             f"a service can be in {NETWORKS_MAX} networks, and this one names {len(joined)}"
         )
-    known = {network.id for network in _networks_of(view, before.spec)} if before is not None else set()
+    known = (
+        {network.id for network in _networks_of_service(view, before.spec)} if before is not None else set()
+    )
     held = before.virtual_addresses if before is not None else {}
     result = VirtualIpReservation()
     for network in joined:
@@ -94,7 +96,7 @@ def _next_free_address(view: View, network: NetworkRecord, pools: list[str], kep
         return ""
     last, serial, taken = (
         view.last_address(network.id),
-        ipam.allocates_serially(network),
+        ipam.allocates_ips_sequentially(network),
         taken_addresses(view, pools),
     )
     try:
@@ -105,11 +107,12 @@ def _next_free_address(view: View, network: NetworkRecord, pools: list[str], kep
         return ""
 
 
-def lacks_address(view: View, service: ServiceRecord) -> bool:
+def lacks_virtual_ip(view: View, service: ServiceRecord) -> bool:
     """Return whether a service needs a virtual IP that has not been allocated yet."""
     networks = networks_by_id(view, service.spec.task_template, ingress=service.spec.has_ingress_port)
     return _uses_virtual_ip(service.spec) and any(
-        (network.has_ipv4_ipam or network.is_unallocated) and network.id not in service.virtual_addresses
+        (network.has_ipv4_ipam or network.is_waiting_for_subnet)
+        and network.id not in service.virtual_addresses
         for network in networks.values()
     )
 
@@ -152,7 +155,7 @@ def _uses_virtual_ip(spec: ServiceSpec) -> bool:
     return spec.endpoint_spec is None or spec.endpoint_spec.mode != "dnsrr"
 
 
-def _networks_of(view: View, spec: ServiceSpec) -> list[NetworkRecord]:
+def _networks_of_service(view: View, spec: ServiceSpec) -> list[NetworkRecord]:
     """Return the swarm's networks that a service is in, the ingress network first. Raises NotFound."""
     for attachment in spec.task_template.networks:
         if attachment.target not in NODE_NETWORKS and attachment.target not in view.networks:

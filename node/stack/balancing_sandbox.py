@@ -12,24 +12,24 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..interfaces import Clock
 from ..model.address import ZERO_IPV4, parse_ipv4
 from ..wire import ethernet, icmp, ipv4
-from ..wire.malformed import Malformed
-from ..wire.super_frame import SuperFrame, segment_count, strip_header
+from ..wire.malformed import MalformedPacket
+from ..wire.super_frame import SuperFrame, segment_count, strip_outer_header
 from .fragments import split
 from .neighbors import ONCE
 from .sandbox import Sandbox
-from .translation.back_ends import BackEnds
-from .translation.balancer import Balancer, NoBackEnd, is_unfragmented_without_options
+from .translation.back_ends import BalancerBackendPool
+from .translation.balancer import Balancer, NoBackendAvailable, is_unfragmented_without_options
 from .translation.capacity import TranslationTableFull
 
 INTERFACE = "eth0"
 """The interface on the network that the balancer serves."""
 
 
-class BalancingSandbox(Sandbox):
+class LoadBalancerSandbox(Sandbox):
     """A sandbox that passes incoming unicast IPv4 packets through ``balancer`` before its own stack."""
 
     def __init__(self, name: str, clock: Clock, rng: random.Random, counters: Counters) -> None:
@@ -45,11 +45,11 @@ class BalancingSandbox(Sandbox):
             if frame[12:14] != ethernet.IPV4 or frame[0] & 1:
                 ordinary(frame, now)
                 return
-            packet = strip_header(frame, ethernet.HEADER_BYTES)
+            packet = strip_outer_header(frame, ethernet.HEADER_BYTES)
             if not is_unfragmented_without_options(packet):
                 try:
-                    packet = self._reassemble_and_strip(packet, now)
-                except Malformed:
+                    packet = self._reassemble_and_strip_ip_options(packet, now)
+                except MalformedPacket:
                     ordinary(frame, now)  # it counts the drop
                     return
             if packet and not self._forward_through_balancer(packet, now):
@@ -58,7 +58,7 @@ class BalancingSandbox(Sandbox):
 
         return receive_frame
 
-    def add_virtual_ip(self, address: str, back_ends: BackEnds) -> None:
+    def add_virtual_ip(self, address: str, back_ends: BalancerBackendPool) -> None:
         """Start balancing traffic for a service's virtual IP across the tasks in ``back_ends``.
 
         A gratuitous ARP announces the address to clients that are already trying to reach it.
@@ -72,7 +72,7 @@ class BalancingSandbox(Sandbox):
         self.stack.run_due_timers(now)
         self._namespace.arm_timer()
 
-    def remove_virtual_ip(self, address: str, back_ends: BackEnds) -> None:
+    def remove_virtual_ip(self, address: str, back_ends: BalancerBackendPool) -> None:
         """Remove a service's virtual IP from the balancer, unless another service has since taken it over."""
         own = parse_ipv4(address)
         if self.balancer.virtual.get(own) is back_ends:
@@ -88,10 +88,10 @@ class BalancingSandbox(Sandbox):
         self._namespace.arm_timer()
         return mac
 
-    def _reassemble_and_strip(self, data: bytes, now: float) -> bytes:
+    def _reassemble_and_strip_ip_options(self, data: bytes, now: float) -> bytes:
         """Return an IPv4 packet reassembled, and without IP options or padding.
 
-        Return b"" while fragments are still missing. Raises Malformed.
+        Return b"" while fragments are still missing. Raises MalformedPacket.
         """
         packet = ipv4.parse(data)
         whole = self.stack.reassemble_fragment(packet, now) if packet.is_fragment else packet
@@ -105,18 +105,20 @@ class BalancingSandbox(Sandbox):
                 translated = None if error is None else error.emit()
             else:
                 translated = self.balancer.translate_packet(packet, now)
-        except Malformed:
+        except MalformedPacket:
             return False
-        except NoBackEnd:
-            self._reject_with_icmp(packet, Drop.NO_BACK_END, icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, now)
+        except NoBackendAvailable:
+            self._reject_with_icmp(
+                packet, DropReason.NO_BACK_END, icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, now
+            )
             return True
         except TranslationTableFull:
-            self._counters.record_drop(Drop.TRANSLATION_FULL, segment_count(packet))
+            self._counters.record_drop(DropReason.TRANSLATION_FULL, segment_count(packet))
             return True
         if translated is None:
             return False
         if packet[8] <= 1:
-            self._reject_with_icmp(packet, Drop.TTL_EXCEEDED, icmp.TIME_EXCEEDED, icmp.TTL_EXPIRED, now)
+            self._reject_with_icmp(packet, DropReason.TTL_EXCEEDED, icmp.TIME_EXCEEDED, icmp.TTL_EXPIRED, now)
         else:
             self._send_translated_packet(translated, packet, now)
         return True
@@ -129,7 +131,7 @@ class BalancingSandbox(Sandbox):
         stack, destination = self.stack, translated[16:20]
         route = stack.routes.find_route(destination)
         if route is None:
-            self._counters.record_drop(Drop.NO_ROUTE, segment_count(original))
+            self._counters.record_drop(DropReason.NO_ROUTE, segment_count(original))
             return
         interface, next_hop = stack.interfaces[route.interface], route.gateway or destination
         if interface.name != INTERFACE and (outward := stack.routes.find_route(ZERO_IPV4)) is not None:
@@ -143,7 +145,7 @@ class BalancingSandbox(Sandbox):
             return
         packet = ipv4.parse(translated)
         if packet.dont_fragment:
-            self._counters.record_drop(Drop.NEEDS_FRAGMENTATION, packet.segment_count)
+            self._counters.record_drop(DropReason.NEEDS_FRAGMENTATION, packet.segment_count)
             stack.icmp.send_error(
                 ipv4.parse(original), icmp.UNREACHABLE, icmp.FRAGMENTATION_NEEDED, now, mtu=interface.mtu
             )
@@ -151,6 +153,6 @@ class BalancingSandbox(Sandbox):
         for piece in split(packet, interface.mtu):
             stack.resolution.send_to_neighbor(interface, next_hop, piece.emit(), now)
 
-    def _reject_with_icmp(self, packet: bytes, reason: Drop, kind: int, code: int, now: float) -> None:
+    def _reject_with_icmp(self, packet: bytes, reason: DropReason, kind: int, code: int, now: float) -> None:
         self._counters.record_drop(reason, segment_count(packet))
         self.stack.icmp.send_error(ipv4.parse(packet), kind, code, now)

@@ -53,7 +53,7 @@ class EchoError:
 
 
 @dataclass(slots=True, eq=False)
-class EchoBinding:
+class PingSocketBinding:
     """The echo identifier and receive queue of one ping socket."""
 
     identifier: int
@@ -69,27 +69,27 @@ class EchoBinding:
         return True
 
 
-class EchoTable:
+class PingSocketTable:
     """The open ping sockets of one IP stack, by ICMP echo identifier."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
-        self._bindings: dict[int, EchoBinding] = {}
+        self._bindings: dict[int, PingSocketBinding] = {}
 
-    def register_ping_socket(self, notify: Callable[[], None]) -> EchoBinding:
+    def register_ping_socket(self, notify: Callable[[], None]) -> PingSocketBinding:
         """Register a ping socket under a random, unused ICMP echo identifier. Raises OSError ENFILE."""
         if len(self._bindings) >= IDENTIFIERS_MAX:
             raise os_error(errno.ENFILE)
         while (identifier := self._rng.randrange(0x10000)) in self._bindings:
             pass
-        binding = self._bindings[identifier] = EchoBinding(identifier, notify)
+        binding = self._bindings[identifier] = PingSocketBinding(identifier, notify)
         return binding
 
-    def unbind_socket(self, binding: EchoBinding) -> None:
+    def unbind_socket(self, binding: PingSocketBinding) -> None:
         """Unregister a ping socket, and free its ICMP echo identifier. Idempotent."""
         if self._bindings.get(binding.identifier) is binding:
             del self._bindings[binding.identifier]
 
-    def find_ping_socket(self, identifier: int) -> EchoBinding | None:
+    def find_ping_socket(self, identifier: int) -> PingSocketBinding | None:
         """Return the state of the ping socket that uses this ICMP echo identifier, or None."""
         return self._bindings.get(identifier)

@@ -11,14 +11,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..model.address import is_link_local
 from ..wire import icmp
 from ..wire.ipv4 import Packet
 from .fragments import split
-from .icmp import Icmp
+from .icmp import IcmpLayer
 from .interface import Interface
-from .resolution import AddressResolution
+from .resolution import MacAddressResolver
 from .routes import RouteTable
 from .translation.capacity import TranslationTableFull
 from .translation.relays import ProxiedFlowTable
@@ -39,22 +39,22 @@ class ForwardedPacket:
 
 
 @dataclass(frozen=True, slots=True)
-class Rejection:
+class PacketRejection:
     """Why a packet is refused, and whether the sender gets an ICMP error (as with iptables' REJECT)."""
 
-    drop: Drop
+    drop: DropReason
     sends_icmp: bool
     code: int = icmp.PORT_UNREACHABLE
 
 
-Filter = Callable[[ForwardedPacket], Drop | None]
+Filter = Callable[[ForwardedPacket], DropReason | None]
 """Returns the reason to drop a forwarded packet, or None to accept it."""
 ChooseSnatAddress = Callable[[ForwardedPacket], bytes | None]
 """Returns the local address to masquerade a new connection as, or None to keep its source."""
 
 
-Admit = Callable[[Packet, float], Rejection | None]
-"""Takes an incoming packet and the time; returns a Rejection, or None to accept it."""
+Admit = Callable[[Packet, float], PacketRejection | None]
+"""Takes an incoming packet and the time; returns a PacketRejection, or None to accept it."""
 
 
 @dataclass(slots=True)
@@ -69,13 +69,13 @@ class FirewallHooks:
 
 
 @dataclass(eq=False, repr=False)
-class Forwarder:
+class IpForwarder:
     """Routes packets between the interfaces of one stack."""
 
     _interfaces: dict[str, Interface]
     _routes: RouteTable
-    _resolution: AddressResolution
-    _icmp: Icmp
+    _resolution: MacAddressResolver
+    _icmp: IcmpLayer
     _counters: Counters
 
     def forward_packet(
@@ -85,20 +85,20 @@ class Forwarder:
         packet = arrived.packet
         if len(packet.source) != 4 and (is_link_local(packet.source) or is_link_local(packet.destination)):
             # It must stay on its link (RFC 4291 section 2.5.6).
-            self._counters.record_drop(Drop.MARTIAN, packet.segment_count)
+            self._counters.record_drop(DropReason.MARTIAN, packet.segment_count)
             return
         route = self._routes.find_route(packet.destination)
         if route is None:
-            self._counters.record_drop(Drop.NO_ROUTE, packet.segment_count)
+            self._counters.record_drop(DropReason.NO_ROUTE, packet.segment_count)
             self._icmp.send_error(packet, icmp.UNREACHABLE, icmp.NET_UNREACHABLE, now)
             return
         if packet.ttl <= 1:
-            self._counters.record_drop(Drop.TTL_EXCEEDED, packet.segment_count)
+            self._counters.record_drop(DropReason.TTL_EXCEEDED, packet.segment_count)
             self._icmp.send_error(packet, icmp.TIME_EXCEEDED, icmp.TTL_EXPIRED, now)
             return
         leaving = self._interfaces[route.interface]
         if packet.dont_fragment and packet.longest_segment_length > leaving.mtu:
-            self._counters.record_drop(Drop.NEEDS_FRAGMENTATION, packet.segment_count)
+            self._counters.record_drop(DropReason.NEEDS_FRAGMENTATION, packet.segment_count)
             self._icmp.send_error(packet, icmp.UNREACHABLE, icmp.FRAGMENTATION_NEEDED, now, mtu=leaving.mtu)
             return
         is_published = arrived.row is not None and not arrived.is_known
@@ -108,7 +108,7 @@ class Forwarder:
             try:
                 packet = _apply_source_nat(arrived, crossing, rules, now)
             except TranslationTableFull:
-                reason = Drop.TRANSLATION_FULL
+                reason = DropReason.TRANSLATION_FULL
         if reason is not None:
             self._counters.record_drop(reason, packet.segment_count)
             return

@@ -50,7 +50,7 @@ class _FragmentQueue:
     """The total payload length; known once the last fragment has arrived."""
 
 
-class Reassembly:
+class FragmentReassembler:
     """Reassembles fragmented IP packets for one network stack."""
 
     def __init__(self) -> None:
@@ -79,13 +79,13 @@ class Reassembly:
             return DiscardedFragments(1)  # a duplicate: the first one is kept
         if not _fits_queued_fragments(queue, fragment):
             return DiscardedFragments(1 + len(self._remove_queue(key).fragments))
-        if self._held_bytes + _memory_cost(fragment) > HELD_MAX_BYTES:
+        if self._held_bytes + _fragment_memory_bytes(fragment) > HELD_MAX_BYTES:
             if not queue.fragments:
                 self._remove_queue(key)
             return DiscardedFragments(1)
         queue.fragments[fragment.fragment_offset] = fragment
         queue.payload_bytes += len(fragment.payload)
-        self._held_bytes += _memory_cost(fragment)
+        self._held_bytes += _fragment_memory_bytes(fragment)
         if not fragment.more_fragments:
             queue.length = fragment.fragment_offset + len(fragment.payload)
         return _join_fragments(self._remove_queue(key)) if queue.payload_bytes == queue.length else None
@@ -102,11 +102,11 @@ class Reassembly:
 
     def _remove_queue(self, key: Key) -> _FragmentQueue:
         queue = self._queues.pop(key)
-        self._held_bytes -= sum(_memory_cost(fragment) for fragment in queue.fragments.values())
+        self._held_bytes -= sum(_fragment_memory_bytes(fragment) for fragment in queue.fragments.values())
         return queue
 
 
-def _memory_cost(fragment: Packet) -> int:
+def _fragment_memory_bytes(fragment: Packet) -> int:
     return FRAGMENT_COST_BYTES + len(fragment.payload)
 
 
@@ -114,7 +114,7 @@ def _fits_queued_fragments(queue: _FragmentQueue, fragment: Packet) -> bool:
     """Whether a fragment is valid and consistent with those already queued."""
     begin, end = fragment.fragment_offset, fragment.fragment_offset + len(fragment.payload)
     options = queue.fragments.get(0, fragment).options  # the whole packet gets those of the first fragment
-    if begin == end or len(options) + max(end, queue.length or 0) > ip.payload_bytes_max(fragment.source):
+    if begin == end or len(options) + max(end, queue.length or 0) > ip.max_payload_length(fragment.source):
         return False
     if fragment.more_fragments:
         if len(fragment.payload) % 8 or (queue.length is not None and end >= queue.length):

@@ -12,16 +12,16 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..model.address import format_ip
 from ..wire import discovery, icmp, ip, ipv4
 from ..wire.ipv4 import Packet
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import first_segment
-from .echo import EchoBinding, EchoError, EchoReply, EchoRequest, EchoTable
+from .echo import EchoError, EchoReply, EchoRequest, PingSocketBinding, PingSocketTable
 from .errors import os_error
-from .interface import OwnAddresses
-from .output import IpOutput
+from .interface import LocalAddressSet
+from .output import IpPacketSender
 from .rate_limit import IcmpRateLimiter
 
 _QUOTED_PAYLOAD_MIN_BYTES = 8
@@ -52,14 +52,14 @@ class IpProtocolHandler(Protocol):
 
 
 @dataclass(eq=False, repr=False)
-class Icmp:
+class IcmpLayer:
     """The ICMP layer of one stack."""
 
-    _output: IpOutput
-    _own: OwnAddresses
+    _output: IpPacketSender
+    _own: LocalAddressSet
     _uppers: Mapping[int, IpProtocolHandler]
     """The protocols that receive errors, by protocol number."""
-    _echo: EchoTable
+    _echo: PingSocketTable
     _counters: Counters
     _limit: IcmpRateLimiter = field(init=False, default_factory=IcmpRateLimiter)
 
@@ -67,8 +67,8 @@ class Icmp:
         """Process an ICMP message."""
         try:
             message = icmp.parse(packet.payload, packet.source, packet.destination)
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         if isinstance(message, icmp.Echo):
             if message.request:
@@ -78,13 +78,13 @@ class Icmp:
         elif isinstance(message, icmp.Error):
             self._receive_error(packet, message, now)
         else:
-            self._counters.record_drop(Drop.UNKNOWN_PROTOCOL)
+            self._counters.record_drop(DropReason.UNKNOWN_PROTOCOL)
 
-    def send_echo_request(self, binding: EchoBinding, request: EchoRequest, now: float) -> None:
+    def send_echo_request(self, binding: PingSocketBinding, request: EchoRequest, now: float) -> None:
         """Send an echo request. Raises OSError ENETUNREACH, EMSGSIZE, EINVAL."""
         if not 1 <= request.ttl <= 255:
             raise os_error(errno.EINVAL)
-        path = self._output.path_to(request.destination)
+        path = self._output.resolve_route_to(request.destination)
         message = icmp.Echo(True, binding.identifier, request.sequence & 0xFFFF, request.payload)
         packet = Packet(
             path.source,
@@ -118,7 +118,7 @@ class Icmp:
     ) -> None:
         """Deliver an ICMP error about an echo request to the ping socket that sent the request."""
         if not icmp.is_echo_request(quotation.payload, quotation.source):
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
             return
         identifier = int.from_bytes(quotation.payload[4:6], "big")
         sequence = int.from_bytes(quotation.payload[6:8], "big")
@@ -132,7 +132,7 @@ class Icmp:
         is_to_all_nodes = packet.destination == discovery.ALL_NODES  # IPv6's usual way to find neighbours
         if self._own.is_group(packet.destination) and not is_to_all_nodes:
             # Ignore broadcast pings: the replies could flood the network (RFC 1122 section 3.2.2.6).
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
             return
         reply = icmp.Echo(False, request.identifier, request.sequence, request.payload)
         self._send_message(packet.source, None if is_to_all_nodes else packet.destination, reply, now)
@@ -144,17 +144,17 @@ class Icmp:
     def _deliver_to_ping_socket(self, identifier: int, event: EchoReply | EchoError) -> None:
         binding = self._echo.find_ping_socket(identifier)
         if binding is None:
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
         elif not binding.enqueue_reply(event):
-            self._counters.record_drop(Drop.SOCKET_QUEUE_FULL)
+            self._counters.record_drop(DropReason.SOCKET_QUEUE_FULL)
 
     def _receive_error(self, packet: Packet, error: icmp.Error, now: float) -> None:
         quotation = _parse_quoted_packet(error.quoted, len(packet.source))
         if quotation is None:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         if not self._own.is_local(quotation.source):
-            self._counters.record_drop(Drop.MARTIAN)  # this stack has never sent such a packet
+            self._counters.record_drop(DropReason.MARTIAN)  # this stack has never sent such a packet
             return
         if error.kind == icmp.UNREACHABLE and error.code == icmp.FRAGMENTATION_NEEDED:
             self._output.path_mtu.record_reported_mtu(
@@ -162,7 +162,7 @@ class Icmp:
             )
         upper = self._uppers.get(quotation.protocol)
         if upper is None:
-            self._counters.record_drop(Drop.UNKNOWN_PROTOCOL)
+            self._counters.record_drop(DropReason.UNKNOWN_PROTOCOL)
             return
         upper.receive_icmp_error(quotation, error, packet.source, now)
 
@@ -170,9 +170,9 @@ class Icmp:
         self, destination: bytes, source: bytes | None, message: icmp.Echo | icmp.Error, now: float
     ) -> None:
         try:
-            path = self._output.path_to(destination, source)
+            path = self._output.resolve_route_to(destination, source)
         except OSError:
-            self._counters.record_drop(Drop.NO_ROUTE)
+            self._counters.record_drop(DropReason.NO_ROUTE)
             return
         identification = self._output.next_packet_id()
         data = message.emit(path.source, destination)
@@ -191,7 +191,7 @@ class Icmp:
 
 def _parse_quoted_packet(quoted: bytes, address_bytes: int) -> QuotedPacket | None:
     """Parse the packet that an ICMP error quotes. It is truncated, so its length field is not checked."""
-    head = ip.peek(quoted)
+    head = ip.peek_ip_header(quoted)
     if (
         head is None
         or len(head.source) != address_bytes

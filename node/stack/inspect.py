@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from ..model.address import BROADCAST_MAC, format_ip, format_mac, is_link_local
 from .interface import Interface, InterfaceAddress, TrafficCounter
 from .routes import Route
-from .stack import Stack
+from .stack import IpStack
 
 
 @dataclass(frozen=True, slots=True)
-class AddressView:
+class AddressSnapshot:
     """An interface's IP address, as `ip addr` shows it. ``broadcast`` is "" without a broadcast address."""
 
     cidr: str
@@ -20,7 +20,7 @@ class AddressView:
 
 
 @dataclass(frozen=True, slots=True)
-class TrafficView:
+class TrafficCounterSnapshot:
     """A snapshot of an interface's counters for either sent or received traffic.
 
     ``bytes`` includes Ethernet headers, except on the loopback interface.
@@ -32,7 +32,7 @@ class TrafficView:
 
 
 @dataclass(frozen=True, slots=True)
-class InterfaceView:
+class InterfaceSnapshot:
     """A snapshot of a network interface, as `ip addr` shows it.
 
     ``peer_index`` is the index of the other end of a veth pair (7 in ``eth0@if7``), or 0. ``parent_link`` is
@@ -50,13 +50,13 @@ class InterfaceView:
     broadcast_mac: str
     peer_index: int
     parent_link: str
-    addresses: tuple[AddressView, ...]
-    received: TrafficView
-    sent: TrafficView
+    addresses: tuple[AddressSnapshot, ...]
+    received: TrafficCounterSnapshot
+    sent: TrafficCounterSnapshot
 
 
 @dataclass(frozen=True, slots=True)
-class RouteView:
+class RouteSnapshot:
     """A snapshot of a route, as `ip route` shows it. Empty fields are not shown."""
 
     destination: str
@@ -74,7 +74,7 @@ class RouteView:
 
 
 @dataclass(frozen=True, slots=True)
-class NeighborView:
+class NeighborSnapshot:
     """An entry of the ARP or IPv6 neighbour cache, as `ip neigh` shows it. ``mac`` is empty if unknown."""
 
     address: str
@@ -84,21 +84,21 @@ class NeighborView:
 
 
 @dataclass(frozen=True, slots=True)
-class NamespaceView:
+class NetworkNamespaceSnapshot:
     """Interfaces, routes and neighbours of a namespace at one moment."""
 
-    interfaces: tuple[InterfaceView, ...]
-    routes: tuple[RouteView, ...]
-    neighbors: tuple[NeighborView, ...]
+    interfaces: tuple[InterfaceSnapshot, ...]
+    routes: tuple[RouteSnapshot, ...]
+    neighbors: tuple[NeighborSnapshot, ...]
 
 
-def inspect(stack: Stack, now: float) -> NamespaceView:
+def inspect(stack: IpStack, now: float) -> NetworkNamespaceSnapshot:
     """Return a snapshot of a stack's interfaces, routes and neighbours."""
-    return NamespaceView(
-        tuple(_interface_view(interface) for interface in stack.interfaces.values()),
-        tuple(_route_view(route) for route in stack.routes.list_routes()),
+    return NetworkNamespaceSnapshot(
+        tuple(_interface_snapshot(interface) for interface in stack.interfaces.values()),
+        tuple(_route_snapshot(route) for route in stack.routes.list_routes()),
         tuple(
-            NeighborView(
+            NeighborSnapshot(
                 format_ip(row.address),
                 row.interface,
                 "" if row.mac is None else format_mac(row.mac),
@@ -109,12 +109,12 @@ def inspect(stack: Stack, now: float) -> NamespaceView:
     )
 
 
-def _interface_view(interface: Interface) -> InterfaceView:
+def _interface_snapshot(interface: Interface) -> InterfaceSnapshot:
     is_loopback = interface.transmit is None
     flags = ["LOOPBACK"] if is_loopback else ["BROADCAST", "MULTICAST"]
     if interface.no_arp:
         flags.append("NOARP")
-    return InterfaceView(
+    return InterfaceSnapshot(
         index=interface.index,
         name=interface.name,
         flags=(*flags, "UP", "LOWER_UP"),
@@ -125,26 +125,26 @@ def _interface_view(interface: Interface) -> InterfaceView:
         broadcast_mac=format_mac(interface.mac if is_loopback else BROADCAST_MAC),
         peer_index=interface.peer_index,
         parent_link=interface.parent_link,
-        addresses=tuple(_address_view(address, is_loopback) for address in interface.all_addresses),
-        received=_traffic_view(interface.received),
-        sent=_traffic_view(interface.sent),
+        addresses=tuple(_address_snapshot(address, is_loopback) for address in interface.all_addresses),
+        received=_traffic_counter_snapshot(interface.received),
+        sent=_traffic_counter_snapshot(interface.sent),
     )
 
 
-def _address_view(own: InterfaceAddress, is_loopback: bool) -> AddressView:
+def _address_snapshot(own: InterfaceAddress, is_loopback: bool) -> AddressSnapshot:
     cidr = f"{format_ip(own.address)}/{own.prefix}"
     if is_loopback:
-        return AddressView(cidr, "", "host")
+        return AddressSnapshot(cidr, "", "host")
     broadcast = "" if own.broadcast_address is None else format_ip(own.broadcast_address)
-    return AddressView(cidr, broadcast, "link" if is_link_local(own.address) else "global")
+    return AddressSnapshot(cidr, broadcast, "link" if is_link_local(own.address) else "global")
 
 
-def _traffic_view(traffic: TrafficCounter) -> TrafficView:
-    return TrafficView(traffic.packets, traffic.bytes, traffic.dropped)
+def _traffic_counter_snapshot(traffic: TrafficCounter) -> TrafficCounterSnapshot:
+    return TrafficCounterSnapshot(traffic.packets, traffic.bytes, traffic.dropped)
 
 
-def _route_view(route: Route) -> RouteView:
-    return RouteView(
+def _route_snapshot(route: Route) -> RouteSnapshot:
+    return RouteSnapshot(
         destination=f"{format_ip(route.destination)}/{route.prefix}" if route.prefix else "default",
         gateway="" if route.gateway is None else format_ip(route.gateway),
         interface=route.interface,

@@ -9,14 +9,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..model.address import (
     BROADCAST_IPV4,
     LOOPBACK_IPV6,
     ZERO_IPV4,
+    is_in_subnet,
     is_link_local,
-    is_within,
-    link_local_of,
+    link_local_ipv6_from_mac,
     parse_cidr,
 )
 from ..wire import ipv6
@@ -129,7 +129,7 @@ class Interface:
             raise os_error(errno.ENOSPC)
         self.addresses = (*self.addresses, added)
         if is_ipv6 and self.transmit is not None:
-            self.link_local = InterfaceAddress(link_local_of(self.mac, self.device_id), 64)
+            self.link_local = InterfaceAddress(link_local_ipv6_from_mac(self.mac, self.device_id), 64)
         self.changed(self)
 
     def remove_address(self, cidr: str) -> None:
@@ -151,7 +151,7 @@ class Interface:
         """
         addresses = self.addresses if len(next_hop) == 4 else self.all_addresses
         for own in addresses:
-            if is_within(next_hop, own.address, own.prefix):
+            if is_in_subnet(next_hop, own.address, own.prefix):
                 return own.address
         for own in addresses:
             if len(own.address) == len(next_hop) and not is_link_local(own.address):
@@ -159,7 +159,7 @@ class Interface:
         return None
 
 
-class OwnAddresses:
+class LocalAddressSet:
     """The set of a stack's local and broadcast addresses, reference-counted over its interfaces."""
 
     def __init__(self) -> None:
@@ -182,7 +182,7 @@ class OwnAddresses:
 
     def _adjust_reference_counts(self, address: InterfaceAddress, step: int) -> None:
         for table, key in ((self._own, address.address), (self._broadcast, address.broadcast_address)):
-            if key is not None and not _add_to_count(table, key, step):
+            if key is not None and not _adjust_reference_count(table, key, step):
                 del table[key]
 
     def is_local(self, address: bytes) -> bool:
@@ -213,7 +213,7 @@ class OwnAddresses:
         return is_reserved or self.is_local(source) or self.is_group(source)
 
 
-def _add_to_count(table: dict[bytes, int], key: bytes, step: int) -> int:
+def _adjust_reference_count(table: dict[bytes, int], key: bytes, step: int) -> int:
     table[key] = table.get(key, 0) + step
     return table[key]
 
@@ -268,4 +268,4 @@ class Loopback:
 
     def _count_dropped_packet(self, packet: bytes) -> None:
         self._interface.sent.dropped += segment_count(packet)
-        self._counters.record_drop(Drop.LOOPBACK_FULL, segment_count(packet))
+        self._counters.record_drop(DropReason.LOOPBACK_FULL, segment_count(packet))

@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..wire import icmp, ipv4
 from ..wire.ipv4 import Packet
 from .errors import MessageTooLong
 from .interface import LOOPBACK
-from .namespace import Namespace
-from .stack import Stack
+from .namespace import EmulatedNetworkNamespace
+from .stack import IpStack
 from .translation.capacity import TranslationTableFull
 from .translation.flow import flow_in_icmp_error, flow_of
 
@@ -28,7 +28,7 @@ class RealNamespaceLink:
     receives.
     """
 
-    def __init__(self, namespace: Namespace, deliver: Callable[[Packet, float], None]) -> None:
+    def __init__(self, namespace: EmulatedNetworkNamespace, deliver: Callable[[Packet, float], None]) -> None:
         self._namespace = namespace
         self._deliver = deliver
         namespace.stack.kernel_peer = self._deliver_unclaimed_packet
@@ -43,21 +43,21 @@ class RealNamespaceLink:
         self._deliver(packet, now)
         return True
 
-    def send_through_stack(self, packet: Packet, now: float) -> None:
+    def send_through_emulated_stack(self, packet: Packet, now: float) -> None:
         """Send a packet from the real network namespace through the emulated stack, as a local packet."""
         output, counters = self._namespace.stack.output, self._namespace.counters
         try:
             output.send_packet(
                 self._remap_ping_identifier(packet, now),
-                output.path_to(packet.destination, packet.source),
+                output.resolve_route_to(packet.destination, packet.source),
                 now,
             )
         except MessageTooLong:
-            counters.record_drop(Drop.FRAME_TOO_BIG, packet.segment_count)
+            counters.record_drop(DropReason.FRAME_TOO_BIG, packet.segment_count)
         except TranslationTableFull:
-            counters.record_drop(Drop.TRANSLATION_FULL, packet.segment_count)
+            counters.record_drop(DropReason.TRANSLATION_FULL, packet.segment_count)
         except OSError:
-            counters.record_drop(Drop.NO_ROUTE, packet.segment_count)
+            counters.record_drop(DropReason.NO_ROUTE, packet.segment_count)
         self._namespace.arm_timer()
 
     def _remap_ping_identifier(self, packet: Packet, now: float) -> Packet:
@@ -84,7 +84,7 @@ class RealNamespaceLink:
         self._namespace.stack.kernel_peer = None
 
 
-def is_handled_by_emulated_stack(packet: Packet, stack: Stack) -> bool:
+def is_handled_by_emulated_stack(packet: Packet, stack: IpStack) -> bool:
     """Whether the emulated stack handles a packet itself, instead of passing it to the real kernel.
 
     It handles packets that match one of its sockets, echo requests, IPv6, and packets that belong to no flow.

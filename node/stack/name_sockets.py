@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from .namespace import Namespace
+from .namespace import EmulatedNetworkNamespace
 from .sockets import Answer, Socket, TextAddress, UdpServer, UdpSocket
 from .streams import TcpListener, connect
 
@@ -58,7 +58,7 @@ class DnsServerSockets(Protocol):
 class SimulatedDnsServerSockets:
     """The sockets of a container's embedded DNS server, on an emulated IP stack."""
 
-    def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
+    def __init__(self, namespace: EmulatedNetworkNamespace, owned: dict[Socket, None]) -> None:
         self._namespace = namespace
         self._owned = owned
 

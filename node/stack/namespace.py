@@ -6,10 +6,10 @@ import random
 
 from ..datapath.counters import Counters
 from ..interfaces import Clock, Timer
-from .stack import Stack
+from .stack import IpStack
 
 
-class Namespace:
+class EmulatedNetworkNamespace:
     """An emulated network namespace: an IP stack, and the timer that drives the stack's timeouts.
 
     It is reference-counted, because sandboxes can share it. Call arm_timer() after each call into the stack,
@@ -19,7 +19,7 @@ class Namespace:
     def __init__(self, clock: Clock, rng: random.Random, counters: Counters) -> None:
         self.clock = clock
         self.counters = counters
-        self.stack = Stack(rng, counters)
+        self.stack = IpStack(rng, counters)
         self._holders = 1
         self._timer: Timer | None = None
         self._timer_at = 0.0

@@ -63,7 +63,7 @@ class ArpRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class AnnouncementSchedule:
+class GratuitousArpSchedule:
     """How many gratuitous ARPs to send for a new address, and the seconds between them.
 
     Docker sends three by default, in case one is lost. Shoal sends one, unless the network's options ask for
@@ -74,7 +74,7 @@ class AnnouncementSchedule:
     interval_s: float = 1.0
 
 
-ONCE = AnnouncementSchedule()
+ONCE = GratuitousArpSchedule()
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +86,7 @@ class ArpAnnouncement:
 
 
 @dataclass(frozen=True, slots=True)
-class ResolutionFailed:
+class NeighborResolutionFailure:
     """A neighbour did not answer ARP; ``packets`` were queued for it and are lost."""
 
     interface: str
@@ -186,7 +186,7 @@ class NeighborTable:
         return self.update_if_known(interface, address, mac, now, is_reply=False)
 
     def schedule_gratuitous_arps(
-        self, interface: str, address: bytes, how: AnnouncementSchedule, now: float
+        self, interface: str, address: bytes, how: GratuitousArpSchedule, now: float
     ) -> None:
         """Schedule gratuitous ARPs for a local address, the first one now."""
         announcement = ArpAnnouncement(interface, address)
@@ -194,9 +194,11 @@ class NeighborTable:
         if how.times and (self.wake_at is None or now < self.wake_at):
             self.wake_at = now
 
-    def take_due_actions(self, now: float) -> list[ArpRequest | ResolutionFailed | ArpAnnouncement]:
+    def process_expired_timers(
+        self, now: float
+    ) -> list[ArpRequest | NeighborResolutionFailure | ArpAnnouncement]:
         """Process expired timers; return the ARP packets to send and the resolutions that have failed."""
-        actions: list[ArpRequest | ResolutionFailed | ArpAnnouncement] = []
+        actions: list[ArpRequest | NeighborResolutionFailure | ArpAnnouncement] = []
         if self._announcements:
             actions += [announcement for at, announcement in self._announcements if at <= now]
             self._announcements = [later for later in self._announcements if later[0] > now]
@@ -211,7 +213,7 @@ class NeighborTable:
                 actions.append(ArpRequest(*key, entry.mac))
             else:
                 entry.state, entry.mac = NeighborState.FAILED, None
-                actions.append(ResolutionFailed(*key, self._take_queued_packets(entry)))
+                actions.append(NeighborResolutionFailure(*key, self._take_queued_packets(entry)))
         deadlines = [entry.deadline for entry in self._entries.values() if entry.state in _TIMED]
         deadlines += [at for at, _ in self._announcements]
         self.wake_at = min(deadlines, default=None)
@@ -231,7 +233,10 @@ class NeighborTable:
 
     def list_neighbors(self, now: float) -> tuple[Neighbor, ...]:
         """Return all entries, oldest first."""
-        return tuple(Neighbor(*key, entry.mac, _state_at(entry, now)) for key, entry in self._entries.items())
+        return tuple(
+            Neighbor(*key, entry.mac, _neighbor_state_at_time(entry, now))
+            for key, entry in self._entries.items()
+        )
 
     def _set_deadline(self, entry: _NeighborEntry, deadline: float) -> None:
         entry.deadline = deadline
@@ -257,7 +262,7 @@ class NeighborTable:
         return False
 
 
-def _state_at(entry: _NeighborEntry, now: float) -> NeighborState:
+def _neighbor_state_at_time(entry: _NeighborEntry, now: float) -> NeighborState:
     if entry.state is NeighborState.REACHABLE and now - entry.since >= REACHABLE_S:
         return NeighborState.STALE
     return entry.state

@@ -16,8 +16,8 @@ from ..wire import ip, ipv4, ipv6
 from ..wire.ipv4 import Packet
 from .errors import MessageTooLong, os_error
 from .fragments import split
-from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, is_loopback
-from .resolution import AddressResolution
+from .interface import LOOPBACK, Interface, LocalAddressSet, Loopback, is_loopback
+from .resolution import MacAddressResolver
 from .routes import RouteTable
 
 PATH_MTU_S = 600.0
@@ -42,13 +42,13 @@ class Path:
 
 
 @dataclass(eq=False, repr=False)
-class IpOutput:
+class IpPacketSender:
     """Sends all packets of one stack, except those that it forwards."""
 
     _interfaces: dict[str, Interface]
-    _own: OwnAddresses
+    _own: LocalAddressSet
     _routes: RouteTable
-    _resolution: AddressResolution
+    _resolution: MacAddressResolver
     _loopback: Loopback
     _rng: random.Random
 
@@ -61,7 +61,7 @@ class IpOutput:
         self.unroutable: Callable[[Packet], None] = lambda packet: None
         """Called for a packet that is dropped because ``redirect`` gave it a destination without a route."""
 
-    def path_to(self, destination: bytes, source: bytes | None = None) -> Path:
+    def resolve_route_to(self, destination: bytes, source: bytes | None = None) -> Path:
         """Return the interface, next hop and source address for packets to ``destination``.
 
         ``source`` is the address to which the sender is bound, if any. Raises OSError: ENETUNREACH without a
@@ -119,7 +119,7 @@ class IpOutput:
                 return
             if redirected.destination != packet.destination:
                 try:
-                    packet, path = redirected, self.path_to(redirected.destination, packet.source)
+                    packet, path = redirected, self.resolve_route_to(redirected.destination, packet.source)
                 except OSError:  # the sender may be a timer, and has chosen another destination
                     self.unroutable(packet)
                     return
@@ -127,7 +127,7 @@ class IpOutput:
         if packet.dont_fragment or len(packet.source) != 4:
             mtu = self.path_mtu.mtu_to(packet.destination, mtu, now)
         size = packet.longest_segment_length
-        is_too_long = size - ip.header_bytes(packet.source) > ip.payload_bytes_max(packet.source)
+        is_too_long = size - ip.fixed_header_length(packet.source) > ip.max_payload_length(packet.source)
         if is_too_long or (size > mtu and packet.dont_fragment):
             raise MessageTooLong(min(mtu, ipv4.PACKET_BYTES_MAX))
         pieces = [packet] if size <= mtu else split(packet, mtu)

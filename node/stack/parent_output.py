@@ -6,10 +6,10 @@ The packets bypass the host's firewall and NAT, and keep their TTL (Linux: ipvla
 from __future__ import annotations
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..wire import ethernet, ip
-from ..wire.malformed import Malformed
-from ..wire.super_frame import segment_count, strip_header
+from ..wire.malformed import MalformedPacket
+from ..wire.super_frame import segment_count, strip_outer_header
 from .sandbox import Sandbox
 
 
@@ -18,15 +18,15 @@ def route_ipvlan_packet(host: Sandbox, parent: str, frame: bytes, counters: Coun
 
     The packet is dropped unless its route leaves through the host interface named ``parent``.
     """
-    stack, data = host.stack, strip_header(frame, ethernet.HEADER_BYTES)
+    stack, data = host.stack, strip_outer_header(frame, ethernet.HEADER_BYTES)
     try:
         destination = ip.parse(data).destination
-    except Malformed:
-        counters.record_drop(Drop.MALFORMED_PACKET, segment_count(frame))
+    except MalformedPacket:
+        counters.record_drop(DropReason.MALFORMED_PACKET, segment_count(frame))
         return
     route = stack.routes.find_route(destination)
     if route is None or route.interface != parent or stack.own.is_group(destination):
-        counters.record_drop(Drop.NO_ROUTE, segment_count(frame))
+        counters.record_drop(DropReason.NO_ROUTE, segment_count(frame))
         return
     stack.resolution.send_to_neighbor(stack.interfaces[parent], route.gateway or destination, data, now)
     host._namespace.arm_timer()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from ..interfaces import ProgramConnection, Stream
+from ..interfaces import AbortableConnection, ProgramConnection
 from ..tasks import start_task
 
 
@@ -26,7 +26,7 @@ async def relay(first: ProgramConnection, second: ProgramConnection) -> None:
         back.cancel()
 
 
-async def relay_and_close(first: Stream, second: Stream) -> None:
+async def relay_and_close(first: AbortableConnection, second: AbortableConnection) -> None:
     """Copy bytes both ways between two streams until EOF, and close them. On an error, reset both."""
     try:
         await relay(first, second)

@@ -7,19 +7,19 @@ unresolved next hop is queued until a reply arrives, or until the resolution tim
 from __future__ import annotations
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
-from ..model.address import BROADCAST_MAC, ZERO_IPV4, ZERO_IPV6, is_group
+from ..datapath.drops import DropReason
+from ..model.address import BROADCAST_MAC, ZERO_IPV4, ZERO_IPV6, is_multicast_or_broadcast
 from ..wire import arp, discovery, ethernet, ip
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import SuperFrame
-from .interface import Interface, OwnAddresses, is_loopback, is_multicast
-from .neighbors import ArpAnnouncement, ArpRequest, NeighborTable, ResolutionFailed
+from .interface import Interface, LocalAddressSet, is_loopback, is_multicast
+from .neighbors import ArpAnnouncement, ArpRequest, NeighborResolutionFailure, NeighborTable
 
 
-class AddressResolution:
+class MacAddressResolver:
     """Resolves next hops to MAC addresses for one stack, and sends its packets as Ethernet frames."""
 
-    def __init__(self, interfaces: dict[str, Interface], own: OwnAddresses, counters: Counters) -> None:
+    def __init__(self, interfaces: dict[str, Interface], own: LocalAddressSet, counters: Counters) -> None:
         self.neighbors = NeighborTable()
         self._interfaces = interfaces
         self._own = own
@@ -42,9 +42,9 @@ class AddressResolution:
         is_asked, given_up = self.neighbors.queue_packet(interface.name, next_hop, packet, now)
         for _ in range(given_up):
             interface.sent.dropped += 1
-            self._counters.record_drop(Drop.NEIGHBOR_QUEUE_FULL)
+            self._counters.record_drop(DropReason.NEIGHBOR_QUEUE_FULL)
         if is_asked:
-            self._send_request(interface, next_hop, None, now)
+            self._request_mac_address(interface, next_hop, None, now)
 
     def receive_arp_frame(self, interface: Interface, frame: bytes, now: float) -> None:
         """Process an ARP frame: update the neighbour table, and reply if it asks for a local address."""
@@ -52,15 +52,15 @@ class AddressResolution:
             return
         try:
             packet = arp.parse(frame[ethernet.HEADER_BYTES :])
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         is_for_us = self._own.is_local(packet.target_ip) and not is_loopback(packet.target_ip)
         is_asking = packet.operation == arp.REQUEST and is_for_us
         is_probe = packet.sender_ip == ZERO_IPV4  # "is this address free?" (RFC 5227)
         if not is_probe:
             if self._is_martian_arp(packet):
-                self._counters.record_drop(Drop.MARTIAN)
+                self._counters.record_drop(DropReason.MARTIAN)
                 return
             if is_asking:
                 released = self.neighbors.cache_mac_address(
@@ -77,7 +77,9 @@ class AddressResolution:
             answer = arp.reply(packet, interface.mac).emit()
             self._send_ethernet_frame(interface, packet.sender_mac, answer, now, ethernet.ARP)
 
-    def receive_discovery(self, interface: Interface, frame: bytes, now: float, *, is_router: bool) -> None:
+    def receive_neighbor_discovery(
+        self, interface: Interface, frame: bytes, now: float, *, is_router: bool
+    ) -> None:
         """Process an IPv6 neighbour solicitation or advertisement.
 
         Router discovery and multicast listener messages are ignored, and are not counted as drops.
@@ -86,25 +88,27 @@ class AddressResolution:
             return
         try:
             message = discovery.parse(ip.parse_ipv6(frame[ethernet.HEADER_BYTES :]))
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         if message is None:
             return
         mac, name = message.mac or frame[6:12], interface.name
-        is_asking = isinstance(message, discovery.Solicitation)
+        is_asking = isinstance(message, discovery.NeighborSolicitation)
         neighbor = message.source if is_asking else message.target
         if is_asking and all(own.address != message.target for own in interface.all_addresses):
             return
-        if is_group(mac) or self._own.is_local(neighbor) or self._own.is_group(neighbor):
-            self._counters.record_drop(Drop.MARTIAN)
+        if is_multicast_or_broadcast(mac) or self._own.is_local(neighbor) or self._own.is_group(neighbor):
+            self._counters.record_drop(DropReason.MARTIAN)
             return
         released: tuple[bytes, ...] = ()
-        if isinstance(message, discovery.Solicitation):
+        if isinstance(message, discovery.NeighborSolicitation):
             is_probe = neighbor == ZERO_IPV6  # "is this address free?": the sender has none to reply to
             to = discovery.ALL_NODES if is_probe else neighbor
             own = message.target
-            answer = discovery.Advertisement(own, to, own, interface.mac, not is_probe, True, is_router)
+            answer = discovery.NeighborAdvertisement(
+                own, to, own, interface.mac, not is_probe, True, is_router
+            )
             if not is_probe:
                 released = self.neighbors.cache_mac_address(name, neighbor, mac, now)
             self._send_ethernet_frame(
@@ -115,16 +119,18 @@ class AddressResolution:
         for waiting in released:
             self._send_ethernet_frame(interface, mac, waiting, now)
 
-    def run_due_timers(self, now: float) -> list[ResolutionFailed]:
+    def run_due_timers(self, now: float) -> list[NeighborResolutionFailure]:
         """Send the ARP retries and announcements that are due; return the resolutions that have timed out."""
         unreachable = []
-        for action in self.neighbors.take_due_actions(now):
+        for action in self.neighbors.process_expired_timers(now):
             match action:
                 case ArpRequest():
-                    self._send_request(self._interfaces[action.interface], action.address, action.mac, now)
+                    self._request_mac_address(
+                        self._interfaces[action.interface], action.address, action.mac, now
+                    )
                 case ArpAnnouncement():
                     self._announce_local_address(self._interfaces[action.interface], action.address, now)
-                case ResolutionFailed():
+                case NeighborResolutionFailure():
                     unreachable.append(action)
         return unreachable
 
@@ -136,14 +142,16 @@ class AddressResolution:
             announcement = arp.request(interface.mac, address, address).emit()
             self._send_ethernet_frame(interface, BROADCAST_MAC, announcement, now, ethernet.ARP)
         else:
-            announcement = discovery.Advertisement(
+            announcement = discovery.NeighborAdvertisement(
                 address, discovery.ALL_NODES, address, interface.mac
             ).emit()
             self._send_ethernet_frame(
                 interface, discovery.multicast_mac(discovery.ALL_NODES), announcement, now
             )
 
-    def _send_request(self, interface: Interface, address: bytes, mac: bytes | None, now: float) -> None:
+    def _request_mac_address(
+        self, interface: Interface, address: bytes, mac: bytes | None, now: float
+    ) -> None:
         source = interface.source_address_for(address)
         if source is None:
             return
@@ -152,7 +160,7 @@ class AddressResolution:
             self._send_ethernet_frame(interface, mac or BROADCAST_MAC, request, now, ethernet.ARP)
         else:
             to = address if mac else discovery.solicited_node_address(address)
-            request = discovery.Solicitation(source, to, address, interface.mac).emit()
+            request = discovery.NeighborSolicitation(source, to, address, interface.mac).emit()
             self._send_ethernet_frame(interface, mac or discovery.multicast_mac(to), request, now)
 
     def _send_ethernet_frame(
@@ -177,10 +185,10 @@ class AddressResolution:
             return bytes((0x01, 0x00, 0x5E, address[1] & 0x7F, address[2], address[3]))
         return BROADCAST_MAC
 
-    def _is_martian_arp(self, packet: arp.Arp) -> bool:
+    def _is_martian_arp(self, packet: arp.ArpPacket) -> bool:
         sender = packet.sender_ip
         return (
-            is_group(packet.sender_mac)
+            is_multicast_or_broadcast(packet.sender_mac)
             or self._own.is_local(sender)
             or self._own.is_group(sender)
             or packet.operation not in (arp.REQUEST, arp.REPLY)

@@ -99,7 +99,7 @@ class RouteTable:
         rows.sort(key=lambda row: row.effective_metric)
         self._by_interface.setdefault(route.interface, []).append(route)
         self._count += 1
-        self._rebuild_masks()
+        self._rebuild_netmask_index()
 
     def delete(self, route: Route) -> None:
         """Remove a route, which must be in the table."""
@@ -115,7 +115,7 @@ class RouteTable:
         if not held:
             del self._by_interface[route.interface]
         self._count -= 1
-        self._rebuild_masks()
+        self._rebuild_netmask_index()
 
     def routes_via_interface(self, interface: str) -> tuple[Route, ...]:
         """All routes through one interface."""
@@ -149,7 +149,7 @@ class RouteTable:
                     return route.interface
         return ""
 
-    def _rebuild_masks(self) -> None:
+    def _rebuild_netmask_index(self) -> None:
         self._masks = {4: [], 16: []}
         for size, prefix in sorted(self._by_prefix, reverse=True):
             mask = (1 << prefix) - 1 << 8 * size - prefix

@@ -17,22 +17,22 @@ from ..interfaces import Clock
 from ..model.address import format_ip, parse_ip, parse_mac
 from ..wire.ipv4 import Packet
 from . import streams
-from .inspect import NamespaceView, inspect
+from .inspect import NetworkNamespaceSnapshot, inspect
 from .interface import Interface, Transmit
 from .kernel_peer import RealNamespaceLink
 from .name_sockets import DnsServerSockets, SimulatedDnsServerSockets
-from .namespace import Namespace
-from .neighbors import ONCE, AnnouncementSchedule
+from .namespace import EmulatedNetworkNamespace
+from .neighbors import ONCE, GratuitousArpSchedule
 from .sockets import (
     UNBOUND,
-    EchoSocket,
     Expose,
+    PingSocket,
     Socket,
     TextAddress,
     UdpSocket,
-    exposed_address,
+    to_real_bind_address,
 )
-from .stack import Stack
+from .stack import IpStack
 from .streams import TcpListener, TcpStream
 
 BACKLOG = 128
@@ -63,12 +63,12 @@ class Sandbox:
 
         None if the network is not the kernel's.
         """
-        self._namespace = Namespace(clock, rng, counters)
+        self._namespace = EmulatedNetworkNamespace(clock, rng, counters)
         self._sockets: dict[Socket, None] = {}
         self._is_closed = False
 
     @property
-    def stack(self) -> Stack:
+    def stack(self) -> IpStack:
         """The sandbox's IP stack.
 
         Prefer the sandbox's own methods: a direct call to the stack does not reschedule the timer for its
@@ -118,7 +118,7 @@ class Sandbox:
         """Remove an interface with its addresses, routes and neighbours. Raises OSError ENODEV."""
         self.stack.remove_interface(name)
 
-    def announce_addresses(self, name: str, how: AnnouncementSchedule = ONCE) -> None:
+    def announce_addresses(self, name: str, how: GratuitousArpSchedule = ONCE) -> None:
         """Send gratuitous ARPs (RFC 5227) and neighbour advertisements for the addresses of an interface.
 
         Docker 28 does so when a container joins a network, because neighbours may still have cached the MAC
@@ -157,9 +157,9 @@ class Sandbox:
         """Open a UDP socket. Raises OSError EMFILE."""
         return UdpSocket(self._namespace, self._sockets, self.expose)
 
-    def echo_socket(self) -> EchoSocket:
+    def open_ping_socket(self) -> PingSocket:
         """Open a socket for pings. Raises OSError EMFILE, ENFILE."""
-        return EchoSocket(self._namespace, self._sockets)
+        return PingSocket(self._namespace, self._sockets)
 
     def name_sockets(self) -> DnsServerSockets:
         """The sockets of the container's name server."""
@@ -186,7 +186,7 @@ class Sandbox:
         """Listen for TCP connections. Raises OSError EADDRINUSE, EADDRNOTAVAIL, EMFILE."""
         listener = TcpListener(self._namespace, self._sockets, (address, tcp_port), backlog)
         if self.expose is not None:
-            listener.exposed = self.expose("tcp", exposed_address(listener.local), None)
+            listener.exposed = self.expose("tcp", to_real_bind_address(listener.local), None)
         return listener
 
     async def apply_pending_changes(self, etc_files: Mapping[str, str]) -> None:
@@ -196,7 +196,7 @@ class Sandbox:
         container must configure the kernel, and can raise Failed.
         """
 
-    def describe_network_namespace(self) -> NamespaceView:
+    def describe_network_namespace(self) -> NetworkNamespaceSnapshot:
         """Describe the interfaces, routes and neighbours."""
         return inspect(self.stack, self._namespace.clock.now())
 
@@ -209,7 +209,7 @@ class Sandbox:
             self._namespace.drop_reference()
 
 
-def attach_kernel_peer(sandbox: Sandbox, deliver: Callable[[Packet, float], None]) -> RealNamespaceLink:
+def attach_real_namespace(sandbox: Sandbox, deliver: Callable[[Packet, float], None]) -> RealNamespaceLink:
     """Let a real network namespace share an emulated sandbox's IP addresses.
 
     Incoming packets that match no emulated socket are passed to ``deliver``, until the returned link is

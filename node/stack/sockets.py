@@ -10,13 +10,13 @@ import asyncio
 import errno
 from collections.abc import Awaitable, Callable
 
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..interfaces import Closable, ProgramConnection
 from ..model.address import format_ip, parse_ip
 from ..wire import ipv4
 from .echo import EchoError, EchoReply, EchoRequest
 from .errors import os_error
-from .namespace import Namespace
+from .namespace import EmulatedNetworkNamespace
 from .udptable import ANY_OF_BOTH, Address, UdpBinding
 
 TextAddress = tuple[str, int]
@@ -51,7 +51,7 @@ def format_bind_address(local: Address) -> TextAddress:
     return BOTH if local[0] == ANY_OF_BOTH else format_ip(local[0]), local[1]
 
 
-def exposed_address(local: TextAddress) -> TextAddress:
+def to_real_bind_address(local: TextAddress) -> TextAddress:
     """Convert a socket's bound address for use on the real machine: the wildcard "*" becomes 0.0.0.0."""
     return (UNBOUND[0], local[1]) if local[0] == BOTH else local
 
@@ -59,7 +59,7 @@ def exposed_address(local: TextAddress) -> TextAddress:
 class Socket:
     """Base class of emulated sockets: registers with its sandbox, and wakes the tasks that wait on it."""
 
-    def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
+    def __init__(self, namespace: EmulatedNetworkNamespace, owned: dict[Socket, None]) -> None:
         """Create a socket in a network namespace.
 
         ``owned`` is the set of the sandbox's open sockets. Raises OSError EMFILE if too many are open.
@@ -119,7 +119,9 @@ class Socket:
 class UdpSocket(Socket):
     """A UDP socket (RFC 768). Programs open it with Sandbox.udp_socket()."""
 
-    def __init__(self, namespace: Namespace, owned: dict[Socket, None], expose: Expose | None = None) -> None:
+    def __init__(
+        self, namespace: EmulatedNetworkNamespace, owned: dict[Socket, None], expose: Expose | None = None
+    ) -> None:
         super().__init__(namespace, owned)
         self._expose = expose
         self._udp = namespace.stack.udp
@@ -149,7 +151,7 @@ class UdpSocket(Socket):
         self._check_open()
         self._udp.bind(self._binding, parse_bind_address((address, udp_port)))
         if self._expose is not None and udp_port:
-            self.exposed = self._expose("udp", exposed_address((address, udp_port)), None)
+            self.exposed = self._expose("udp", to_real_bind_address((address, udp_port)), None)
 
     def connect(self, address: str, udp_port: int) -> None:
         """Restrict the UDP socket to one peer, and enable ICMP error reports. Raises OSError ENETUNREACH."""
@@ -206,10 +208,10 @@ class UdpSocket(Socket):
         self._udp.unbind_socket(self._binding)
 
 
-class EchoSocket(Socket):
+class PingSocket(Socket):
     """A socket for ICMP echo requests, as ping uses it."""
 
-    def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
+    def __init__(self, namespace: EmulatedNetworkNamespace, owned: dict[Socket, None]) -> None:
         super().__init__(namespace, owned)
         self._binding = namespace.stack.echo.register_ping_socket(self._wake_waiters)
         self._register_as_open()
@@ -249,7 +251,7 @@ class UdpServer(Socket):
 
     def __init__(
         self,
-        namespace: Namespace,
+        namespace: EmulatedNetworkNamespace,
         owned: dict[Socket, None],
         local: TextAddress,
         answer: Answer,
@@ -287,7 +289,7 @@ class UdpServer(Socket):
         try:
             namespace.stack.udp.send(self._binding, answer, to, namespace.clock.now())
         except OSError:
-            namespace.counters.record_drop(Drop.NO_ROUTE)
+            namespace.counters.record_drop(DropReason.NO_ROUTE)
 
     def _release(self) -> None:
         self._namespace.stack.udp.unbind_socket(self._binding)

@@ -15,26 +15,26 @@ import random
 from collections.abc import Callable
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..model.address import ZERO_MAC
 from ..wire import discovery, ethernet, icmp, ip, ipv4
 from ..wire.ipv4 import Packet
-from ..wire.malformed import Malformed
-from ..wire.super_frame import segment_count, strip_header
-from .echo import EchoTable
+from ..wire.malformed import MalformedPacket
+from ..wire.super_frame import segment_count, strip_outer_header
+from .echo import PingSocketTable
 from .errors import os_error
-from .forward import FirewallHooks, Forwarder
-from .fragments import DiscardedFragments, Reassembly
-from .icmp import Icmp, IpProtocolHandler
-from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, Transmit, is_loopback
-from .output import IpOutput
-from .resolution import AddressResolution
+from .forward import FirewallHooks, IpForwarder
+from .fragments import DiscardedFragments, FragmentReassembler
+from .icmp import IcmpLayer, IpProtocolHandler
+from .interface import LOOPBACK, Interface, LocalAddressSet, Loopback, Transmit, is_loopback
+from .output import IpPacketSender
+from .resolution import MacAddressResolver
 from .routes import RouteTable, connected_routes
-from .tcp.protocol import Tcp, reject_with_tcp_reset
+from .tcp.protocol import TcpLayer, reject_with_tcp_reset
 from .translation.capacity import TranslationTableFull
 from .translation.translator import PacketAfterDnat
-from .udp import Udp
-from .udptable import UdpTable
+from .udp import UdpLayer
+from .udptable import UdpSocketTable
 
 INTERFACES_MAX = 16_384
 """The host's stack has an interface on every bridge."""
@@ -43,7 +43,7 @@ MTU_MIN_BYTES = 68
 LOOPBACK_MTU_BYTES = 65_536
 
 
-class Stack:
+class IpStack:
     """The emulated IP stack of one sandbox. A new stack has only the loopback interface."""
 
     def __init__(self, rng: random.Random, counters: Counters) -> None:
@@ -52,17 +52,17 @@ class Stack:
         self.protocols: dict[int, IpProtocolHandler] = {}
         """The protocols above IP, by protocol number."""
         self.counters = counters
-        self.own = OwnAddresses()
+        self.own = LocalAddressSet()
         self._index = 0
-        self._reassembly = Reassembly()
-        self.resolution = AddressResolution(self.interfaces, self.own, counters)
+        self._reassembly = FragmentReassembler()
+        self.resolution = MacAddressResolver(self.interfaces, self.own, counters)
         loopback = self._create_interface(LOOPBACK, ZERO_MAC, LOOPBACK_MTU_BYTES, None)
         work = Loopback(loopback, counters, self._receive_ip)
-        self.output = IpOutput(self.interfaces, self.own, self.routes, self.resolution, work, rng)
-        self.echo = EchoTable(rng)
-        self.icmp = Icmp(self.output, self.own, self.protocols, self.echo, counters)
-        self.udp = Udp(self.output, self.own, self.icmp, UdpTable(rng), counters)
-        self.tcp = Tcp(self.output, self.own, rng, counters)
+        self.output = IpPacketSender(self.interfaces, self.own, self.routes, self.resolution, work, rng)
+        self.echo = PingSocketTable(rng)
+        self.icmp = IcmpLayer(self.output, self.own, self.protocols, self.echo, counters)
+        self.udp = UdpLayer(self.output, self.own, self.icmp, UdpSocketTable(rng), counters)
+        self.tcp = TcpLayer(self.output, self.own, rng, counters)
         self.protocols[ipv4.PROTOCOL_ICMP] = self.icmp
         self.protocols[ipv4.PROTOCOL_TCP] = self.tcp
         self.protocols[ipv4.PROTOCOL_UDP] = self.udp
@@ -74,9 +74,11 @@ class Stack:
         """Gets each local packet first, and returns False if a socket here expects it (kernel_peer.py)."""
         self.rules = FirewallHooks()
         """The host's rules for packets between its interfaces."""
-        self._forwarder = Forwarder(self.interfaces, self.routes, self.resolution, self.icmp, counters)
+        self._forwarder = IpForwarder(self.interfaces, self.routes, self.resolution, self.icmp, counters)
         self.output.redirect = self._redirect_to_published_port
-        self.output.unroutable = lambda packet: counters.record_drop(Drop.NO_ROUTE, packet.segment_count)
+        self.output.unroutable = lambda packet: counters.record_drop(
+            DropReason.NO_ROUTE, packet.segment_count
+        )
         loopback.add_address("127.0.0.1/8")
         loopback.add_address("::1/128")
 
@@ -103,7 +105,7 @@ class Stack:
         for route in self.routes.routes_via_interface(name):
             self.routes.delete(route)
         for _ in range(self.resolution.neighbors.remove_neighbors(name)):
-            self.counters.record_drop(Drop.NEIGHBOR_UNREACHABLE)
+            self.counters.record_drop(DropReason.NEIGHBOR_UNREACHABLE)
         del self.interfaces[name]
 
     def is_forwarding_enabled(self, version: int) -> bool:
@@ -123,7 +125,7 @@ class Stack:
         """Run the timers that are due. It is safe to call this early or late."""
         for unreachable in self.resolution.run_due_timers(now):
             for data in unreachable.packets:
-                self.counters.record_drop(Drop.NEIGHBOR_UNREACHABLE)
+                self.counters.record_drop(DropReason.NEIGHBOR_UNREACHABLE)
                 packet = ip.parse(data)
                 self.icmp.send_error(packet, icmp.UNREACHABLE, icmp.HOST_UNREACHABLE, now)
         self.tcp.run_due_timers(now)
@@ -136,31 +138,33 @@ class Stack:
         """Process a frame that has arrived: deliver it, answer it, or count a drop."""
         interface = self.interfaces.get(interface_name)
         if interface is None:
-            self.counters.record_drop(Drop.NOT_FOR_ME, segment_count(frame))
+            self.counters.record_drop(DropReason.NOT_FOR_ME, segment_count(frame))
             return
         interface.received.count_frame(frame)
         if len(frame) < ethernet.HEADER_BYTES:
-            self.counters.record_drop(Drop.MALFORMED_PACKET)
+            self.counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         is_group_frame = frame[0] & 1
         if not is_group_frame and frame[0:6] != interface.mac:
-            self.counters.record_drop(Drop.NOT_FOR_ME, segment_count(frame))
+            self.counters.record_drop(DropReason.NOT_FOR_ME, segment_count(frame))
             return
         kind = frame[12:14]
         if kind == ethernet.IPV4:
-            data = strip_header(frame, ethernet.HEADER_BYTES)
+            data = strip_outer_header(frame, ethernet.HEADER_BYTES)
             self._receive_ip(interface, data, now, bool(is_group_frame), ipv4.parse)
         elif kind == ethernet.ARP:
             self.resolution.receive_arp_frame(interface, frame, now)
-        elif discovery.is_link_control(frame):
-            self.resolution.receive_discovery(interface, frame, now, is_router=self.is_forwarding_enabled(6))
+        elif discovery.is_ipv6_discovery_frame(frame):
+            self.resolution.receive_neighbor_discovery(
+                interface, frame, now, is_router=self.is_forwarding_enabled(6)
+            )
         elif kind == ethernet.IPV6 and interface.link_local is not None:
-            data = strip_header(frame, ethernet.HEADER_BYTES)
+            data = strip_outer_header(frame, ethernet.HEADER_BYTES)
             self.output.zones.record_source_interface(data[8:24], interface.name)
             self._receive_ip(interface, data, now, bool(is_group_frame), ip.parse_ipv6)
         else:
             interface.received.dropped += segment_count(frame)
-            self.counters.record_drop(Drop.UNKNOWN_PROTOCOL, segment_count(frame))
+            self.counters.record_drop(DropReason.UNKNOWN_PROTOCOL, segment_count(frame))
 
     def _receive_ip(
         self,
@@ -172,23 +176,23 @@ class Stack:
     ) -> None:
         try:
             packet = parse(data)
-        except Malformed:
-            self.counters.record_drop(Drop.MALFORMED_PACKET, segment_count(data))
+        except MalformedPacket:
+            self.counters.record_drop(DropReason.MALFORMED_PACKET, segment_count(data))
             return
         if interface.transmit is not None and self.own.is_martian(packet.source, packet.destination):
-            self.counters.record_drop(Drop.MARTIAN, packet.segment_count)
+            self.counters.record_drop(DropReason.MARTIAN, packet.segment_count)
         elif self.own.is_group(packet.destination):
             self._deliver_local_packet(packet, now)
         elif is_group_frame:
             # A unicast packet in a broadcast frame can start a broadcast storm (RFC 1122 section 3.3.6).
-            self.counters.record_drop(Drop.MARTIAN, packet.segment_count)
+            self.counters.record_drop(DropReason.MARTIAN, packet.segment_count)
         elif not self.forwarding:
             if self.own.is_local(packet.destination):
                 self._deliver_local_packet(packet, now)
             elif self.is_forwarding_enabled(4 if len(packet.source) == 4 else 6):
                 self._forwarder.forward_packet(PacketAfterDnat(packet), interface, self.rules, now)
             else:
-                self.counters.record_drop(Drop.FORWARDING_OFF, packet.segment_count)
+                self.counters.record_drop(DropReason.FORWARDING_OFF, packet.segment_count)
         else:
             self._receive_as_router(packet, interface, now)
 
@@ -208,7 +212,7 @@ class Stack:
             try:
                 arrived = translator.translate_destination(packet, interface.name, now)
             except TranslationTableFull:
-                self.counters.record_drop(Drop.TRANSLATION_FULL, packet.segment_count)
+                self.counters.record_drop(DropReason.TRANSLATION_FULL, packet.segment_count)
                 return
         if not self.own.is_local(arrived.packet.destination):
             self._forwarder.forward_packet(arrived, interface, self.rules, now)
@@ -245,7 +249,7 @@ class Stack:
         try:
             return translator.translate_destination(packet, LOOPBACK, now).packet
         except TranslationTableFull:
-            self.counters.record_drop(Drop.TRANSLATION_FULL, packet.segment_count)
+            self.counters.record_drop(DropReason.TRANSLATION_FULL, packet.segment_count)
             return None
 
     def _deliver_local_packet(self, packet: Packet, now: float) -> None:
@@ -258,7 +262,7 @@ class Stack:
             return
         upper = self.protocols.get(packet.protocol)
         if upper is None:
-            self.counters.record_drop(Drop.UNKNOWN_PROTOCOL)
+            self.counters.record_drop(DropReason.UNKNOWN_PROTOCOL)
             self.icmp.send_error(packet, icmp.UNREACHABLE, icmp.PROTOCOL_UNREACHABLE, now)
         else:
             upper.receive_packet(packet, now)
@@ -272,7 +276,7 @@ class Stack:
 
     def _count_discarded_fragments(self, given_up: DiscardedFragments) -> None:
         for _ in range(given_up.fragments):
-            self.counters.record_drop(Drop.REASSEMBLY_FAILED)
+            self.counters.record_drop(DropReason.REASSEMBLY_FAILED)
 
     def _create_interface(self, name: str, mac: bytes, mtu: int, transmit: Transmit | None) -> Interface:
         self._index += 1

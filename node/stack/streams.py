@@ -9,7 +9,7 @@ import asyncio
 
 from ..model.address import format_ip, parse_ip
 from .errors import os_error
-from .namespace import Namespace
+from .namespace import EmulatedNetworkNamespace
 from .sockets import UNBOUND, Socket, TextAddress, format_bind_address, parse_bind_address
 from .tcp.connection import Connection
 from .tcp.state import HANDSHAKING, OPEN_TO_WRITE, State
@@ -20,7 +20,9 @@ READ_BYTES_MAX = 65_536
 class TcpStream(Socket):
     """One end of a TCP connection."""
 
-    def __init__(self, namespace: Namespace, owned: dict[Socket, None], connection: Connection) -> None:
+    def __init__(
+        self, namespace: EmulatedNetworkNamespace, owned: dict[Socket, None], connection: Connection
+    ) -> None:
         """Wrap a connection in a socket.
 
         Raises OSError EMFILE; the connection is then unchanged, and the caller still owns it.
@@ -80,7 +82,7 @@ class TcpStream(Socket):
     @property
     def room(self) -> int:
         """Free bytes in the send buffer: how many ``try_write`` would accept now."""
-        return self._connection.free_send_bytes
+        return self._connection.send_buffer_space
 
     def take(self, bytes_max: int = READ_BYTES_MAX) -> bytes | None:
         """Read without blocking: empty at EOF, None if no data is ready. Raises ECONNRESET, ETIMEDOUT."""
@@ -119,7 +121,7 @@ class TcpStream(Socket):
             rest = rest[self.try_write(rest) if rest else 0 :]
             if not rest:
                 return
-            if self._connection.free_send_bytes == 0:
+            if self._connection.send_buffer_space == 0:
                 await self._wait_for_event()
 
     def finish(self) -> None:
@@ -149,7 +151,7 @@ class TcpListener(Socket):
 
     def __init__(
         self,
-        namespace: Namespace,
+        namespace: EmulatedNetworkNamespace,
         owned: dict[Socket, None],
         local: TextAddress,
         backlog: int,
@@ -196,7 +198,10 @@ class TcpListener(Socket):
 
 
 def start_connect(
-    namespace: Namespace, owned: dict[Socket, None], remote: TextAddress, source: TextAddress = UNBOUND
+    namespace: EmulatedNetworkNamespace,
+    owned: dict[Socket, None],
+    remote: TextAddress,
+    source: TextAddress = UNBOUND,
 ) -> TcpStream:
     """Start a non-blocking connect. Raises OSError ENETUNREACH, EADDRNOTAVAIL, ... on immediate failure."""
     tcp = namespace.stack.tcp
@@ -217,7 +222,7 @@ def start_connect(
 
 
 async def connect(
-    namespace: Namespace, owned: dict[Socket, None], remote: TextAddress, source: str = ""
+    namespace: EmulatedNetworkNamespace, owned: dict[Socket, None], remote: TextAddress, source: str = ""
 ) -> TcpStream:
     """Open a connection and wait until it is established. Raises OSError with the reason if it fails."""
     stream = start_connect(namespace, owned, remote, (source, 0) if source else UNBOUND)

@@ -6,15 +6,15 @@ import errno
 from dataclasses import dataclass
 
 from ..datapath.counters import Counters
-from ..datapath.drops import Drop
+from ..datapath.drops import DropReason
 from ..wire import icmp, ip, ipv4, udp
 from ..wire.ipv4 import Packet
-from ..wire.malformed import Malformed
+from ..wire.malformed import MalformedPacket
 from .errors import os_error
-from .icmp import Icmp, QuotedPacket
-from .interface import OwnAddresses
-from .output import IpOutput
-from .udptable import Address, UdpBinding, UdpTable, binding_covers, is_wildcard
+from .icmp import IcmpLayer, QuotedPacket
+from .interface import LocalAddressSet
+from .output import IpPacketSender
+from .udptable import Address, UdpBinding, UdpSocketTable, bound_address_matches, is_wildcard
 
 _ERRORS = {
     icmp.NET_UNREACHABLE: errno.ENETUNREACH,
@@ -28,13 +28,13 @@ _ERRORS = {
 
 
 @dataclass(eq=False, repr=False)
-class Udp:
+class UdpLayer:
     """The UDP layer of one stack."""
 
-    _output: IpOutput
-    _own: OwnAddresses
-    _icmp: Icmp
-    _table: UdpTable
+    _output: IpPacketSender
+    _own: LocalAddressSet
+    _icmp: IcmpLayer
+    _table: UdpSocketTable
     _counters: Counters
 
     def bind(self, binding: UdpBinding, local: Address) -> None:
@@ -58,7 +58,7 @@ class Udp:
         """
         if remote[1] == 0:
             raise os_error(errno.EINVAL)
-        path = self._output.path_to(remote[0], _bound_source(binding, remote[0]))
+        path = self._output.resolve_route_to(remote[0], _bound_source_address(binding, remote[0]))
         if binding.local[1] == 0:
             self._table.bind(binding, (path.source, 0))
         elif is_wildcard(binding.local[0]):
@@ -83,11 +83,11 @@ class Udp:
             raise os_error(errno.EDESTADDRREQ)
         if remote[1] == 0:
             raise os_error(errno.EINVAL)
-        if udp.HEADER_BYTES + len(data) > ip.payload_bytes_max(remote[0]):
+        if udp.HEADER_BYTES + len(data) > ip.max_payload_length(remote[0]):
             raise os_error(errno.EMSGSIZE)
         if binding.local[1] == 0:
             self._table.bind(binding, (bytes(len(remote[0])), 0))
-        path = self._output.path_to(remote[0], source or _bound_source(binding, remote[0]))
+        path = self._output.resolve_route_to(remote[0], source or _bound_source_address(binding, remote[0]))
         datagram = udp.Datagram(binding.local[1], remote[1], data).emit(path.source, remote[0])
         packet = Packet(
             path.source,
@@ -107,8 +107,8 @@ class Udp:
         """Deliver a datagram to the socket bound to its port; if there is none, answer "port unreachable"."""
         try:
             datagram = udp.parse(packet.payload, packet.source, packet.destination)
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
             return
         local = (packet.destination, datagram.destination_port)
         sender = (packet.source, datagram.source_port)
@@ -118,13 +118,13 @@ class Udp:
             listener = self._table.find_receiving_socket(local, sender)
             listeners = [] if listener is None else [listener]
         if not listeners:
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
             self._icmp.send_error(packet, icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, now)
         for listener in listeners:
             if not listener.enqueue_datagram(
                 datagram.payload, sender, b"" if is_group else packet.destination
             ):
-                self._counters.record_drop(Drop.SOCKET_QUEUE_FULL)
+                self._counters.record_drop(DropReason.SOCKET_QUEUE_FULL)
 
     def receive_icmp_error(
         self, quotation: QuotedPacket, error: icmp.Error, source: bytes, now: float
@@ -137,15 +137,15 @@ class Udp:
         remote = (quotation.destination, int.from_bytes(quotation.payload[2:4], "big"))
         binding = self._table.find_receiving_socket(local, remote)
         if binding is None:
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
         elif binding.remote is not None and error.kind == icmp.UNREACHABLE:
             binding.set_pending_error(_ERRORS.get(error.code, errno.EHOSTUNREACH))
 
 
-def _bound_source(binding: UdpBinding, remote: bytes) -> bytes | None:
+def _bound_source_address(binding: UdpBinding, remote: bytes) -> bytes | None:
     """Return the source address that a socket must use to reach ``remote``; None if routing may choose.
 
     A wildcard of the wrong IP version is returned as it is, which makes the caller's route lookup fail.
     """
     address, port = binding.local
-    return None if not port or (is_wildcard(address) and binding_covers(address, remote)) else address
+    return None if not port or (is_wildcard(address) and bound_address_matches(address, remote)) else address

@@ -35,14 +35,14 @@ def is_wildcard(bound: bytes) -> bool:
     return not any(bound)
 
 
-def binding_covers(bound: bytes, address: bytes) -> bool:
+def bound_address_matches(bound: bytes, address: bytes) -> bool:
     """Whether a socket's bound IP address equals ``address``, or is a wildcard that includes it."""
     return bound in (address, ANY_OF_BOTH, bytes(len(address)))
 
 
 def bindings_conflict(first: bytes, second: bytes) -> bool:
     """Whether two bound IP addresses overlap, so that their sockets cannot use the same port."""
-    return binding_covers(first, second) or binding_covers(second, first)
+    return bound_address_matches(first, second) or bound_address_matches(second, first)
 
 
 @dataclass(slots=True, eq=False)
@@ -94,10 +94,10 @@ class UdpBinding:
 
     def matches_datagram(self, local: bytes, sender: Address) -> bool:
         """Whether a datagram from ``sender`` to the address ``local`` matches this binding."""
-        return binding_covers(self.local[0], local) and self.remote in (None, sender)
+        return bound_address_matches(self.local[0], local) and self.remote in (None, sender)
 
 
-class UdpTable:
+class UdpSocketTable:
     """Holds all UDP bindings of one stack, by port."""
 
     def __init__(self, rng: random.Random) -> None:

@@ -23,7 +23,7 @@ from ..config import NodeConfig
 from ..errors import Failed, Forbidden, InvalidParameter
 from ..model.address import format_ip, parse_cidr, parse_ip
 from ..model.encryption import CURSOR_MARK, is_encrypted
-from ..model.network import LAN_SUBNET6, Family, NetworkRecord, Scope, Subnet, family_of
+from ..model.network import LAN_SUBNET6, Family, NetworkRecord, Scope, Subnet, address_family_of
 from ..model.swarm import SwarmRecord
 from .network_index import NetworkIndex
 from .pools import AllocatedSubnets, Block, Pools
@@ -53,7 +53,7 @@ WHOLE: Lane = 0, 1
 
 
 @dataclass(frozen=True, slots=True)
-class DefaultPools:
+class DefaultSubnetPools:
     """The pools from which networks get their subnet if the user names none."""
 
     local: Pools = LOCAL_POOLS
@@ -66,19 +66,20 @@ class DefaultPools:
     """
 
     @classmethod
-    def from_config(cls, config: NodeConfig, rng: random.Random | None = None) -> DefaultPools:
+    def from_config(cls, config: NodeConfig, rng: random.Random | None = None) -> DefaultSubnetPools:
         """Return the pools in a node's config, sorted by address (moby: newAddrSpace)."""
         configured = tuple((pool.base, pool.size) for pool in config.default_address_pools)
         size = config.default_addr_pool_mask_length
         return cls(
-            local=_sort_pools(tuple(pool for pool in configured if family_of(pool[0]) == 4)) or LOCAL_POOLS,
-            local6=_sort_pools(tuple(pool for pool in configured if family_of(pool[0]) == 6)),
+            local=_sort_pools(tuple(pool for pool in configured if address_family_of(pool[0]) == 4))
+            or LOCAL_POOLS,
+            local6=_sort_pools(tuple(pool for pool in configured if address_family_of(pool[0]) == 6)),
             swarm=_sort_pools(tuple((base, size) for base in config.default_addr_pool)),
             reserved=(ip_interface(config.lan_address).network, ip_network(LAN_SUBNET6)),
             rng=rng,
         )
 
-    def with_ipv6_pool(self, engine_id: str) -> DefaultPools:
+    def with_ipv6_pool(self, engine_id: str) -> DefaultSubnetPools:
         """Return a copy of these address pools, with an IPv6 pool added if none is configured.
 
         The added pool is a unique local /48 (RFC 4193) derived from ``engine_id`` (moby: daemon/daemon.go,
@@ -88,7 +89,7 @@ class DefaultPools:
         base = format_ip(b"\xfd" + global_id + bytes(10))
         return replace(self, local6=self.local6 or ((f"{base}/48", 64),))
 
-    def with_swarm_pools(self, swarm: SwarmRecord | None) -> DefaultPools:
+    def with_swarm_pools(self, swarm: SwarmRecord | None) -> DefaultSubnetPools:
         """Return a copy whose swarm pools are those chosen at `docker swarm init`, if there is a swarm."""
         if swarm is None:
             return self
@@ -118,7 +119,7 @@ def choose_pool(pools: Pools, taken: AllocatedSubnets, reserved: Iterable[Block]
     return block
 
 
-def check_overlap(wanted: Subnet, index: NetworkIndex) -> None:
+def check_no_subnet_overlap(wanted: Subnet, index: NetworkIndex) -> None:
     """Raise Forbidden if a requested subnet overlaps the subnet of an existing network.
 
     As in Docker, a request with `--ip-range` is rejected only if another network has exactly the same subnet
@@ -127,7 +128,7 @@ def check_overlap(wanted: Subnet, index: NetworkIndex) -> None:
     if wanted.range:
         clash = wanted.range in index.ip_ranges_of_subnet(wanted.subnet)
     else:
-        clash = index.pools[family_of(wanted.subnet)].overlaps(_parse_subnet(wanted.subnet))
+        clash = index.pools[address_family_of(wanted.subnet)].overlaps(_parse_subnet(wanted.subnet))
     if clash:
         raise Forbidden(OVERLAP)
 
@@ -137,7 +138,7 @@ def normalize_subnet(request: Subnet) -> Subnet:
 
     Addresses are part of store keys, so each address must have only one spelling.
     """
-    if family_of(request.subnet) == 4:
+    if address_family_of(request.subnet) == 4:
         return request
     typed: dict[str, str] = {}
 
@@ -191,14 +192,14 @@ def with_prefix_length(address: str, subnet: str) -> str:
 def subnet_of(network: NetworkRecord, address: str) -> Subnet | None:
     """Return the network's subnet that contains an address, or None."""
     wanted = _address_to_int(address)
-    for subnet in network.subnets_of(family_of(address)):
+    for subnet in network.subnets_of(address_family_of(address)):
         block = _parse_subnet(subnet.subnet)
         if int(block.network_address) <= wanted <= int(block.broadcast_address):
             return subnet
     return None
 
 
-def allocates_serially(network: NetworkRecord) -> bool:
+def allocates_ips_sequentially(network: NetworkRecord) -> bool:
     """Return whether a network hands out IP addresses in sequence, instead of reusing the lowest free.
 
     Swarm networks do so by default; local networks never do.

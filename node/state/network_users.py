@@ -13,7 +13,7 @@ from .view import View
 TASK_ID_LENGTH = 25
 
 
-def check_unused(view: View, network: NetworkRecord, local: Iterable[EndpointRecord] = ()) -> None:
+def check_network_unused(view: View, network: NetworkRecord, local: Iterable[EndpointRecord] = ()) -> None:
     """Raise InvalidParameter or Forbidden if a service, task or container uses the network.
 
     Tasks that are stopping do not count, because `docker stack rm` removes services and their networks
@@ -22,7 +22,7 @@ def check_unused(view: View, network: NetworkRecord, local: Iterable[EndpointRec
     """
     for service in view.services.by_id.values():
         if network.ingress and service.spec.has_ingress_port:
-            raise swarm_errors.failed_precondition(
+            raise swarm_errors.failed_precondition_error(
                 f"ingress network cannot be removed because service {service.id} depends on it"
             )
         if any(attachment.target == network.id for attachment in service.spec.task_template.networks):
@@ -41,7 +41,7 @@ def check_unused(view: View, network: NetworkRecord, local: Iterable[EndpointRec
 
 
 def _in_use_error(network: NetworkRecord, user: str) -> InvalidParameter:
-    return swarm_errors.failed_precondition(f"network {network.id} is in use by {user}")
+    return swarm_errors.failed_precondition_error(f"network {network.id} is in use by {user}")
 
 
 def _is_task_stopping(view: View, endpoint: EndpointRecord) -> bool:

@@ -33,13 +33,13 @@ def describe_subnet_overlap(network: NetworkRecord) -> str:
 
 
 def choose_vnis(
-    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultPools
+    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultSubnetPools
 ) -> tuple[int, ...]:
     """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
     taken = dict(view.index.vnis)
     listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
     chosen: list[int] = []
-    last = view.last_allocated_number(keys.NETWORKS_GUARD)
+    last = view.last_allocated_vni_or_port(keys.NETWORKS_GUARD)
     for index, subnet in enumerate(subnets):
         if index < len(listed):
             number = vni.parse_requested_vni(listed[index], subnet.subnet, taken)

@@ -43,13 +43,13 @@ class AllocatedSubnets:
 
     def add(self, block: Block) -> None:
         """Record that a network uses this address block. Several networks may use the same block."""
-        key = _block_key(block)
+        key = _subnet_start_and_prefix_length(block)
         self._users[key] = self._users.get(key, 0) + 1
         insort(self._firsts, key[0])
 
     def remove(self, block: Block) -> None:
         """Record that one network fewer uses this address block. It is free when no network uses it."""
-        key = _block_key(block)
+        key = _subnet_start_and_prefix_length(block)
         self._users[key] -= 1
         if not self._users[key]:
             del self._users[key]
@@ -60,11 +60,11 @@ class AllocatedSubnets:
 
     def overlaps(self, block: Block) -> bool:
         """Return whether ``block`` overlaps any allocated subnet."""
-        return self._enclosing_block(*_block_key(block)) is not None or self._has_block_starting_within(
-            *_block_key(block)
-        )
+        return self._enclosing_subnet(
+            *_subnet_start_and_prefix_length(block)
+        ) is not None or self._has_subnet_starting_within(*_subnet_start_and_prefix_length(block))
 
-    def _enclosing_block(self, first: int, length: int) -> _Block | None:
+    def _enclosing_subnet(self, first: int, length: int) -> _Block | None:
         """Return an allocated subnet that contains the given subnet, or None.
 
         The subnet is given by its first address, as an integer, and its prefix length.
@@ -75,7 +75,7 @@ class AllocatedSubnets:
                 return key
         return None
 
-    def _has_block_starting_within(self, first: int, length: int) -> bool:
+    def _has_subnet_starting_within(self, first: int, length: int) -> bool:
         index = bisect_left(self._firsts, first)
         return index < len(self._firsts) and self._firsts[index] < first + (1 << (self._bits - length))
 
@@ -89,33 +89,33 @@ class AllocatedSubnets:
         for pool in pools:
             base, length = kind(pool[0]), pool[1]
             first = max(self._floors.get(pool, 0), int(base.network_address))
-            first = self._skip_taken_blocks(first, int(base.broadcast_address), length)
+            first = self._skip_allocated_subnets(first, int(base.broadcast_address), length)
             self._floors[pool] = first
             size = 1 << (self._bits - length)
             while first <= int(base.broadcast_address):
                 ends = [high for low, high in reserved_ranges if low < first + size and first <= high]
                 if not ends:
                     return kind((first, length))
-                first = self._skip_taken_blocks(
+                first = self._skip_allocated_subnets(
                     (max(ends) // size + 1) * size, int(base.broadcast_address), length
                 )
         return None
 
-    def _skip_taken_blocks(self, first: int, last: int, length: int) -> int:
+    def _skip_allocated_subnets(self, first: int, last: int, length: int) -> int:
         """Return the first address of the next free subnet with prefix ``length``, at or after ``first``.
 
         Addresses are integers. The result is greater than ``last`` if no such subnet is free.
         """
         size = 1 << (self._bits - length)
         while first <= last:
-            if (holder := self._enclosing_block(first, length)) is not None:
+            if (holder := self._enclosing_subnet(first, length)) is not None:
                 first = holder[0] + (1 << (self._bits - holder[1]))
-            elif self._has_block_starting_within(first, length):
+            elif self._has_subnet_starting_within(first, length):
                 first += size
             else:
                 return first
         return first
 
 
-def _block_key(block: Block) -> _Block:
+def _subnet_start_and_prefix_length(block: Block) -> _Block:
     return int(block.network_address), block.prefixlen

@@ -12,7 +12,7 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
 
 from ..model.address import parse_cidr, parse_ip, parse_ipv4, parse_mac
-from ..model.compensation import CompensationRecord
+from ..model.compensation import PluginUndoCallRecord
 from ..model.container import ContainerRecord
 from ..model.encryption import CURSOR_MARK, KeyRing
 from ..model.image import ImageRecord
@@ -46,7 +46,7 @@ Record = (
     | ContainerRecord
     | VolumeRecord
     | ImageRecord
-    | CompensationRecord
+    | PluginUndoCallRecord
     | JoinTokens
     | KeyRing
     | ServicePart
@@ -62,7 +62,7 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.CONTAINERS, ContainerRecord, ("id",)),
     (keys.IMAGES, ImageRecord, ("id",)),
     (keys.VOLUMES, VolumeRecord, ("name",)),
-    (keys.COMPENSATIONS, CompensationRecord, ("number",)),
+    (keys.COMPENSATIONS, PluginUndoCallRecord, ("number",)),
     (keys.JOIN_TOKENS, JoinTokens, ()),
     (keys.NETWORK_KEYS, KeyRing, ()),
     (keys.SERVICES, ServiceRecord, ("id",)),

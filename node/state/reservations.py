@@ -54,7 +54,7 @@ class _UnavailableAddresses:
         return address in self.taken or address in self.reserved
 
 
-class AddressReservations:
+class PendingAddressTracker:
     """Reserves the addresses chosen for a node's new endpoints until their transactions finish."""
 
     def __init__(self, node: str) -> None:
@@ -81,7 +81,9 @@ class AddressReservations:
             race.losses[endpoint] = race.losses.get(endpoint, 0) + 1
             race.all_losses += 1
         reserved = frozenset(race.addresses.values())
-        choose = partial(ipam.choose_address, network, serial=ipam.allocates_serially(network), family=family)
+        choose = partial(
+            ipam.choose_address, network, serial=ipam.allocates_ips_sequentially(network), family=family
+        )
         # First, so that a full network is searched once. A transaction in flight may fail, so its address is
         # worth a try if no other is free.
         address = choose(taken, last)

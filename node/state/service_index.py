@@ -15,7 +15,7 @@ from ..model.service import (
     TaskRecord,
     TaskStatus,
     TaskStatusRecord,
-    most_advanced_status,
+    status_furthest_in_lifecycle,
 )
 
 ServicePart = (
@@ -95,7 +95,7 @@ class ServiceIndex:
         Both the leader and the task's node write a status. The status that is further along in the task's
         lifecycle is returned.
         """
-        return most_advanced_status(task.assigned, self._reported.get(task.id))
+        return status_furthest_in_lifecycle(task.assigned, self._reported.get(task.id))
 
     def add(self, record: ServicePart | EndpointRecord) -> None:
         """Add a record, or replace its older version. Endpoints are indexed only if they belong to a task."""

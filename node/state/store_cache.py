@@ -14,16 +14,16 @@ import contextlib
 import random
 from collections.abc import Awaitable, Callable
 
-from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
-from shoal.kvstore.follow import Snapshot, follow_prefix
+from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
+from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.group_commit import TransactionBatcher
-from shoal.kvstore.store import Batch, CommitResult, Store, Transaction
+from shoal.kvstore.store import CommitResult, Store, Transaction, WatchEventBatch
 from shoal.machine import timeouts
 
 from ..errors import Unavailable
 from ..interfaces import Clock
 from . import keys
-from .turns import ChangeQueue, QueuedChange
+from .turns import QueuedStoreWrite, StoreWriteQueue
 from .view import Changes, View
 
 CHANGE_TIMEOUT_S = 4.0
@@ -38,11 +38,11 @@ PACE_S = 0.05
 
 Plan = Callable[[View], Transaction]
 Commit = Callable[[Transaction], Awaitable[CommitResult]]
-Fold = Callable[[View, Snapshot | Batch], tuple[View, Changes]]
+Fold = Callable[[View, Snapshot | WatchEventBatch], tuple[View, Changes]]
 """Applies a snapshot or watch events to a view. Returns the view (maybe the same object) and the changes."""
 
 
-def update_view_in_place(view: View, update: Snapshot | Batch) -> tuple[View, Changes]:
+def update_view_in_place(view: View, update: Snapshot | WatchEventBatch) -> tuple[View, Changes]:
     """Apply a snapshot or a batch of watch events by mutating the view."""
     return view, view.apply_update(update)
 
@@ -81,11 +81,11 @@ class StoreCache:
         self._folded: asyncio.Event | None = None
         """An event that the next update of the view sets; None if no task waits for an update."""
         self._groups = TransactionBatcher(store, self._let_view_catch_up)
-        self._queue = ChangeQueue(lambda: self.view, self.wait_until, CHANGE_TIMEOUT_S)
+        self._queue = StoreWriteQueue(lambda: self.view, self.wait_until, CHANGE_TIMEOUT_S)
 
     async def watch_store_changes(self) -> None:
         """Watch the store and apply each change to the view, until cancelled. Nothing else fills the view."""
-        async for update in follow_prefix(
+        async for update in list_and_watch_prefix(
             self.store,
             keys.ROOT,
             sleep=self._clock.sleep,
@@ -100,7 +100,7 @@ class StoreCache:
         self.reason, self.committed = "not connected yet", 0
         self._apply_update(Snapshot(0, ()))
 
-    def _apply_update(self, update: Snapshot | Batch) -> None:
+    def _apply_update(self, update: Snapshot | WatchEventBatch) -> None:
         self.view, changes = self._fold(self.view, update)
         self.folded_at = self._clock.now()
         for listener in self.listeners:
@@ -122,7 +122,7 @@ class StoreCache:
             listener(connected, reason)
 
     @property
-    def disconnected_s(self) -> float:
+    def seconds_since_disconnect(self) -> float:
         """Seconds since the connection to the store was lost; 0 while connected."""
         return 0.0 if self.connected else max(0.0, self._clock.now() - self.since)
 
@@ -142,7 +142,7 @@ class StoreCache:
 
         Raises Unavailable if the store is unreachable, or if the change depends on an undecodable record.
         """
-        turn = QueuedChange(self._queue, self.store)
+        turn = QueuedStoreWrite(self._queue, self.store)
         try:
             return await self._commit_and_await_view(
                 plan, turn, self._groups.commit if grouped else self.store.commit
@@ -150,12 +150,12 @@ class StoreCache:
         finally:
             await turn.leave_queue()
 
-    async def _commit_and_await_view(self, plan: Plan, turn: QueuedChange, commit: Commit) -> int:
+    async def _commit_and_await_view(self, plan: Plan, turn: QueuedStoreWrite, commit: Commit) -> int:
         try:
             committed = self.committed = await self._commit_with_retries(plan, turn, commit)
         except StoreUnavailable as error:
             raise self._unavailable_error(str(error)) from None
-        except OutcomeUnknown as error:
+        except WriteOutcomeUnknown as error:
             raise Unavailable(
                 f"the {self.name} store did not confirm the change, so it may have happened or not "
                 f"({error}); check before you try again"
@@ -171,7 +171,7 @@ class StoreCache:
         turn.record_success()
         return committed
 
-    async def _commit_with_retries(self, plan: Plan, turn: QueuedChange, commit: Commit) -> int:
+    async def _commit_with_retries(self, plan: Plan, turn: QueuedStoreWrite, commit: Commit) -> int:
         for losses in range(ATTEMPTS_MAX):
             transaction = plan(self.view)
             while transaction.operations and await turn.wait_for_turn(transaction, losses):
@@ -179,19 +179,19 @@ class StoreCache:
             if not transaction.operations:
                 return self.view.revision
             # Writing an undecodable key would overwrite its new value with one based on a stale record.
-            self.view.require_decodable(
+            self.view.require_decodable_records(
                 *(clause.key for clause in (*transaction.compares, *transaction.operations))
             )
             try:
                 async with timeouts.timeout_at(turn.deadline):
                     result = await commit(turn.add_queue_entry_deletion(transaction))
             except TimeoutError:
-                raise OutcomeUnknown("it did not answer in time") from None
+                raise WriteOutcomeUnknown("it did not answer in time") from None
             if result.succeeded:
                 return result.revision
             try:
                 async with timeouts.timeout_at(turn.deadline):
-                    await self.wait_until(conflict_predicate(transaction))
+                    await self.wait_until(make_conflict_seen_predicate(transaction))
             except TimeoutError:
                 raise self._unavailable_error("its watch is stalled") from None
         raise Unavailable(f"the {self.name} store is too busy: {ATTEMPTS_MAX} attempts had conflicts")
@@ -210,7 +210,7 @@ class StoreCache:
         )
 
 
-def conflict_predicate(transaction: Transaction) -> Callable[[View], bool]:
+def make_conflict_seen_predicate(transaction: Transaction) -> Callable[[View], bool]:
     """Return a predicate that is true once a view contains the write that made the transaction fail."""
 
     def shows_conflicting_write(view: View) -> bool:

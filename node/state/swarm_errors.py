@@ -6,17 +6,17 @@ from .. import errors
 from ..errors import Conflict, Failed, InvalidParameter, NotFound
 
 
-def invalid_argument(reason: str) -> InvalidParameter:
+def invalid_argument_error(reason: str) -> InvalidParameter:
     """Return the InvalidArgument error, for a request that is invalid in itself."""
     return InvalidParameter(f"rpc error: code = InvalidArgument desc = {reason}")
 
 
-def failed_precondition(reason: str) -> InvalidParameter:
+def failed_precondition_error(reason: str) -> InvalidParameter:
     """Return the FailedPrecondition error, for a request that the current state does not allow."""
     return InvalidParameter(f"rpc error: code = FailedPrecondition desc = {reason}")
 
 
-def already_exists(reason: str) -> Conflict:
+def already_exists_error(reason: str) -> Conflict:
     """Return the AlreadyExists error, for a name that is taken."""
     return Conflict(f"rpc error: code = AlreadyExists desc = {reason}")
 
@@ -26,7 +26,7 @@ def not_found(reason: str) -> NotFound:
     return NotFound(f"rpc error: code = NotFound desc = {reason}")
 
 
-def unsupported(reason: str) -> errors.NotImplemented:
+def unimplemented_error(reason: str) -> errors.NotImplemented:
     """Return the Unimplemented error, for a change that a swarm does not support."""
     return errors.NotImplemented(f"rpc error: code = Unimplemented desc = {reason}")
 

@@ -31,11 +31,11 @@ from ..model.network import (
     NetworkSpec,
     Scope,
     Subnet,
-    family_of,
+    address_family_of,
 )
 from . import ipam, keys, swarm_errors
 from .codec import encode
-from .network_users import check_unused
+from .network_users import check_network_unused
 from .overlay_allocation import choose_vnis, describe_subnet_overlap, must_wait_for_subnet
 from .view import View
 
@@ -65,17 +65,17 @@ class NewNetworkProperties:
 
 
 def create_network(
-    view: View, spec: NetworkSpec, new: NewNetworkProperties, pools: ipam.DefaultPools
+    view: View, spec: NetworkSpec, new: NewNetworkProperties, pools: ipam.DefaultSubnetPools
 ) -> tuple[NetworkRecord, Transaction]:
     """Return a new network's record, with subnets, VNIs and gateways, and the transaction that stores it.
 
     Raises Conflict, Forbidden, InvalidParameter, Unavailable.
     """
-    view.require_decodable(keys.NETWORKS)
+    view.require_decodable_records(keys.NETWORKS)
     if view.index.named.get(spec.name) is not None:
         raise Conflict(f"network with name {spec.name} already exists")
     if spec.ingress and (present := [network.id for network in view.networks.values() if network.ingress]):
-        raise swarm_errors.already_exists(f"ingress network ({present[0]}) is already present")
+        raise swarm_errors.already_exists_error(f"ingress network ({present[0]}) is already present")
     subnets, subnets6 = (_choose_subnets(view, spec, new, pools, family) for family in FAMILIES)
     record = NetworkRecord(
         id=new.id,
@@ -103,7 +103,7 @@ def create_network(
         node_local=new.node_local,
         swarm_id=new.swarm_id,
     )
-    last_vni = record.vnis[-1] if record.vnis else view.last_allocated_number(keys.NETWORKS_GUARD)
+    last_vni = record.vnis[-1] if record.vnis else view.last_allocated_vni_or_port(keys.NETWORKS_GUARD)
     operations: list[Put | Delete] = [
         Put(keys.NETWORKS + record.id, encode(record)),
         Put(keys.NETWORKS_GUARD, str(last_vni).encode()),
@@ -125,15 +125,15 @@ def create_network(
     return record, Transaction(tuple(compares), tuple(operations))
 
 
-def allocate_network(view: View, network_id: str, pools: ipam.DefaultPools) -> Transaction:
+def allocate_network(view: View, network_id: str, pools: ipam.DefaultSubnetPools) -> Transaction:
     """Build the transaction that gives a subnet to an overlay network that was created without one.
 
     The transaction is empty if no subnet is free yet.
     """
     network = view.networks.get(network_id)
-    if network is None or not network.is_unallocated:
+    if network is None or not network.is_waiting_for_subnet:
         return Transaction()
-    view.require_decodable(keys.NETWORKS)
+    view.require_decodable_records(keys.NETWORKS)
     spec = NetworkSpec(
         name=network.name, driver=network.driver, options=network.options, subnets=network.waits_for
     )
@@ -167,7 +167,7 @@ def driver_of(spec: NetworkSpec) -> str:
     return "null" if spec.config_only else spec.driver
 
 
-def apply_config_network(view: View, spec: NetworkSpec) -> NetworkSpec:
+def inherit_network_config(view: View, spec: NetworkSpec) -> NetworkSpec:
     """Return a network's spec with the settings of its `--config-from` network, if any. Raises NotFound."""
     if not spec.config_from:
         return spec
@@ -188,7 +188,7 @@ def apply_config_network(view: View, spec: NetworkSpec) -> NetworkSpec:
 
 
 def _choose_subnets(
-    view: View, spec: NetworkSpec, new: NewNetworkProperties, pools: ipam.DefaultPools, family: Family
+    view: View, spec: NetworkSpec, new: NewNetworkProperties, pools: ipam.DefaultSubnetPools, family: Family
 ) -> tuple[Subnet, ...]:
     """Return a new network's IPv4 or IPv6 subnets: those that the user gave, or one from the default pools.
 
@@ -232,7 +232,7 @@ def _reserve_subnets(view: View, requests: tuple[Subnet, ...], *, needs_gateway:
             chosen.append(request)
             continue
         if request.given:
-            ipam.check_overlap(request, view.index)
+            ipam.check_no_subnet_overlap(request, view.index)
             if any(ip_network(request.subnet).overlaps(ip_network(other.subnet)) for other in chosen):
                 raise Forbidden(ipam.OVERLAP)
         users = view.index.networks_with_subnet(request.subnet)
@@ -248,8 +248,8 @@ def remove_network(view: View, network: NetworkRecord) -> Transaction:
         raise NotFound(f"network {network.name} not found")
     if network.config_only and any(other.config_from == network.name for other in view.networks.values()):
         raise Forbidden(f'error while removing network: configuration network "{network.name}" is in use')
-    check_unused(view, network)
-    view.require_decodable(keys.endpoint(network.id, ""), keys.address(network.id, ""))
+    check_network_unused(view, network)
+    view.require_decodable_records(keys.endpoint(network.id, ""), keys.address(network.id, ""))
     cursor = keys.LAST_ADDRESS + network.id
     compares = (
         Compare(keys.NETWORKS_GUARD, view.revision_of_key(keys.NETWORKS_GUARD)),
@@ -258,7 +258,7 @@ def remove_network(view: View, network: NetworkRecord) -> Transaction:
     operations: list[Put | Delete] = [
         Delete(keys.NETWORKS + network.id),
         Delete(cursor),
-        Put(keys.NETWORKS_GUARD, str(view.last_allocated_number(keys.NETWORKS_GUARD)).encode()),
+        Put(keys.NETWORKS_GUARD, str(view.last_allocated_vni_or_port(keys.NETWORKS_GUARD)).encode()),
     ]
     operations += _remaining_key_deletions(view, network.id)
     return Transaction(compares, tuple(operations[:OPERATIONS_MAX]))
@@ -288,7 +288,7 @@ def _remaining_key_deletions(view: View, network_id: str) -> list[Delete]:
 
 
 @dataclass(frozen=True, slots=True)
-class EndpointAddressing:
+class EndpointAddressPolicy:
     """How a new endpoint gets its addresses and gateways."""
 
     pinned: dict[Family, str]
@@ -300,7 +300,7 @@ class EndpointAddressing:
 
 
 def create_endpoint(
-    view: View, network: NetworkRecord, draft: EndpointRecord, addressing: EndpointAddressing
+    view: View, network: NetworkRecord, draft: EndpointRecord, addressing: EndpointAddressPolicy
 ) -> tuple[EndpointRecord, Transaction]:
     """Return a new endpoint's record, with its IP and MAC addresses, and the transaction that stores it.
 
@@ -311,7 +311,7 @@ def create_endpoint(
         raise NotFound(f"network {network.name} not found")
     if network.waits_for:
         raise Failed(describe_subnet_overlap(network))
-    if network.is_unallocated:
+    if network.is_waiting_for_subnet:
         raise Failed(UNALLOCATED.format(network.name))
     compares = [Compare(key, view.revision_of_key(key))]
     if network.scope == "swarm":
@@ -323,31 +323,33 @@ def create_endpoint(
     pools = [network.id, *view.index.networks_sharing_subnet(network)]
     taken = taken_addresses(view, pools)
     for family, pinned in addressing.pinned.items():
-        if draft.ip_of(family):
-            address = ipam.check_address_free(draft.ip_of(family), taken)
+        if draft.ip_for_family(family):
+            address = ipam.check_address_free(draft.ip_for_family(family), taken)
         elif pinned:
             address = ipam.check_static_address(network, pinned, taken)
         else:
             address = addressing.choose_address(taken, last, family)
             if family == 4:  # only a swarm reads the cursors, and it has no IPv6
                 last = ipam.update_last_allocated_addresses(network, last, address)
-        record = _with_address(record, network, address, gives_gateway=addressing.gives_gateway)
+        record = _endpoint_with_address(record, network, address, gives_gateway=addressing.gives_gateway)
         compares += [absent(keys.address(pool, address)) for pool in pools]
         operations.append(Put(keys.address(network.id, address), record.id.encode()))
     if network.has_interfaces:
-        record = msgspec.structs.replace(record, mac=draft.mac or addressing.choose_mac(record.ip_of(4)))
+        record = msgspec.structs.replace(
+            record, mac=draft.mac or addressing.choose_mac(record.ip_for_family(4))
+        )
     operations += [Put(keys.endpoint(network.id, record.id), encode(record)), Put(cursor, last.encode())]
     return record, Transaction(tuple(compares), tuple(operations))
 
 
-def _with_address(
+def _endpoint_with_address(
     endpoint: EndpointRecord, network: NetworkRecord, address: str, *, gives_gateway: bool
 ) -> EndpointRecord:
     """Return an endpoint with this address, and with the gateway of its subnet."""
     subnet = ipam.subnet_of(network, address)
     assert subnet is not None, "an address was chosen outside all subnets"
     text, gateway = ipam.with_prefix_length(address, subnet.subnet), subnet.gateway if gives_gateway else ""
-    if family_of(address) == 4:
+    if address_family_of(address) == 4:
         return msgspec.structs.replace(endpoint, address=text, gateway=gateway)
     return msgspec.structs.replace(endpoint, address6=text, gateway6=gateway)
 
@@ -357,7 +359,7 @@ def _require_node_in_swarm(view: View, node: str) -> Compare:
 
     Raises Unavailable if the node has been removed already.
     """
-    view.require_decodable(keys.NODES + node)
+    view.require_decodable_records(keys.NODES + node)
     if node not in view.nodes:
         raise Unavailable(f"node {node} does not belong to the swarm: start it again, and it joins")
     return Compare(keys.NODES + node, view.revision_of_key(keys.NODES + node))

@@ -33,7 +33,7 @@ A ticket costs two writes, which is more than a rare conflict costs.
 
 
 @dataclass(eq=False, repr=False)
-class ChangeQueue:
+class StoreWriteQueue:
     """The queue in which a node's conflicting changes to one store wait, so that one runs at a time.
 
     ``timeout_s`` limits how long a change may take once it has reached the front of the queue.
@@ -49,13 +49,13 @@ class ChangeQueue:
     """The existing tickets for which a wait has timed out. Later changes do not wait for these tickets."""
 
 
-class QueuedChange:
+class QueuedStoreWrite:
     """A store change that waits for its turn behind competing changes.
 
     Call ``leave_queue`` when it has ended.
     """
 
-    def __init__(self, queue: ChangeQueue, store: Store) -> None:
+    def __init__(self, queue: StoreWriteQueue, store: Store) -> None:
         self._queue = queue
         self._store = store
         self._now = timeouts.now

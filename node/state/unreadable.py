@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 from ..interfaces import Telemetry
-from ..model.visible import escape_controls
+from ..model.visible import escape_control_characters
 from .store_cache import StoreCache
 
 SHOWN_MAX = 5
@@ -36,14 +36,14 @@ class UnreadableRecordReporter:
         for key, reason in cache.view.undecodable.items():
             if reported.get(key) != reason:
                 self._telemetry.emit(
-                    "record.unreadable", store=cache.name, key=escape_controls(key), reason=reason
+                    "record.unreadable", store=cache.name, key=escape_control_characters(key), reason=reason
                 )
         self._reported[scope] = dict(cache.view.undecodable)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each of the first few undecodable records, then one that counts the rest."""
         warnings = [
-            f"WARNING: {escape_controls(key)} in the {self._caches[scope].name} store "
+            f"WARNING: {escape_control_characters(key)} in the {self._caches[scope].name} store "
             f"cannot be read: {reason}"
             for scope, reported in self._reported.items()
             for key, reason in reported.items()

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from shoal.kvstore.follow import Snapshot
-from shoal.kvstore.store import Batch, KeyValue
+from shoal.kvstore.store import KeyValue, WatchEventBatch
 
 from ..errors import Unavailable
-from ..model.compensation import CompensationRecord
+from ..model.compensation import PluginUndoCallRecord
 from ..model.container import ContainerRecord
 from ..model.encryption import KeyRing
 from ..model.image import ImageRecord
@@ -25,7 +25,7 @@ from ..model.member import FormerNode, Member, NodeRecord
 from ..model.mount import VolumeRecord
 from ..model.network import EndpointRecord, NetworkRecord
 from ..model.swarm import SwarmRecord
-from ..model.visible import escape_controls
+from ..model.visible import escape_control_characters
 from . import keys
 from .codec import UndecodableRecord
 from .network_index import NetworkIndex
@@ -74,7 +74,7 @@ class View:
         self.containers: dict[str, ContainerRecord] = {}
         self.images: dict[str, ImageRecord] = {}
         self.volumes: dict[str, VolumeRecord] = {}
-        self.compensations: dict[int, CompensationRecord] = {}
+        self.compensations: dict[int, PluginUndoCallRecord] = {}
         self.join_tokens: JoinTokens | None = None
         self.key_ring: KeyRing | None = None
         self.turns: dict[str, str] = {}
@@ -109,7 +109,7 @@ class View:
         """Return the revision of the key's last change as seen here; 0 if the key does not exist."""
         return self.revisions.get(key, 0)
 
-    def require_decodable(self, *prefixes: str) -> None:
+    def require_decodable_records(self, *prefixes: str) -> None:
         """Raise Unavailable if the stored value of any of the given keys could not be decoded.
 
         Call this before building a change that depends on those values. An argument that ends with a slash
@@ -118,7 +118,7 @@ class View:
         for key, reason in self.undecodable.items():
             if any(key == text or (text.endswith("/") and key.startswith(text)) for text in prefixes):
                 raise Unavailable(
-                    f"{escape_controls(key)} in the store cannot be read here ({reason}), "
+                    f"{escape_control_characters(key)} in the store cannot be read here ({reason}), "
                     "so nothing is changed "
                     "that depends on it: use the version that wrote it, or correct or delete it"
                 )
@@ -132,7 +132,7 @@ class View:
         for endpoints in self._endpoints.values():
             yield from endpoints.values()
 
-    def endpoints_on(self, node: str) -> Mapping[str, EndpointRecord]:
+    def endpoints_on_node(self, node: str) -> Mapping[str, EndpointRecord]:
         """Return the named node's endpoints by id, in order of creation."""
         return self._on_nodes.get(node, {})
 
@@ -148,14 +148,14 @@ class View:
         """Return the last address allocated in each subnet, separated by spaces; "" if there was none."""
         return self._texts.get(keys.LAST_ADDRESS + network_id, "")
 
-    def last_allocated_number(self, guard: str) -> int:
+    def last_allocated_vni_or_port(self, guard: str) -> int:
         """Return the most recently allocated VNI or published port, or 0 if none has been allocated.
 
         ``guard`` is the store key that holds the number: there is one key for VNIs, and one for ports.
         """
         return int(self._texts.get(guard) or 0)
 
-    def apply_update(self, update: Snapshot | Batch) -> Changes:
+    def apply_update(self, update: Snapshot | WatchEventBatch) -> Changes:
         """Apply watch events or a snapshot, and return the changes. Keys not in a snapshot are deleted."""
         changes: list[Change] = []
         if isinstance(update, Snapshot):
@@ -180,7 +180,7 @@ class View:
         try:
             content = decode_stored_value(key, item.value)
         except UndecodableRecord as error:
-            self.undecodable[key] = escape_controls(str(error))
+            self.undecodable[key] = escape_control_characters(str(error))
             if key.startswith(keys.ADDRESSES):
                 _mark_address_taken(self._addresses, key, "")  # taken, though the owner is not known
             return
@@ -243,7 +243,7 @@ class View:
                 self.volumes[record.name] = record
             case ImageRecord():
                 self.images[record.id] = record
-            case CompensationRecord():
+            case PluginUndoCallRecord():
                 self.compensations[record.number] = record
             case JoinTokens():
                 self.join_tokens = record
@@ -279,7 +279,7 @@ class View:
                 self.volumes.pop(record.name, None)
             case ImageRecord():
                 self.images.pop(record.id, None)
-            case CompensationRecord():
+            case PluginUndoCallRecord():
                 self.compensations.pop(record.number, None)
             case JoinTokens():
                 self.join_tokens = None

@@ -10,7 +10,7 @@ LAN = "lan"
 """The name of the network between the hosts."""
 
 
-class AddressBook:
+class SwarmNameLookup:
     """Maps addresses to node names, and VNIs to network names. Lookups return "" if there is no match."""
 
     def __init__(self, swarm: StoreCache, config: NodeConfig) -> None:
@@ -32,7 +32,7 @@ class AddressBook:
         """Cache of node names by underlay, LAN and control address, valid at ``_member_changes``."""
         self._member_changes = -1
 
-    def node_at(self, underlay_address: str) -> str:
+    def node_at_underlay_address(self, underlay_address: str) -> str:
         """Return the name of the live member or configured neighbor with this underlay address."""
         return self._look_up_node("underlay " + underlay_address)
 
@@ -58,7 +58,7 @@ class AddressBook:
                     self._nodes.setdefault(own_address, member.name)
         return self._nodes.get(address) or self._neighbors.get(address, "")
 
-    def network_of(self, channel: Channel, vni: int) -> str:
+    def network_name_for_vni(self, channel: Channel, vni: int) -> str:
         """Return the name of the network whose frames carry this VNI on this channel."""
         if channel is Channel.CABLE or not self._swarm.is_present:
             return LAN

@@ -49,16 +49,16 @@ def ensure_join_tokens(view: View, authority: str, key_rng: random.Random) -> Tr
     return _put_tokens_transaction(view, JoinTokens(authority, new_secret(key_rng), new_secret(key_rng)))
 
 
-def check_request(view: View, request: JoinRequest) -> Role:
+def check_join_request(view: View, request: JoinRequest) -> Role:
     """Validate a join request, and return the role (manager or worker) that its token's secret grants.
 
     A secret does not prove an identity, so a new node may not take another node's name or a live node's
     address. Raises InvalidParameter, Conflict, Unavailable.
     """
-    view.require_decodable(keys.JOIN_TOKENS)
+    view.require_decodable_records(keys.JOIN_TOKENS)
     role = _role_for_secret(view.join_tokens, request.secret)
     if role is None:
-        raise swarm_errors.invalid_argument(NO_TOKEN)
+        raise swarm_errors.invalid_argument_error(NO_TOKEN)
     if not NODE_NAME.fullmatch(request.name):
         raise InvalidParameter(
             f'"{request.name}" cannot name a node: use letters, digits and . _ - (at most 63)'
@@ -78,12 +78,12 @@ def check_request(view: View, request: JoinRequest) -> Role:
     return role
 
 
-def reserve_name(view: View, request: JoinRequest, lease: int) -> Transaction:
+def reserve_joining_node_name(view: View, request: JoinRequest, lease: int) -> Transaction:
     """Build a transaction that reserves a joining node's name, so that no concurrent join can take it.
 
     Raises InvalidParameter, Conflict.
     """
-    check_request(view, request)
+    check_join_request(view, request)
     key = keys.JOINING + request.name
     return Transaction((absent(keys.NODES + request.name), absent(key)), (Put(key, b"", lease),))
 

@@ -25,7 +25,7 @@ RETRY_S = 1.0
 
 
 @dataclass(eq=False, repr=False)
-class KeyRotation:
+class OverlayKeyRotator:
     """Creates and periodically rotates the keys of encrypted overlay networks.
 
     ``_key_rng`` generates the keys, so it must be unpredictable.
@@ -42,7 +42,7 @@ class KeyRotation:
         """Create the key ring if the swarm has none yet. Raises Unavailable."""
 
         def build_transaction(view: View) -> Transaction:
-            view.require_decodable(keys.NETWORK_KEYS)
+            view.require_decodable_records(keys.NETWORK_KEYS)
             if view.key_ring is not None:
                 return Transaction()
             ring = KeyRing.generate_initial_keys(self._key_rng)
@@ -53,7 +53,7 @@ class KeyRotation:
     async def rotate_periodically(self) -> None:
         """Rotate the keys once per interval while this node is the leader, until cancelled."""
         while True:
-            await self._cache.wait_until(self._must_maintain_keys)
+            await self._cache.wait_until(self._is_responsible_for_rotation)
             view = self._cache.view
             seen = tuple(Compare(key, view.revision_of_key(key)) for key in (keys.LEADER, keys.NETWORK_KEYS))
             try:
@@ -67,7 +67,7 @@ class KeyRotation:
                 self._telemetry.emit("swarm.keys_not_turned", reason=str(error))
                 await self._clock.sleep(RETRY_S)
 
-    def _must_maintain_keys(self, view: View) -> bool:
+    def _is_responsible_for_rotation(self, view: View) -> bool:
         leader = view.services.leader
         if leader is None or leader.node != self._membership.me.id or keys.NETWORK_KEYS in view.undecodable:
             return False

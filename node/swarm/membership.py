@@ -14,12 +14,12 @@ from dataclasses import dataclass
 
 import msgspec
 
-from shoal.kvstore.errors import LeaseExpired, OutcomeUnknown, StoreError, StoreUnavailable
+from shoal.kvstore.errors import LeaseExpired, StoreError, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.store import Compare, Put, Transaction
 
 from ..config import NodeConfig
 from ..errors import Failed
-from ..interfaces import Clock, ControlRpcTransport, Telemetry, Unreachable
+from ..interfaces import Clock, ControlRpcTransport, NodeUnreachable, Telemetry
 from ..model.host_resources import HostResources
 from ..model.member import FormerNode, Member, NodeRecord
 from ..model.swarm import Dispatcher, SwarmRecord
@@ -66,7 +66,7 @@ class Membership:
             id="", name=config.name, role="worker", created=NEVER, lan_address=lan_address
         )
         self._initial_record = self.record
-        """The record that was passed to ``reset_for_swarm``, without later changes from the store."""
+        """The record that was passed to ``reset_for_new_swarm``, without later changes from the store."""
         self.me = Member(
             id="",
             name=config.name,
@@ -92,7 +92,7 @@ class Membership:
         self._lease_s = 0.0
         cache.listeners.append(self._on_changes)
 
-    def reset_for_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
+    def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
         """Reset the state for a new swarm. ``started`` is the node's start time, in RFC 3339."""
         self.record = self._initial_record = record
         data_port = data_port or self.me.data_port
@@ -114,10 +114,10 @@ class Membership:
         """
         managers = self._manager_records()
         alive = sum(manager.id == self.record.id or self._is_node_alive(manager) for manager in managers)
-        if (managers and 2 * alive <= len(managers)) or self._cache.disconnected_s > LEADERLESS_S:
+        if (managers and 2 * alive <= len(managers)) or self._cache.seconds_since_disconnect > LEADERLESS_S:
             raise Failed(NO_LEADER)
 
-    async def confirm_quorum(self) -> None:
+    async def confirm_quorum_by_probing(self) -> None:
         """Probe the other managers, and raise Failed unless a majority is alive, as a Raft write requires.
 
         Counting leases is not enough, because the lease of a manager that has just died is still valid.
@@ -162,7 +162,7 @@ class Membership:
     async def register_as_member(self, lease_s: float) -> None:
         """Register this node as a live swarm member in the store, under a new lease of ``lease_s`` seconds.
 
-        Raises StoreUnavailable, OutcomeUnknown.
+        Raises StoreUnavailable, WriteOutcomeUnknown.
         """
         view, record = self._cache.view, self._initial_record
         recorded = view.nodes.get(self.me.name)
@@ -181,7 +181,7 @@ class Membership:
         as_seen = Compare(key, view.revision_of_key(key))
         result = await self._cache.store.commit(Transaction((as_seen,), tuple(operations)))
         if not result.succeeded:
-            raise OutcomeUnknown(f"the record of node {self.me.name} was changed at the same instant")
+            raise WriteOutcomeUnknown(f"the record of node {self.me.name} was changed at the same instant")
         self.record, self.lease, self._lease_s = record, lease, lease_s
 
     async def renew_lease(self, lease_s: float, clock: Clock, telemetry: Telemetry) -> None:
@@ -201,7 +201,7 @@ class Membership:
             except LeaseExpired:
                 telemetry.emit("member.lapsed", node=self.me.name)
                 self.lease = 0
-            except (StoreUnavailable, OutcomeUnknown) as error:
+            except (StoreUnavailable, WriteOutcomeUnknown) as error:
                 if not is_store_down:  # log once per outage, not per retry
                     telemetry.emit("member.store_away", node=self.me.name, reason=str(error))
                 is_store_down = True
@@ -241,7 +241,7 @@ class Membership:
                 health = self.health.setdefault(other.name, MemberHealth())
                 try:
                     await self._probe_member(other, health, clock)
-                except Unreachable:
+                except NodeUnreachable:
                     health.failures += 1
                     health.round_trip_s = None
                 if self.is_member_alive(other.name):

@@ -13,7 +13,7 @@ import msgspec
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
 
 from ..errors import NotFound, Unavailable
-from ..model.facts import NodeDetails
+from ..model.facts import SwarmNodeWithStatus
 from ..model.member import FormerNode, NodeRecord, NodeSpec
 from ..model.network import EndpointRecord
 from ..state import keys, swarm_errors
@@ -21,19 +21,19 @@ from ..state.codec import encode
 from ..state.view import View
 
 
-def check_removal(node: NodeDetails, *, force: bool) -> None:
+def check_node_removable(node: SwarmNodeWithStatus, *, force: bool) -> None:
     """Raise InvalidParameter if the node to remove is a manager, or is alive and ``force`` is not set."""
     begin = f"node {node.record.id}"
     if node.record.role == "manager":
-        raise swarm_errors.failed_precondition(
+        raise swarm_errors.failed_precondition_error(
             f"{begin} is a cluster manager and is a member of the raft cluster. "
             "It must be demoted to worker before removal"
         )
     if node.member is not None and not force:
-        raise swarm_errors.failed_precondition(f"{begin} is not down and can't be removed")
+        raise swarm_errors.failed_precondition_error(f"{begin} is not down and can't be removed")
 
 
-def refuse_manager_leave(nodes: Sequence[NodeDetails]) -> None:
+def refuse_manager_leave(nodes: Sequence[SwarmNodeWithStatus]) -> None:
     """Raise the Unavailable error for a manager that leaves without `--force`.
 
     ``nodes`` lists the swarm's nodes; it is empty if there is no leader (moby: daemon/cluster/swarm.go).
@@ -57,15 +57,17 @@ def refuse_manager_leave(nodes: Sequence[NodeDetails]) -> None:
     )
 
 
-def check_update(nodes: Sequence[NodeDetails], target: NodeDetails, version: int, spec: NodeSpec) -> None:
+def check_node_update(
+    nodes: Sequence[SwarmNodeWithStatus], target: SwarmNodeWithStatus, version: int, spec: NodeSpec
+) -> None:
     """Reject a node update that is stale or would lose the quorum. Raises InvalidParameter, Failed."""
     if spec.role == "worker" and target.record.role == "manager":
         managers = [node for node in nodes if node.record.role == "manager"]
         if len(managers) == 1:
-            raise swarm_errors.failed_precondition("attempting to demote the last manager of the swarm")
+            raise swarm_errors.failed_precondition_error("attempting to demote the last manager of the swarm")
         reachable = sum(node.member is not None for node in managers if node.record.id != target.record.id)
         if reachable < (len(managers) - 1) // 2 + 1:
-            raise swarm_errors.failed_precondition(
+            raise swarm_errors.failed_precondition_error(
                 "can't remove member from the raft: this would result in a loss of quorum"
             )
     if version != target.version:
@@ -92,15 +94,15 @@ def update_node(view: View, record: NodeRecord, spec: NodeSpec) -> Transaction:
     """Build the transaction that sets a node's role, availability and labels. Raises NotFound."""
     key = node_record_key(view, record)
     if record.id in view.former_nodes:
-        former = FormerNode(id=record.id, record=_with_spec(view.former_nodes[record.id], spec))
+        former = FormerNode(id=record.id, record=_node_record_with_spec(view.former_nodes[record.id], spec))
         return Transaction((Compare(key, view.revision_of_key(key)),), (Put(key, encode(former)),))
     if record.name not in view.nodes:
         raise NotFound(f"node {record.name} not found")
-    changed = _with_spec(view.nodes[record.name], spec)
+    changed = _node_record_with_spec(view.nodes[record.name], spec)
     return Transaction((Compare(key, view.revision_of_key(key)),), (Put(key, encode(changed)),))
 
 
-def _with_spec(record: NodeRecord, spec: NodeSpec) -> NodeRecord:
+def _node_record_with_spec(record: NodeRecord, spec: NodeSpec) -> NodeRecord:
     return msgspec.structs.replace(record, role=spec.role, availability=spec.availability, labels=spec.labels)
 
 
@@ -129,4 +131,4 @@ def endpoints_of_removed_nodes(view: View) -> Iterator[EndpointRecord]:
     removed = sorted(
         node for node in view.nodes_with_endpoints() if not view.revision_of_key(keys.NODES + node)
     )
-    return (endpoint for node in removed for endpoint in view.endpoints_on(node).values())
+    return (endpoint for node in removed for endpoint in view.endpoints_on_node(node).values())

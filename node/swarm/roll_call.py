@@ -15,7 +15,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
 
-from ..interfaces import ConnectionRefused, ControlRpcTransport, Unreachable
+from ..interfaces import ConnectionRefused, ControlRpcTransport, NodeUnreachable
 from ..model.member import Member
 from ..tasks import start_task
 
@@ -66,7 +66,7 @@ class QuorumProber:
                 await self._control.measure_round_trip(
                     other.control_address, sender=self._sender, timeout_s=PROBE_TIMEOUT_S
                 )
-            except Unreachable as error:
+            except NodeUnreachable as error:
                 # The connection to a member that has just restarted may still be in its back-off.
                 if not isinstance(error, ConnectionRefused) or self._answered.get(other.name) != other:
                     return

@@ -23,10 +23,10 @@ from ..config import NodeConfig
 from ..errors import InvalidParameter
 from ..interfaces import Clock, SwarmStoreProvider
 from ..model.choices import next_choice_key, record_choice
-from ..model.join_token import JoinTokens, fingerprint, new_secret, to_base36
+from ..model.join_token import JoinTokens, ca_certificate_fingerprint, new_secret, to_base36
 from ..model.member import Role
 from ..model.swarm import SwarmRecord, SwarmSpec
-from ..model.times import NANOSECONDS, NEVER, rfc3339
+from ..model.times import NANOSECONDS, NEVER, format_rfc3339
 from ..state import keys, swarm_errors
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
@@ -44,7 +44,7 @@ FIELDS_WITH_VALID_ZERO = ("TaskHistoryRetentionLimit", "KeepOldSnapshots", "Auto
 
 
 @dataclass(eq=False, repr=False)
-class SwarmSettings:
+class SwarmSettingsEditor:
     """Reads and updates the swarm's record: its spec, CA, join tokens and unlock key."""
 
     _config: NodeConfig
@@ -86,7 +86,7 @@ class SwarmSettings:
             to_base36(int.from_bytes(hashlib.sha256(f"{role} {swarm.id}".encode()).digest()[:16]), 25)
             for role in ("worker", "manager")
         )
-        return JoinTokens(fingerprint(swarm.authority.encode()), worker, manager)
+        return JoinTokens(ca_certificate_fingerprint(swarm.authority.encode()), worker, manager)
 
     @property
     def version(self) -> int:
@@ -111,27 +111,27 @@ class SwarmSettings:
             before = self.swarm_record
             if version != self.version:
                 raise swarm_errors.unknown_error(swarm_errors.OUT_OF_SEQUENCE)
-            view.require_decodable(*KEYS)
+            view.require_decodable_records(*KEYS)
             after = replace(
                 before,
                 spec=spec,
                 authority=authority or before.authority,
-                updated=rfc3339(self._clock.wall()),
+                updated=format_rfc3339(self._clock.wall()),
                 unlock_key=self.unlock_key(before, spec, renew=renew_key),
             )
-            tokens = self.join_tokens or self.new_tokens(before)
+            tokens = self.join_tokens or self.generate_join_tokens(before)
             tokens = replace(tokens, **{role: new_secret(self.key_rng) for role in roles})
             if authority:
-                tokens = replace(tokens, authority=fingerprint(authority.encode()))
+                tokens = replace(tokens, authority=ca_certificate_fingerprint(authority.encode()))
             seen = tuple(Compare(key, view.revision_of_key(key)) for key in KEYS)
             return Transaction(seen, (Put(keys.SWARM, encode(after)), Put(keys.JOIN_TOKENS, encode(tokens))))
 
         await self._cache.commit_change(build_transaction)
 
-    def new_tokens(self, swarm: SwarmRecord) -> JoinTokens:
+    def generate_join_tokens(self, swarm: SwarmRecord) -> JoinTokens:
         """Make the join tokens of a new swarm."""
         worker, manager = new_secret(self.key_rng), new_secret(self.key_rng)
-        return JoinTokens(fingerprint(swarm.authority.encode()), worker, manager)
+        return JoinTokens(ca_certificate_fingerprint(swarm.authority.encode()), worker, manager)
 
     def unlock_key(self, before: SwarmRecord, spec: SwarmSpec, *, renew: bool = False) -> str:
         """Return the key that unlocks managers after a restart; "" if autolock is off.
@@ -155,7 +155,7 @@ def merge_swarm_spec(spec: SwarmSpec, changes: Mapping[str, Any]) -> SwarmSpec:
     except msgspec.ValidationError as error:
         raise InvalidParameter(f"invalid spec of the swarm: {error}") from None
     if changed.ca_config.node_cert_expiry < EXPIRY_MIN_NS:
-        raise swarm_errors.invalid_argument("minimum certificate expiry time is: 1h0m0s")
+        raise swarm_errors.invalid_argument_error("minimum certificate expiry time is: 1h0m0s")
     return changed
 
 

@@ -9,7 +9,7 @@ from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Transaction
 
 from ..errors import NotFound, Unavailable
-from ..model.facts import NodeDetails, SwarmFacts
+from ..model.facts import SwarmMembershipInfo, SwarmNodeWithStatus
 from ..model.member import Member, NodeRecord, NodeSpec, Role
 from ..state import transactions
 from ..state.store_cache import StoreCache
@@ -17,7 +17,7 @@ from ..state.view import View
 from . import joining, node_changes
 from .joining import JoinRequest
 from .membership import Membership
-from .settings import SwarmSettings
+from .settings import SwarmSettingsEditor
 
 NO_SWARM = (
     'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" '
@@ -43,23 +43,23 @@ REMOVED = 'a manager has removed this node from the swarm: type "docker swarm le
 class Swarm:
     """The backend of `docker node`: lists, updates and removes the swarm's nodes, and admits new ones."""
 
-    def __init__(self, cache: StoreCache, membership: Membership, settings: SwarmSettings) -> None:
-        self.outside = SwarmFacts()
+    def __init__(self, cache: StoreCache, membership: Membership, settings: SwarmSettingsEditor) -> None:
+        self.outside = SwarmMembershipInfo()
         """The state of a node that takes part in no swarm."""
         self._cache = cache
         self._membership = membership
         self.settings = settings
 
-    def swarm_facts(self) -> SwarmFacts:
+    def state_for_docker_info(self) -> SwarmMembershipInfo:
         """Return this node's swarm state and the swarm's settings, as for `docker info`."""
         view, membership = self._cache.view, self._membership
         if not self._cache.is_present:
             return self.outside
         if membership.removed:
-            return SwarmFacts(state="error", error=REMOVED)
+            return SwarmMembershipInfo(state="error", error=REMOVED)
         me, swarm = membership.record, self.settings.swarm_record
         managers = [record for record in self._sorted_node_records() if record.role == "manager"]
-        return SwarmFacts(
+        return SwarmMembershipInfo(
             state="active" if view.revision else "pending",
             node_id=me.id,
             node_address=me.lan_address,
@@ -91,19 +91,19 @@ class Swarm:
         membership.check_quorum()
         return cache
 
-    async def confirm_quorum(self) -> None:
+    async def confirm_quorum_by_probing(self) -> None:
         """On a manager, raise Failed unless a majority of the managers is alive now. Call before a write."""
         if self._membership.is_manager and not self._membership.removed:
-            await self._membership.confirm_quorum()
+            await self._membership.confirm_quorum_by_probing()
 
-    def nodes(self) -> Sequence[NodeDetails]:
+    def nodes(self) -> Sequence[SwarmNodeWithStatus]:
         """Return all nodes of the swarm, sorted by name. Raises Unavailable if this node is not a manager."""
         cache = self.require_manager()
         leader = cache.view.services.leader
         return [
-            NodeDetails(
+            SwarmNodeWithStatus(
                 record=record,
-                member=_live_member(cache.view, record),
+                member=_member_record_if_alive(cache.view, record),
                 leader=leader is not None and record.id == leader.node,
                 version=cache.view.revision_of_key(node_changes.node_record_key(cache.view, record)),
             )
@@ -120,7 +120,7 @@ class Swarm:
             for record in self._sorted_node_records()
             if record.role == "manager" and record.id != me.id
         ]
-        return not any(_live_member(self._cache.view, record) for record in managers)
+        return not any(_member_record_if_alive(self._cache.view, record) for record in managers)
 
     async def remove_node(self, identity: str, *, force: bool) -> None:
         """Remove a node and release its endpoints. A live node needs ``force``. Raises NodeError."""
@@ -128,12 +128,12 @@ class Swarm:
         cache = self._cache
 
         def build_transaction(view: View) -> Transaction:
-            node_changes.check_removal(self._node_details(identity), force=force)
+            node_changes.check_node_removable(self._node_details(identity), force=force)
             return node_changes.remove_node(view, node.record)
 
         await cache.commit_change(build_transaction)
         if node.record.name not in cache.view.nodes:
-            for endpoint in list(cache.view.endpoints_on(node.record.name).values()):
+            for endpoint in list(cache.view.endpoints_on_node(node.record.name).values()):
                 await cache.commit_change(partial(transactions.release_endpoint, endpoint=endpoint))
 
     async def update_node(self, identity: str, version: int, spec: NodeSpec) -> None:
@@ -142,7 +142,7 @@ class Swarm:
 
         def build_transaction(view: View) -> Transaction:
             node = self._node_details(identity)
-            node_changes.check_update(self.nodes(), node, version, spec)
+            node_changes.check_node_update(self.nodes(), node, version, spec)
             return node_changes.update_node(view, node.record, spec)
 
         self._node_details(identity)
@@ -160,7 +160,7 @@ class Swarm:
 
     def validate_join_request(self, request: JoinRequest) -> Role:
         """Validate a join request, and return the new node's role. Raises InvalidParameter, Conflict."""
-        return joining.check_request(self._cache.view, request)
+        return joining.check_join_request(self._cache.view, request)
 
     async def reserve_node_name(self, request: JoinRequest) -> None:
         """Reserve the name of a new node until it is a member. Raises Conflict, Unavailable."""
@@ -169,9 +169,9 @@ class Swarm:
             lease = await cache.store.grant(RESERVED_S)
         except StoreError as error:
             raise Unavailable(f"the swarm's store cannot be reached ({error}): try again later") from None
-        await cache.commit_change(partial(joining.reserve_name, request=request, lease=lease))
+        await cache.commit_change(partial(joining.reserve_joining_node_name, request=request, lease=lease))
 
-    def _node_details(self, identity: str) -> NodeDetails:
+    def _node_details(self, identity: str) -> SwarmNodeWithStatus:
         """Return the details of the node with this id. Raises NotFound, Unavailable."""
         for node in self.nodes():
             if node.record.id == identity:
@@ -184,7 +184,7 @@ class Swarm:
         return sorted(records, key=lambda record: (len(record.name), record.name, record.created))
 
 
-def _live_member(view: View, record: NodeRecord) -> Member | None:
+def _member_record_if_alive(view: View, record: NodeRecord) -> Member | None:
     """Return a node's member record; None if the node is dead, or a newer node has taken over its name."""
     member = view.members.get(record.name)
     return member if record.id not in view.former_nodes else None

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from ..model.address import ZERO_IPV6
 from . import ethernet, icmp, ip, ipv4
 from .ipv4 import Packet
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 SOLICITATION, ADVERTISEMENT = 135, 136
 NOT_ANSWERED = {
@@ -37,7 +37,7 @@ _OPTIONS_AT = 24
 
 
 @dataclass(frozen=True, slots=True)
-class Solicitation:
+class NeighborSolicitation:
     """An IPv6 neighbour solicitation, which asks for the MAC address of ``target``.
 
     With the source address ``::``, it checks whether ``target`` is already in use (RFC 4862).
@@ -55,7 +55,7 @@ class Solicitation:
 
 
 @dataclass(frozen=True, slots=True)
-class Advertisement:
+class NeighborAdvertisement:
     """An IPv6 neighbour advertisement, which says that the address ``target`` belongs to ``mac``.
 
     The reply to a unicast solicitation may leave the MAC address out.
@@ -83,7 +83,7 @@ class Advertisement:
 
 
 def _serialize_discovery_packet(
-    message: Solicitation | Advertisement, kind: int, flags: int, option: int
+    message: NeighborSolicitation | NeighborAdvertisement, kind: int, flags: int, option: int
 ) -> bytes:
     body = message.target + (b"" if message.mac is None else bytes((option, 1)) + message.mac)
     data = icmp.emit(kind, 0, bytes((flags, 0, 0, 0)) + body, message.source, message.destination)
@@ -100,56 +100,58 @@ def multicast_mac(group: bytes) -> bytes:
     return b"\x33\x33" + group[12:]
 
 
-def parse(packet: Packet) -> Solicitation | Advertisement | None:
+def parse(packet: Packet) -> NeighborSolicitation | NeighborAdvertisement | None:
     """Parse the IPv6 neighbour solicitation or advertisement in a packet; None for any other packet.
 
-    Raises Malformed if the message fails the checks of RFC 4861 section 7.1.
+    Raises MalformedPacket if the message fails the checks of RFC 4861 section 7.1.
     """
     data, source, destination = packet.payload, packet.source, packet.destination
     is_icmp = packet.protocol == ipv4.PROTOCOL_ICMP and len(source) == 16 and not packet.fragment_offset
     if not is_icmp or not data or data[0] not in (SOLICITATION, ADVERTISEMENT):
         return None
     if len(data) < _OPTIONS_AT or data[1] or packet.ttl != HOP_LIMIT or packet.more_fragments:
-        raise Malformed("a neighbour discovery message is incomplete, or has a wrong code or hop limit")
+        raise MalformedPacket("a neighbour discovery message is incomplete, or has a wrong code or hop limit")
     icmp.verify(data, source, destination)
     target = data[8:_OPTIONS_AT]
     if target[0] == 0xFF:
-        raise Malformed("a neighbour discovery message is about a multicast address")
+        raise MalformedPacket("a neighbour discovery message is about a multicast address")
     if data[0] == SOLICITATION:
         mac = _parse_mac_option(data, _SOURCE_MAC)
         if source == ZERO_IPV6 and (mac is not None or not destination.startswith(_SOLICITED_NODES)):
-            raise Malformed("a neighbour solicitation from :: has a MAC address, or a wrong destination")
-        return Solicitation(source, destination, target, mac)
+            raise MalformedPacket(
+                "a neighbour solicitation from :: has a MAC address, or a wrong destination"
+            )
+        return NeighborSolicitation(source, destination, target, mac)
     is_solicited, overrides, is_router = (bool(data[4] & bit) for bit in (_SOLICITED, _OVERRIDE, _ROUTER))
     if is_solicited and destination[0] == 0xFF:
-        raise Malformed("a solicited neighbour advertisement goes to a multicast address")
+        raise MalformedPacket("a solicited neighbour advertisement goes to a multicast address")
     mac = _parse_mac_option(data, _TARGET_MAC)
-    return Advertisement(source, destination, target, mac, is_solicited, overrides, is_router)
+    return NeighborAdvertisement(source, destination, target, mac, is_solicited, overrides, is_router)
 
 
 def _parse_mac_option(data: bytes, wanted: int) -> bytes | None:
     """Return the MAC address in a neighbour discovery message's option of type ``wanted``, or None.
 
-    Raises Malformed if any option has a bad length.
+    Raises MalformedPacket if any option has a bad length.
     """
     at, found = _OPTIONS_AT, None
     while at < len(data):
         size = 8 * int.from_bytes(data[at + 1 : at + 2], "big")
         if not size or at + size > len(data) or (data[at] == wanted and size != 8):
-            raise Malformed("a neighbour discovery option has a wrong length")
+            raise MalformedPacket("a neighbour discovery option has a wrong length")
         if data[at] == wanted:
             found = data[at + 2 : at + 8]
         at += size
     return found
 
 
-def parse_frame(frame: bytes) -> Solicitation | Advertisement | None:
+def parse_frame(frame: bytes) -> NeighborSolicitation | NeighborAdvertisement | None:
     """Return the discovery message in an Ethernet frame; None if there is none, or it is malformed."""
     if _icmpv6_type(frame) not in (SOLICITATION, ADVERTISEMENT) or (packet := ip.parse_frame(frame)) is None:
         return None
     try:
         return parse(packet)
-    except Malformed:
+    except MalformedPacket:
         return None
 
 
@@ -160,18 +162,18 @@ def sender_and_target(frame: bytes) -> tuple[bytes, bytes]:
     advertised address and the recipient. Both are empty for any other frame.
     """
     message = parse_frame(frame)
-    if isinstance(message, Solicitation):
+    if isinstance(message, NeighborSolicitation):
         return message.source, message.target
     return (b"", b"") if message is None else (message.target, message.destination)
 
 
-def is_link_control(frame: bytes) -> bool:
+def is_ipv6_discovery_frame(frame: bytes) -> bool:
     """Whether a frame carries IPv6 neighbour discovery, router discovery or multicast listener discovery."""
     kind = _icmpv6_type(frame)
     return kind in (SOLICITATION, ADVERTISEMENT) or kind in NOT_ANSWERED
 
 
-def is_unsolicited(frame: bytes) -> bool:
+def is_unsolicited_discovery_frame(frame: bytes) -> bool:
     """Whether a frame is an IPv6 housekeeping message that needs no answer, like a gratuitous ARP.
 
     These are duplicate address checks, multicast neighbour advertisements, and router and multicast listener
@@ -185,7 +187,7 @@ def is_unsolicited(frame: bytes) -> bool:
 
 def _icmpv6_type(frame: bytes) -> int | None:
     """Return the type of the ICMPv6 message in a frame; None if it has none."""
-    head = ip.peek_frame(frame) if frame[12:14] == ethernet.IPV6 else None
+    head = ip.peek_ip_header_in_frame(frame) if frame[12:14] == ethernet.IPV6 else None
     if head is None or len(head.source) != 16 or head.protocol != ipv4.PROTOCOL_ICMP or not head.is_first:
         return None
     at = ethernet.HEADER_BYTES + head.payload_at

@@ -18,7 +18,7 @@ from struct import Struct
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from . import vxlan
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 PROTOCOL = 50
 LABEL = bytes((0, PROTOCOL))
@@ -78,19 +78,19 @@ class SecurityAssociation:
         return header + sealed[:-ICV_BYTES]
 
     def decrypt_packet(self, packet: bytes) -> bytes:
-        """Decrypt an ESP packet, and return its UDP datagram. Raises Malformed if authentication fails.
+        """Decrypt an ESP packet, and return its UDP datagram. Raises MalformedPacket if authentication fails.
 
         The library's AESGCM.decrypt rejects this 8-byte authentication tag, and its general Cipher class is
         twice as slow. So this encrypts twice instead: in GCM, encrypting the ciphertext yields the plaintext,
         and encrypting the plaintext yields the expected tag.
         """
         if len(packet) < SHORTEST_BYTES:
-            raise Malformed("an ESP packet is too short")
+            raise MalformedPacket("an ESP packet is too short")
         nonce = self.spi + packet[8:16]
         plain = self._encrypt(nonce, packet[16:-ICV_BYTES], None)[:-16]
         if not compare_digest(self._encrypt(nonce, plain, packet[:8])[-16:-ICV_BYTES], packet[-ICV_BYTES:]):
-            raise Malformed("the ICV of an ESP packet is wrong")
+            raise MalformedPacket("the ICV of an ESP packet is wrong")
         end = len(plain) - 2 - plain[-2]
         if plain[-1] != _UDP or end < 0:
-            raise Malformed("an ESP packet carries no UDP datagram")
+            raise MalformedPacket("an ESP packet carries no UDP datagram")
         return plain[:end]

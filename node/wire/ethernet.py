@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 HEADER_BYTES = 14
 TYPE_IPV4 = 0x0800
@@ -49,7 +49,7 @@ class Frame:
 
 
 def parse(data: bytes) -> Frame:
-    """Parse an Ethernet frame. Raises Malformed if it is shorter than a header."""
+    """Parse an Ethernet frame. Raises MalformedPacket if it is shorter than a header."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an Ethernet frame of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"an Ethernet frame of {len(data)} bytes is too short for its header")
     return Frame(data[0:6], data[6:12], data[12] << 8 | data[13], data[HEADER_BYTES:])

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from . import ipv6
 from .checksum import checksum
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 HEADER_BYTES = 8
 
@@ -98,14 +98,14 @@ class Error:
 
 
 @dataclass(frozen=True, slots=True)
-class UnhandledMessage:
+class UnsupportedIcmpMessage:
     """An ICMP message of a type that the stack does not handle."""
 
     kind: int
     code: int
 
 
-Message = Echo | Error | UnhandledMessage
+Message = Echo | Error | UnsupportedIcmpMessage
 
 
 def emit(kind: int, code: int, body: bytes, source: bytes = b"", destination: bytes = b"") -> bytes:
@@ -124,19 +124,19 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 def verify(data: bytes, source: bytes, destination: bytes) -> None:
     """Raise Malformed if a message is too short, or its checksum is wrong."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an ICMP message of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"an ICMP message of {len(data)} bytes is too short for its header")
     if checksum(_pseudo_header(source, destination, len(data)) + data) != 0:
-        raise Malformed("an ICMP message's checksum is wrong")
+        raise MalformedPacket("an ICMP message's checksum is wrong")
 
 
 def parse(data: bytes, source: bytes = b"", destination: bytes = b"") -> Message:
-    """Parse an ICMP message. Raises Malformed if it is too short or its checksum is wrong."""
+    """Parse an ICMP message. Raises MalformedPacket if it is too short or its checksum is wrong."""
     verify(data, source, destination)
     if is_echo(data, source) and data[1] == 0:
         identifier, sequence = int.from_bytes(data[4:6], "big"), int.from_bytes(data[6:8], "big")
         return Echo(is_echo_request(data, source), identifier, sequence, data[HEADER_BYTES:])
     if not is_error(data, source):
-        return UnhandledMessage(data[0], data[1])
+        return UnsupportedIcmpMessage(data[0], data[1])
     is_ipv6 = len(source) == ipv6.ADDRESS_BYTES
     kind, code = _FROM_IPV6[data[0], data[1]] if is_ipv6 else data[:2]
     needed = kind == UNREACHABLE and code == FRAGMENTATION_NEEDED

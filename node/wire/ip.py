@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from . import ethernet, ipv4, ipv6
 from .ipv4 import Packet
-from .malformed import Malformed
+from .malformed import MalformedPacket
 from .super_frame import SuperFrame
 
 ETHERTYPES = (ethernet.IPV4, ethernet.IPV6)
@@ -27,12 +27,12 @@ class IpHeaderFields(NamedTuple):
     """Source and destination port of TCP or UDP. Later fragments have none."""
 
 
-def header_bytes(address: bytes) -> int:
+def fixed_header_length(address: bytes) -> int:
     """Return the length of the fixed IP header: 20 bytes if ``address`` is IPv4, 40 if it is IPv6."""
     return ipv4.HEADER_BYTES if len(address) == 4 else ipv6.HEADER_BYTES
 
 
-def payload_bytes_max(address: bytes) -> int:
+def max_payload_length(address: bytes) -> int:
     """Return the maximum number of bytes after the fixed IP header. ``address`` selects IPv4 or IPv6."""
     return ipv4.PACKET_BYTES_MAX - (ipv4.HEADER_BYTES if len(address) == 4 else 0)
 
@@ -43,15 +43,15 @@ def ethertype(data: bytes) -> bytes:
 
 
 def parse(data: bytes) -> Packet:
-    """Parse an IPv4 or IPv6 packet, according to its version field. Raises Malformed."""
+    """Parse an IPv4 or IPv6 packet, according to its version field. Raises MalformedPacket."""
     return parse_ipv6(data) if data and data[0] >> 4 == 6 else ipv4.parse(data)
 
 
 def parse_ipv6(data: bytes) -> Packet:
-    """Parse an IPv6 packet, stripping padding. Raises Malformed for a bad version, length or header."""
+    """Parse an IPv6 packet, stripping padding. Raises MalformedPacket for a bad version, length or header."""
     headers, begin, end = ipv6.read(data)
     if end > len(data):
-        raise Malformed(f"an IPv6 packet says {end} bytes and has {len(data)}")
+        raise MalformedPacket(f"an IPv6 packet says {end} bytes and has {len(data)}")
     return Packet(
         source=headers.source,
         destination=headers.destination,
@@ -76,11 +76,11 @@ def parse_frame(frame: bytes) -> Packet | None:
         return None
     try:
         return (ipv4.parse if kind == ethernet.IPV4 else parse_ipv6)(frame[ethernet.HEADER_BYTES :])
-    except Malformed:
+    except MalformedPacket:
         return None
 
 
-def peek(data: bytes) -> IpHeaderFields | None:
+def peek_ip_header(data: bytes) -> IpHeaderFields | None:
     """Read the IP headers of a possibly truncated packet; None if the headers themselves are incomplete."""
     if len(data) < ipv4.HEADER_BYTES:
         return None
@@ -92,7 +92,7 @@ def peek(data: bytes) -> IpHeaderFields | None:
     else:
         try:
             headers, begin, end = ipv6.read(data)
-        except Malformed:
+        except MalformedPacket:
             return None
         source, destination, protocol, ttl = headers[:4]
         is_first = not headers.fragment_offset
@@ -102,11 +102,11 @@ def peek(data: bytes) -> IpHeaderFields | None:
     return IpHeaderFields(source, destination, protocol, ttl, end, begin, is_first, ports)
 
 
-def peek_frame(frame: bytes) -> IpHeaderFields | None:
+def peek_ip_header_in_frame(frame: bytes) -> IpHeaderFields | None:
     """Read the IP headers in an Ethernet frame; None if it carries no complete IP header."""
     if frame[12:14] not in ETHERTYPES:
         return None
-    return peek(frame[ethernet.HEADER_BYTES : _PEEKED_BYTES])
+    return peek_ip_header(frame[ethernet.HEADER_BYTES : _PEEKED_BYTES])
 
 
 _PEEKED_BYTES = 512

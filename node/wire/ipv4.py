@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from . import ipv6, super_frame
 from .checksum import checksum
-from .malformed import Malformed
+from .malformed import MalformedPacket
 from .super_frame import SuperFrame
 
 HEADER_BYTES = 20
@@ -122,7 +122,7 @@ class Packet(msgspec.Struct, frozen=True, gc=False):
     def emit(self) -> bytes:
         """Serialize the packet, with its header checksum."""
         if len(self.source) != 4:
-            return self._emit_ipv6()
+            return self._serialize_as_ipv6()
         flags = (DONT_FRAGMENT if self.dont_fragment else 0) | (MORE_FRAGMENTS if self.more_fragments else 0)
         words = (HEADER_BYTES + len(self.options)) // 4
         header = (
@@ -145,8 +145,8 @@ class Packet(msgspec.Struct, frozen=True, gc=False):
             super_frame.super_frame_from_ip_packet(data, self.segment_bytes) if self.segment_bytes else data
         )
 
-    def _emit_ipv6(self) -> bytes:
-        data = ipv6.Headers(
+    def _serialize_as_ipv6(self) -> bytes:
+        data = ipv6.Ipv6HeaderFields(
             self.source,
             self.destination,
             self.protocol,
@@ -164,21 +164,24 @@ class Packet(msgspec.Struct, frozen=True, gc=False):
 
 
 def parse(data: bytes) -> Packet:
-    """Parse a packet, stripping padding. Raises Malformed for a bad version, length or header checksum."""
+    """Parse a packet, stripping padding.
+
+    Raises MalformedPacket for a bad version, length or header checksum.
+    """
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an IPv4 packet of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"an IPv4 packet of {len(data)} bytes is too short for its header")
     first, service, total, identification, fragment, ttl, protocol, _, source, target = _HEADER.unpack_from(
         data
     )
     header_bytes = (first & 0x0F) * 4
     if first >> 4 != 4:
-        raise Malformed(f"an IPv4 packet says that its version is {first >> 4}")
+        raise MalformedPacket(f"an IPv4 packet says that its version is {first >> 4}")
     if not HEADER_BYTES <= header_bytes <= total <= len(data):
-        raise Malformed(
+        raise MalformedPacket(
             f"an IPv4 packet's lengths disagree: header {header_bytes}, {total} of {len(data)} bytes"
         )
     if checksum(data[:header_bytes]) != 0:
-        raise Malformed("an IPv4 packet's header checksum is wrong")
+        raise MalformedPacket("an IPv4 packet's header checksum is wrong")
     return Packet(
         source=source,
         destination=target,

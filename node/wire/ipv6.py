@@ -16,7 +16,7 @@ from __future__ import annotations
 import struct
 from typing import NamedTuple
 
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 ADDRESS_BYTES = 16
 HEADER_BYTES = 40
@@ -31,7 +31,7 @@ _FRAGMENT = struct.Struct("!BxHI")
 _SWAPPED = {1: ICMP, ICMP: 1}
 
 
-class Headers(NamedTuple):
+class Ipv6HeaderFields(NamedTuple):
     """The fields of an IPv6 packet's fixed header, hop-by-hop options and fragment header.
 
     ``protocol`` uses IPv4's numbers, so ICMPv6 is 1 instead of 58.
@@ -52,7 +52,7 @@ class Headers(NamedTuple):
 
     def emit(self, payload: bytes) -> bytes:
         """Serialize a packet with these headers."""
-        following, extensions = swap_icmp_number(self.protocol), b""
+        following, extensions = swap_icmp_and_icmpv6_protocol(self.protocol), b""
         if self.more_fragments or self.fragment_offset:
             position = self.fragment_offset | self.more_fragments
             following, extensions = FRAGMENT, _FRAGMENT.pack(following, position, self.identification)
@@ -64,40 +64,40 @@ class Headers(NamedTuple):
         return b"".join((fixed, extensions, payload))
 
 
-def swap_icmp_number(protocol: int) -> int:
+def swap_icmp_and_icmpv6_protocol(protocol: int) -> int:
     """Swap the protocol numbers of ICMP (1) and ICMPv6 (58); return any other number unchanged."""
     return _SWAPPED.get(protocol, protocol)
 
 
-def read(data: bytes) -> tuple[Headers, int, int]:
+def read(data: bytes) -> tuple[Ipv6HeaderFields, int, int]:
     """Parse an IPv6 packet's headers; return them with the start and end offset of the payload.
 
     The end offset exceeds ``len(data)`` if the packet is truncated, as inside an ICMP error. Raises
     Malformed.
     """
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an IPv6 packet of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"an IPv6 packet of {len(data)} bytes is too short for its header")
     first, length, following, hop_limit, source, destination = _HEADER.unpack_from(data)
     if first >> 28 != 6:
-        raise Malformed(f"an IPv6 packet says that its version is {first >> 28}")
+        raise MalformedPacket(f"an IPv6 packet says that its version is {first >> 28}")
     at, end = HEADER_BYTES, HEADER_BYTES + length
     options, position, identification = b"", 0, 0
     if following == HOP_BY_HOP:
         size = 8 + 8 * int.from_bytes(data[at + 1 : at + 2], "big")
         if size > OPTIONS_BYTES_MAX or at + size > min(end, len(data)):
-            raise Malformed(f"an IPv6 packet has no room for {size} bytes of hop-by-hop options")
+            raise MalformedPacket(f"an IPv6 packet has no room for {size} bytes of hop-by-hop options")
         options, following, at = data[at : at + size], data[at], at + size
     if following == FRAGMENT:
         if at + FRAGMENT_HEADER_BYTES > min(end, len(data)):
-            raise Malformed("an IPv6 packet is too short for its fragment header")
+            raise MalformedPacket("an IPv6 packet is too short for its fragment header")
         following, position, identification = _FRAGMENT.unpack_from(data, at)
         at += FRAGMENT_HEADER_BYTES
     if following in (HOP_BY_HOP, FRAGMENT):
-        raise Malformed(f"an IPv6 packet has the extension header {following} twice, or out of order")
-    headers = Headers(
+        raise MalformedPacket(f"an IPv6 packet has the extension header {following} twice, or out of order")
+    headers = Ipv6HeaderFields(
         source,
         destination,
-        swap_icmp_number(following),
+        swap_icmp_and_icmpv6_protocol(following),
         hop_limit,
         first >> 20 & 0xFF,
         first & 0xFFFFF,

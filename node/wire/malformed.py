@@ -3,5 +3,5 @@
 from __future__ import annotations
 
 
-class Malformed(ValueError):
+class MalformedPacket(ValueError):
     """Raised by every parse() for an invalid packet. Callers catch it and count a drop."""

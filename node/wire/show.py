@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..model.address import format_ip, format_ipv4, format_mac
 from . import arp, discovery, ethernet, icmp, ip, ipv4, ipv6, tcp, udp, vlan
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 _UNREACHABLE = {
     icmp.NET_UNREACHABLE: "net",
@@ -24,7 +24,7 @@ def describe_layers(frame: bytes) -> list[str]:
             number, untagged = vlan.remove(frame)
             shown.append(f"VLAN {number}")
             parsed = ethernet.parse(untagged)
-    except Malformed as error:
+    except MalformedPacket as error:
         return [f"malformed: {error}"]
     if parsed.ethertype == ethernet.TYPE_ARP:
         return [*shown, _describe_arp(parsed.payload)]
@@ -36,7 +36,7 @@ def describe_layers(frame: bytes) -> list[str]:
 def _describe_arp(data: bytes) -> str:
     try:
         packet = arp.parse(data)
-    except Malformed as error:
+    except MalformedPacket as error:
         return f"ARP malformed: {error}"
     if packet.operation == arp.REQUEST:
         return f"ARP who has {format_ipv4(packet.target_ip)}? tell {format_ipv4(packet.sender_ip)}"
@@ -47,7 +47,7 @@ def _describe_ip(data: bytes, *, is_ipv6: bool) -> list[str]:
     name = "IPv6" if is_ipv6 else "IPv4"
     try:
         packet = ip.parse_ipv6(data) if is_ipv6 else ipv4.parse(data)
-    except Malformed as error:
+    except MalformedPacket as error:
         return [f"{name} malformed: {error}"]
     text = describe_ip_header(packet.source, packet.destination, packet.ttl)
     if packet.dont_fragment and not is_ipv6:
@@ -67,7 +67,9 @@ def describe_ip_header(source: bytes, destination: bytes, ttl: int) -> str:
 
 
 def _describe_payload(packet: ipv4.Packet) -> str:
-    number = packet.protocol if len(packet.source) == 4 else ipv6.swap_icmp_number(packet.protocol)
+    number = (
+        packet.protocol if len(packet.source) == 4 else ipv6.swap_icmp_and_icmpv6_protocol(packet.protocol)
+    )
     try:
         if (message := discovery.parse(packet)) is not None:
             return _describe_discovery(message)
@@ -78,7 +80,7 @@ def _describe_payload(packet: ipv4.Packet) -> str:
             return f"UDP {datagram.source_port} > {datagram.destination_port}, {len(datagram.payload)} bytes"
         if packet.protocol == ipv4.PROTOCOL_TCP:
             return _describe_tcp(tcp.parse(packet.payload, packet.source, packet.destination))
-    except Malformed as error:
+    except MalformedPacket as error:
         if packet.is_fragment:
             return f"first part of protocol {number}"
         return f"malformed: {error}"
@@ -93,9 +95,9 @@ def _describe_tcp(segment: tcp.Segment) -> str:
     return f"{text} win {segment.window}, {len(segment.payload)} bytes"
 
 
-def _describe_discovery(message: discovery.Solicitation | discovery.Advertisement) -> str:
+def _describe_discovery(message: discovery.NeighborSolicitation | discovery.NeighborAdvertisement) -> str:
     target = format_ip(message.target)
-    if isinstance(message, discovery.Solicitation):
+    if isinstance(message, discovery.NeighborSolicitation):
         return f"neighbour solicitation: who has {target}?"
     return (
         f"neighbour advertisement: {target} is {f'at {format_mac(message.mac)}' if message.mac else 'here'}"
@@ -119,7 +121,7 @@ def _describe_icmp(packet: ipv4.Packet) -> str:
             return f"{name} unreachable: fragmentation needed, mtu {message.mtu}"
         case icmp.Error():
             return f"{name} unreachable: {_UNREACHABLE.get(message.code, f'code {message.code}')}"
-        case icmp.UnhandledMessage() if is_ipv6 and message.kind in discovery.NOT_ANSWERED:
+        case icmp.UnsupportedIcmpMessage() if is_ipv6 and message.kind in discovery.NOT_ANSWERED:
             return f"{name} {discovery.NOT_ANSWERED[message.kind]}"
-        case icmp.UnhandledMessage():
+        case icmp.UnsupportedIcmpMessage():
             return f"{name} type {message.kind} code {message.code}"

@@ -5,8 +5,8 @@ A SuperFrame is a subclass of bytes that also stores its segment size. It consis
 trailer. The IP header describes the whole frame. TCP checksums are computed only when segments are split off,
 and only this module splits them.
 
-``header + super_frame`` and strip_header() return a SuperFrame again. Other bytes operations return plain
-bytes, which then fail the MTU check, so such a mistake shows up as a dropped frame.
+``header + super_frame`` and strip_outer_header() return a SuperFrame again. Other bytes operations return
+plain bytes, which then fail the MTU check, so such a mistake shows up as a dropped frame.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from . import ethernet, ipv6, vlan
 from .checksum import checksum
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 SEGMENTS_MAX = 2048
 """Enough for 64 KB at Linux's smallest MSS. It limits the work that one frame can cause."""
@@ -31,7 +31,7 @@ _FIN_PSH = 0x09
 """The TCP flags that only the last segment keeps."""
 
 
-class Layout(NamedTuple):
+class SuperFrameLayout(NamedTuple):
     """The sizes in bytes of a super-frame's IP header, transport header, payload, trailer and segments.
 
     Ethernet and VXLAN headers are not included, so adding or removing them keeps the layout valid.
@@ -49,7 +49,7 @@ class Layout(NamedTuple):
 class SuperFrame(bytes):
     """The bytes of a frame, packet or datagram that holds several segments behind one set of headers."""
 
-    layout: Layout
+    layout: SuperFrameLayout
     segments: int
 
     def __radd__(self, header: bytes) -> SuperFrame:
@@ -114,7 +114,7 @@ class SuperFrame(bytes):
         return data if is_one else _new_super_frame(data, self.layout._replace(payload=len(payload)))
 
 
-def _new_super_frame(data: bytes, layout: Layout) -> SuperFrame:
+def _new_super_frame(data: bytes, layout: SuperFrameLayout) -> SuperFrame:
     made = SuperFrame(data)
     made.layout = layout
     made.segments = -(-layout.payload // layout.segment)
@@ -136,7 +136,7 @@ def first_segment(data: bytes) -> bytes:
     return data.slice_segments(0, 1) if type(data) is SuperFrame else data
 
 
-def strip_header(data: bytes, header_bytes: int) -> bytes:
+def strip_outer_header(data: bytes, header_bytes: int) -> bytes:
     """Remove an outer header from a frame. A SuperFrame remains a SuperFrame."""
     return (
         _new_super_frame(data[header_bytes:], data.layout)
@@ -148,21 +148,21 @@ def strip_header(data: bytes, header_bytes: int) -> bytes:
 def parse(data: bytes, segment_bytes: int, protocol: int = TCP, ethernet_at: int = 0) -> bytes:
     """Validate an untrusted Ethernet frame, and return it as a super-frame with the given segment size.
 
-    If the payload fits into one segment, return an ordinary frame. Raises Malformed.
+    If the payload fits into one segment, return an ordinary frame. Raises MalformedPacket.
     """
     type_at = ethernet_at + ethernet.HEADER_BYTES - 2
     if data[type_at : type_at + 2] == vlan.TYPE:
         type_at += vlan.TAG_BYTES
     version = int.from_bytes(data[type_at + 2 : type_at + 3], "big") >> 4
     if (data[type_at : type_at + 2], version) not in ((ethernet.IPV4, 4), (ethernet.IPV6, 6)):
-        raise Malformed("a super-frame does not carry IP")
+        raise MalformedPacket("a super-frame does not carry IP")
     return super_frame_from_ip_packet(data, segment_bytes, protocol, type_at + 2)
 
 
 def super_frame_from_ip_packet(data: bytes, segment_bytes: int, protocol: int = TCP, ip_at: int = 0) -> bytes:
     """Return an IP packet as a super-frame with ``segment_bytes`` of payload per segment.
 
-    If the payload fits into one segment, return an ordinary packet. Raises Malformed.
+    If the payload fits into one segment, return an ordinary packet. Raises MalformedPacket.
     """
     ip = data[ip_at : ip_at + 20]
     if len(ip) == 20 and 0x45 <= ip[0] <= 0x4F and ip[9] == protocol and not (ip[6] & 0x3F or ip[7]):
@@ -170,20 +170,24 @@ def super_frame_from_ip_packet(data: bytes, segment_bytes: int, protocol: int = 
     elif len(ip) == 20 and ip[0] >> 4 == 6 and ip[6] == protocol:
         ip_bytes, total = ipv6.HEADER_BYTES, ipv6.HEADER_BYTES + (ip[4] << 8 | ip[5])
     else:
-        raise Malformed(f"a super-frame is not a whole IP packet of protocol {protocol}")
+        raise MalformedPacket(f"a super-frame is not a whole IP packet of protocol {protocol}")
     transport = data[ip_at + ip_bytes : ip_at + ip_bytes + 20]
     if protocol == UDP:
         transport_bytes = 8
     elif len(transport) < 20 or (transport_bytes := (transport[12] >> 4) * 4) < 20:
-        raise Malformed("a super-frame has no whole TCP header")
+        raise MalformedPacket("a super-frame has no whole TCP header")
     payload, trailer = total - ip_bytes - transport_bytes, len(data) - ip_at - total
     if trailer < 0 or not 0 < payload <= segment_bytes * SEGMENTS_MAX:
-        raise Malformed(f"a super-frame of {len(data)} bytes has no {payload} in segments of {segment_bytes}")
+        raise MalformedPacket(
+            f"a super-frame of {len(data)} bytes has no {payload} in segments of {segment_bytes}"
+        )
     made = _new_super_frame(
-        data, Layout(protocol, ip_bytes, transport_bytes, payload, trailer, segment_bytes)
+        data, SuperFrameLayout(protocol, ip_bytes, transport_bytes, payload, trailer, segment_bytes)
     )
     if made.wire_bytes > WIRE_BYTES_MAX:
-        raise Malformed(f"a super-frame of {made.segments} segments has {trailer} bytes behind its packet")
+        raise MalformedPacket(
+            f"a super-frame of {made.segments} segments has {trailer} bytes behind its packet"
+        )
     return made if made.segments > 1 else made.slice_segments(0, 1)
 
 

@@ -18,7 +18,7 @@ import msgspec
 
 from .checksum import checksum
 from .ipv4 import PROTOCOL_TCP
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 HEADER_BYTES = 20
 FIN, SYN, RST, PSH, ACK, URG = 1, 2, 4, 8, 16, 32
@@ -83,15 +83,18 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 
 
 def parse(data: bytes, source: bytes, destination: bytes, *, with_checksum: bool = True) -> Segment:
-    """Parse a segment, skipping unknown options. Raises Malformed for a bad length, option or checksum."""
+    """Parse a segment, skipping unknown options.
+
+    Raises MalformedPacket for a bad length, option or checksum.
+    """
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"a TCP segment of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"a TCP segment of {len(data)} bytes is too short for its header")
     fields = _HEADER.unpack_from(data)
     header_bytes = fields[4] >> 12 << 2
     if not HEADER_BYTES <= header_bytes <= len(data):
-        raise Malformed(f"a TCP segment of {len(data)} bytes says that its header has {header_bytes}")
+        raise MalformedPacket(f"a TCP segment of {len(data)} bytes says that its header has {header_bytes}")
     if with_checksum and checksum(_pseudo_header(source, destination, len(data)) + data) != 0:
-        raise Malformed("a TCP segment's checksum is wrong")
+        raise MalformedPacket("a TCP segment's checksum is wrong")
     mss = scale = None
     if header_bytes > HEADER_BYTES:
         mss, scale = _parse_options(data[HEADER_BYTES:header_bytes])
@@ -119,7 +122,7 @@ def _parse_options(data: bytes) -> tuple[int | None, int | None]:
             continue
         length = data[offset + 1] if offset + 1 < len(data) else 0
         if length < 2 or offset + length > len(data):
-            raise Malformed("a TCP option does not fit its header")
+            raise MalformedPacket("a TCP option does not fit its header")
         value = data[offset + 2 : offset + length]
         if kind == _MSS and length == 4:
             mss = int.from_bytes(value, "big")

@@ -27,9 +27,9 @@ class TcpHeaderFields(NamedTuple):
     """The length of the whole payload in bytes."""
 
 
-def peek_tcp(frame: bytes) -> TcpHeaderFields | None:
+def peek_tcp_header(frame: bytes) -> TcpHeaderFields | None:
     """Read the TCP header and payload of a possibly truncated frame; None if it has no whole TCP header."""
-    head = ip.peek_frame(frame)
+    head = ip.peek_ip_header_in_frame(frame)
     if head is None or head.protocol != ipv4.PROTOCOL_TCP or head.ports is None:
         return None
     segment = frame[ethernet.HEADER_BYTES + head.payload_at : ethernet.HEADER_BYTES + head.total_bytes]

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from .checksum import checksum
 from .ipv4 import PROTOCOL_UDP
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 HEADER_BYTES = 8
 
@@ -45,19 +45,19 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 
 
 def parse(data: bytes, source: bytes, destination: bytes) -> Datagram:
-    """Parse a UDP datagram. Raises Malformed for a bad length or checksum.
+    """Parse a UDP datagram. Raises MalformedPacket for a bad length or checksum.
 
     A checksum of 0 means "not computed", which is accepted only over IPv4.
     """
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"a UDP datagram of {len(data)} bytes is too short for its header")
+        raise MalformedPacket(f"a UDP datagram of {len(data)} bytes is too short for its header")
     length = int.from_bytes(data[4:6], "big")
     if not HEADER_BYTES <= length <= len(data):
-        raise Malformed(f"a UDP datagram says {length} bytes and has {len(data)}")
+        raise MalformedPacket(f"a UDP datagram says {length} bytes and has {len(data)}")
     data = data[:length]
     if data[6:8] == b"\0\0":
         if len(source) != 4:
-            raise Malformed("a UDP datagram over IPv6 has no checksum")  # RFC 8200 section 8.1
+            raise MalformedPacket("a UDP datagram over IPv6 has no checksum")  # RFC 8200 section 8.1
     elif checksum(_pseudo_header(source, destination, length) + data) != 0:
-        raise Malformed("a UDP datagram's checksum is wrong")
+        raise MalformedPacket("a UDP datagram's checksum is wrong")
     return Datagram(int.from_bytes(data[0:2], "big"), int.from_bytes(data[2:4], "big"), data[HEADER_BYTES:])

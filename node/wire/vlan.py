@@ -12,7 +12,7 @@ with VID 0 carries a priority only: the frame belongs to no VLAN. VID 4095 is re
 from __future__ import annotations
 
 from .ethernet import HEADER_BYTES
-from .malformed import Malformed
+from .malformed import MalformedPacket
 
 TAG_BYTES = 4
 TYPE = b"\x81\x00"
@@ -34,11 +34,11 @@ def insert(frame: bytes, vlan_tag: bytes) -> bytes:
 
 
 def remove(frame: bytes) -> tuple[int, bytes]:
-    """Strip a frame's VLAN tag, and return (VLAN ID, untagged frame). Raises Malformed.
+    """Strip a frame's VLAN tag, and return (VLAN ID, untagged frame). Raises MalformedPacket.
 
     The ID 0 means that the frame belongs to no VLAN.
     """
     if len(frame) < HEADER_BYTES + TAG_BYTES:
-        raise Malformed(f"a tagged frame of {len(frame)} bytes is too short for its tag")
+        raise MalformedPacket(f"a tagged frame of {len(frame)} bytes is too short for its tag")
     number = int.from_bytes(frame[14:16], "big") & 0x0FFF
     return number, frame[:_ADDRESSES_BYTES] + frame[16:]

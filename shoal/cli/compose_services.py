@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.cluster.engine_client import list_node_containers, listed_container_name, task_names
+from shoal.cluster.engine_client import (
+    container_name_from_list_entry,
+    list_node_containers,
+    task_and_service_names,
+)
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.scenario.compose.replicas import ALL, describe_unaffected_replicas, expand_container_lists
 from shoal.scenario.schema.step import FaultStep
@@ -29,13 +33,15 @@ def expand_compose_service_names(
     taken: set[str] = set()
     projects: dict[str, dict[str, list[str]]] = {}
     for entry in entries:
-        for container in sorted(list_node_containers(entry, ended=True) or (), key=listed_container_name):
-            taken.update((listed_container_name(container), *task_names(container)))
+        for container in sorted(
+            list_node_containers(entry, ended=True) or (), key=container_name_from_list_entry
+        ):
+            taken.update((container_name_from_list_entry(container), *task_and_service_names(container)))
             labels = container["Labels"] or {}
             if labels.get(f"{LABEL}oneoff") == "False" and f"{LABEL}service" in labels:
                 replicas = projects.setdefault(labels.get(f"{LABEL}project", ""), {})
                 replicas.setdefault(labels[f"{LABEL}service"] + ALL, []).append(
-                    listed_container_name(container)
+                    container_name_from_list_entry(container)
                 )
     meant = {}
     for name in named:

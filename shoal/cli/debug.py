@@ -32,7 +32,7 @@ CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so,
 ANOTHER_RUN = "This may be another run than before: a thread was preempted by force, or the events differ."
 
 
-def open_prompt(engine: Engine, scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:
+def run_to_debug_prompt(engine: Engine, scenario: Scenario, seed: int, stop_s: float | None) -> Verdict:
     """Run a scenario for `shoal sim --debug`, pause it, and open the debug prompt.
 
     The run pauses after ``stop_s`` virtual seconds. If ``stop_s`` is None, it pauses at the first failure.
@@ -105,7 +105,7 @@ def debug_in_guest_kernel(
     If the same seed was played before, pass that run's ``events`` and ``verdict``. The returned verdict is
     undecided if the two runs differ, or if this run hits a limit. Raises Unsupported.
     """
-    from shoal.guest.machine import GuestEnded
+    from shoal.guest.machine import GuestExitedEarly
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
     from shoal.guest.missing import verdict_allowing_for_missing_features
 
@@ -132,7 +132,7 @@ def debug_in_guest_kernel(
                     if not words:
                         return verdict + Verdict(undecided=(doubt,) if doubt else ())
                     machine.queue_message(Command(tuple(words)))
-    except GuestEnded as error:
+    except GuestExitedEarly as error:
         return Verdict(verdict.findings, (str(error),))
 
 

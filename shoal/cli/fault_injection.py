@@ -32,22 +32,22 @@ from shoal.cli.output import (
 )
 from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE, SPAN, TIME
 from shoal.cluster.engine_client import (
+    EngineApiError,
     EngineClient,
-    EngineError,
+    container_name_from_list_entry,
     list_node_containers,
-    listed_container_name,
-    task_names,
+    task_and_service_names,
 )
-from shoal.cluster.record import Cluster, ClusterError, NodeEntry, require_cluster
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, require_running_cluster
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.config import DATA_PORT
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
-from shoal.scenario.schema.injections import injections, node_groups_of
+from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
 from shoal.scenario.schema.values import Seconds
 
@@ -100,7 +100,7 @@ def fault_command_decorator(
         @functools.wraps(build_step)
         def command(name: str, as_json: bool, **values: Any) -> None:
             scope = pop_scope_options(values)
-            inject(name, build_step(**values, **scope), as_json=as_json, after=after)
+            inject_and_print_fault(name, build_step(**values, **scope), as_json=as_json, after=after)
 
         return command
 
@@ -185,7 +185,7 @@ def pop_scope_options(values: dict[str, Any]) -> dict[str, Any]:
     return taken
 
 
-def inject(
+def inject_and_print_fault(
     name: str, step: FaultStep, *, as_json: bool, after: tuple[str, str] | None = None, note: str = ""
 ) -> None:
     """Inject a fault into the cluster ``name``, and print its description and any warnings.
@@ -193,7 +193,7 @@ def inject(
     ``after`` is a shoal or docker command to suggest next, with its purpose. ``note`` is an extra message to
     print. Raises ClusterError, in which case no node keeps the fault.
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
     step, spared = expand_compose_service_names(step, entries)
     node_injections = _plan_injections(cluster, entries, step)
@@ -208,7 +208,7 @@ def inject(
         *_wrong_vxlan_port_warnings(entries, step),
         *_no_target_warnings(entries, step, node_injections),
     ]
-    description = describe(step)
+    description = describe_step(step)
     if as_json:
         nodes = [node for node, _ in node_injections]
         print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
@@ -253,7 +253,9 @@ def _plan_injections(
             again = suggested_command(f"restart {node}", cluster.name)
             raise ClusterError(f'{node} is not running: "{again}" starts it')
     try:
-        node_injections = list(injections(step, able, _possible_hosts_by_container(cluster, entries, step)))
+        node_injections = list(
+            fault_injection_requests(step, able, _possible_hosts_by_container(cluster, entries, step))
+        )
     except InvalidParameter as error:
         raise ClusterError(str(error)) from None
     _reject_store_fault_without_store(cluster, node_injections)
@@ -279,9 +281,9 @@ def _possible_hosts_by_container(
     for entry in entries:
         node, listed = entry.config.name, list_node_containers(entry, ended=True)
         for name, nodes in homes.items():
-            if any(name in task_names(container) for container in listed or ()):
+            if any(name in task_and_service_names(container) for container in listed or ()):
                 nodes += [candidate.config.name for candidate in entries]
-            elif listed is None or name in map(listed_container_name, listed):
+            elif listed is None or name in map(container_name_from_list_entry, listed):
                 nodes.append(node)
     if missing := next((name for name, nodes in homes.items() if not nodes), None):
         known = suggested_command("ps --all", cluster.name)
@@ -297,16 +299,18 @@ def _shared_namespace_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
     for entry in entries:
         for container in list_node_containers(entry) or ():
             mode = container["HostConfig"]["NetworkMode"]
-            if named.isdisjoint((listed_container_name(container), *task_names(container))):
+            if named.isdisjoint(
+                (container_name_from_list_entry(container), *task_and_service_names(container))
+            ):
                 continue
             if mode == "host":
                 yield (
-                    f'"{listed_container_name(container)}" uses the network of {entry.config.name}: '
+                    f'"{container_name_from_list_entry(container)}" uses the network of {entry.config.name}: '
                     "the fault also hits all other programs in that network."
                 )
             elif mode.startswith("container:"):
                 yield (
-                    f'"{listed_container_name(container)}" uses the network of another container: '
+                    f'"{container_name_from_list_entry(container)}" uses the network of another container: '
                     "the fault hits both."
                 )
 
@@ -321,7 +325,7 @@ def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
         return
     ports = set()
     for entry in (entry for entry in entries if entry.state != "elsewhere"):
-        with contextlib.suppress(EngineError, KeyError):  # only a manager knows it
+        with contextlib.suppress(EngineApiError, KeyError):  # only a manager knows it
             ports.add(
                 EngineClient(entry.config.socket_path).request_json("GET", "/info")["Swarm"]["Cluster"][
                     "DataPathPort"
@@ -353,7 +357,7 @@ def _no_target_warnings(
             name
             for listed in running.values()
             for container in listed or ()
-            for name in (listed_container_name(container), *task_names(container))
+            for name in (container_name_from_list_entry(container), *task_and_service_names(container))
         }
         yield from (
             f'"{name}" does not run: the fault acts when it does.' for name in named if name not in names
@@ -383,9 +387,9 @@ def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Se
         try:
             try:
                 shown = engine.request_json("GET", path)
-            except EngineError:  # a worker shows an unused overlay only by scope
+            except EngineApiError:  # a worker shows an unused overlay only by scope
                 shown = engine.request_json("GET", path, scope="swarm")
-        except EngineError as error:
+        except EngineApiError as error:
             raise ClusterError(f"{entry.config.name}: {error}") from None
         if shown["Name"] != network:  # Docker finds networks by id, too; faults do not
             raise ClusterError(f"a fault finds a network by its name: write --network {shown['Name']}")
@@ -422,6 +426,6 @@ def _inject_on_all_nodes(
         if unreached and not may_miss:
             raise ClusterError(f"this fault cannot act on {unreached[0]}")
     except ClusterError:
-        call_nodes(placed, lambda client: client.withdraw_fault(identity))
+        call_nodes(placed, lambda client: client.roll_back_fault(identity))
         raise
     return identity, unreached

@@ -27,7 +27,7 @@ OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", 
 """Names that other tools use for a subcommand, to suggest ours in the error message."""
 
 
-class LazyGroup(click.Group):
+class LazyCommandGroup(click.Group):
     """A click group that imports its subcommands lazily from shoal/cli/commands."""
 
     def list_commands(self, context: click.Context) -> list[str]:
@@ -67,7 +67,7 @@ class LazyGroup(click.Group):
 
 
 @click.group(
-    cls=LazyGroup,
+    cls=LazyCommandGroup,
     context_settings={"help_option_names": ["-h", "--help"]},
     help="\n".join((SUMMARY, "", "\b", *EXAMPLES)),
 )
@@ -88,7 +88,7 @@ def _handle_as_sigint(number: int, frame: FrameType | None) -> None:
 def run() -> None:
     """Run the `shoal` subcommand in sys.argv, and exit. Expected errors are printed without a traceback."""
     sanitize_stdout_and_stderr()
-    descriptor_limit.raise_limit()
+    descriptor_limit.raise_open_file_limit()
     # Handle both like Ctrl-C, so that commands clean up. An ignored signal stays ignored, as under nohup.
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from shoal.course.workplace import StudentLabFolder
     from shoal.maelstrom.diagram import RunSequenceDiagram
     from shoal.maelstrom.result import Result
-    from shoal.maelstrom.run import RunObserver
+    from shoal.maelstrom.run import MaelstromRunCallbacks
     from shoal.maelstrom.shrink import Play
 
 EVENTS_MAX = 1000
@@ -48,7 +48,7 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
 
     from shoal.course.grading import grade
     from shoal.maelstrom.result import report_lines
-    from shoal.maelstrom.run import RunObserver
+    from shoal.maelstrom.run import MaelstromRunCallbacks
 
     def show(node: str, text: bytes) -> None:
         for line in text.decode(errors="replace").splitlines():
@@ -58,7 +58,7 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
         place = current_lab_folder()
         if place.parsed_lab.cluster is None:
             with _prepare_run(place, run, seed, name if in_containers else "") as chosen:
-                result = chosen.play(chosen.settings, chosen.seed, RunObserver(show))
+                result = chosen.play(chosen.settings, chosen.seed, MaelstromRunCallbacks(show))
             if as_json:
                 print_json(result.as_json())
             else:
@@ -146,7 +146,7 @@ def replay(
         again = suggested_command(" ".join([chosen.words, *map(shlex.join, given.items())]))
         Path("replay.html").write_text(maelstrom_report_html(result, diagram, again, notes), "utf-8")
     if as_json:
-        print_json({**result.verdict.as_json(), **_replay_json(result, diagram), "again": again})
+        print_json({**result.verdict.as_json(), **_replay_result_as_json(result, diagram), "again": again})
         return
     undecided = [f"undecided: {reason}" for reason in result.undecided]
     verdict = [*(mistake.sentence for mistake in result.mistakes), *undecided]
@@ -176,7 +176,7 @@ def _apply_workload_options(settings: Settings, sizes: dict[str, Any]) -> Settin
     return dataclasses.replace(settings, **changes)
 
 
-def _replay_json(result: Result, diagram: RunSequenceDiagram) -> dict[str, Any]:
+def _replay_result_as_json(result: Result, diagram: RunSequenceDiagram) -> dict[str, Any]:
     import msgspec
 
     return {
@@ -216,11 +216,11 @@ def _prepare_run(
     from msgspec.structs import replace
 
     from shoal.course.program_checks import (
+        config_and_seed_for_repetition,
         maelstrom_settings_of,
-        play_run_with_settings,
-        run_variant_for_attempt,
+        run_student_program_with_settings,
     )
-    from shoal.course.student_program import choose_how_to_run, jail_limits
+    from shoal.course.student_program import jail_limits, prepare_program_invocation
     from shoal.course.students import PROGRAMS
 
     seed = place.student_seed if seed is None else seed
@@ -230,7 +230,7 @@ def _prepare_run(
         raise click.UsageError(f'this lab has no run "{name}": choose from {", ".join(runs)}')
     if number > runs[name].tries:
         raise click.UsageError(f'the run "{name}" has no try {number}: its last is {runs[name].tries}')
-    run, try_seed = run_variant_for_attempt(runs[name], seed, number)
+    run, try_seed = config_and_seed_for_repetition(runs[name], seed, number)
     title = f"{name}, seed {seed}"
     words = f"lab replay {name} --seed {seed}"
     if number > 1:
@@ -239,10 +239,10 @@ def _prepare_run(
     with place.locate_main_program() as program:
         if program is None:
             raise click.UsageError(f"this folder has no program: write one of {', '.join(PROGRAMS)}")
-        choice = choose_how_to_run(program)
+        choice = prepare_program_invocation(program)
 
-        def play(settings: Settings, seed: int, watch: RunObserver) -> Result:
-            return replace(play_run_with_settings(run, settings, choice, seed, watch), title=title)
+        def play(settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
+            return replace(run_student_program_with_settings(run, settings, choice, seed, watch), title=title)
 
         settings = maelstrom_settings_of(run, None if cluster else jail_limits(), cluster)
         yield PreparedLabRun(words, settings, try_seed, play)

@@ -15,9 +15,9 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.scenario_results import ReportWriter, print_result_with_verdict_last
 from shoal.cli.seeds import SeedSearchRequest
 from shoal.cli.start_progress import ClusterStartProgress
-from shoal.cli.terminal import log_line
+from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
-from shoal.cluster.testbed.compose import variable_assignments
+from shoal.cluster.testbed.compose import project_env_var_assignments
 from shoal.cluster.testbed.play import play
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
@@ -83,7 +83,7 @@ class LiveScenarioRunner:
 
         def log(what: str) -> None:
             starting.erase_line()
-            log_line(what)
+            print_stderr_line(what)
 
         interrupted: list[Result] = []
         try:
@@ -119,5 +119,7 @@ class LiveScenarioRunner:
         words = [word for option, value in given.items() if value for word in (option, value)]
         if self.allows_local:
             words.append("--allow-local")
-        assignments = variable_assignments(self.scenario.compose_files) if self.scenario.compose else []
+        assignments = (
+            project_env_var_assignments(self.scenario.compose_files) if self.scenario.compose else []
+        )
         return " ".join([*assignments, suggested_command(f"play {shlex.join([str(self.file), *words])}")])

@@ -20,10 +20,10 @@ from shoal.cli.terminal import StatusLine
 from shoal.maelstrom.diagram import RunSequenceDiagram
 from shoal.maelstrom.junit import results_as_junit
 from shoal.maelstrom.messages import Message, encode_message
-from shoal.maelstrom.play import check_failure_reproduces, is_real_time, play
+from shoal.maelstrom.play import check_failure_reproduces, must_run_in_real_time, play
 from shoal.maelstrom.programs.choose import ProgramInvocation
 from shoal.maelstrom.result import Result, report_lines
-from shoal.maelstrom.run import RunObserver
+from shoal.maelstrom.run import MaelstromRunCallbacks
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.shrink import shrink
 from shoal.maelstrom.transcript import RecordedRun
@@ -62,14 +62,14 @@ class MaelstromTestRunner:
             played = self._play_and_log(seeds[0])
         else:
             played, search = self._search_seeds(request)
-        result = self._note_ignored_options(
+        result = self._add_ignored_options_to_result(
             check_failure_reproduces(self.settings, self.choice, played.result)
         )
         settings, played = self.settings, replace(played, result=result)
         again, notes = self._replay_command(result.seed, {}), []
         fields = {**result.as_json(), "again": again}
         if search is not None:
-            fields["search"] = search.as_json(self._replay_command_of)
+            fields["search"] = search.as_json(self._replay_command_for_result)
         if self.options["shrink"] and result.mistakes:
             other_seeds = range(result.seed, result.seed + SHRINKING_SEEDS)
             shrunk = shrink(settings, played, self._run_with_seed, other_seeds, StatusLine())
@@ -97,17 +97,17 @@ class MaelstromTestRunner:
                 self._write_reports(settings, played, diagram, text, again, notes)
             if (file := self.options["junit"]) is not None:
                 others = search.other_failures if search else []
-                file.write_text(results_as_junit([result, *others], self._replay_command_of), "utf-8")
+                file.write_text(results_as_junit([result, *others], self._replay_command_for_result), "utf-8")
                 click.echo(f"The report is in {file}.", err=True)
         except OSError as error:
             print_error(f"{error.filename or 'the report'} cannot be written: {error.strerror}")
             return 2
         return result.verdict.exit_code
 
-    def _run_with_seed(self, settings: Settings, seed: int, watch: RunObserver) -> Result:
-        return self._note_ignored_options(play(settings, self.choice, seed, watch))
+    def _run_with_seed(self, settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
+        return self._add_ignored_options_to_result(play(settings, self.choice, seed, watch))
 
-    def _note_ignored_options(self, result: Result) -> Result:
+    def _add_ignored_options_to_result(self, result: Result) -> Result:
         if not self.unused:
             return result
         return msgspec.structs.replace(result, figures={**result.figures, "ignored": "; ".join(self.unused)})
@@ -128,9 +128,9 @@ class MaelstromTestRunner:
         needed.
         """
         recorded: list[RecordedRun] = []
-        is_real = is_real_time(self.settings, self.choice)
+        is_real = must_run_in_real_time(self.settings, self.choice)
         runs = (self._play_in_real_time if is_real else self._play_on_virtual_time)(request.seeds, recorded)
-        search = request.search_for_failures(runs, self._replay_command_of, err=True)
+        search = request.search_for_failures(runs, self._replay_command_for_result, err=True)
         click.echo(err=True)
         worst, is_logged = search.runs.worst_run, any(self.options[name] for name in LOG_OPTIONS)
         last_seed = request.seeds[search.run_count - 1]
@@ -194,7 +194,7 @@ class MaelstromTestRunner:
             file.write_text(page, "utf-8")
             click.echo(f"The report is in {file}.", err=True)
 
-    def _logging_callbacks(self, *, prints: bool = True) -> RunObserver:
+    def _logging_callbacks(self, *, prints: bool = True) -> MaelstromRunCallbacks:
         """Return the callbacks that log stderr and network messages, as the --log options request."""
         options = self.options
         shown = {kind for kind in ("send", "recv") if prints and options[f"log_net_{kind}"]}
@@ -215,7 +215,7 @@ class MaelstromTestRunner:
             if event in shown:
                 click.echo(f"{event} {encode_message(message).decode().rstrip()}", err=True)
 
-        return RunObserver(log_stderr, log_message if shown else None)
+        return MaelstromRunCallbacks(log_stderr, log_message if shown else None)
 
     def _truncate_logs(self, folder: Path) -> None:
         """Create an empty log file for each node, replacing any log of an earlier run."""
@@ -226,7 +226,7 @@ class MaelstromTestRunner:
         except OSError as error:
             raise click.UsageError(f"--logs: {error.filename} cannot be written: {error.strerror}") from None
 
-    def _replay_command_of(self, result: Result) -> str:
+    def _replay_command_for_result(self, result: Result) -> str:
         return self._replay_command(result.seed, {})
 
     def _replay_command(self, seed: int, changed: Mapping[str, str]) -> str:

@@ -11,12 +11,12 @@ from shoal.cluster.connections import connect_node, describe_certificate_rejecti
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 
 Answer = TypeVar("Answer")
 
 
-def check_running(entry: NodeEntry) -> None:
+def check_node_running(entry: NodeEntry) -> None:
     """Raise ClusterError if a node is dead or frozen, and suggest what to do."""
     name, cluster = entry.config.name, entry.config.cluster
     if not entry.is_alive:
@@ -40,13 +40,13 @@ def call_nodes(entries: list[NodeEntry], question: Callable[[NodeClient], Awaita
     Raises ClusterError, which names the first node that fails.
     """
 
-    async def call_entry(entry: NodeEntry) -> Answer:
+    async def call_one_node(entry: NodeEntry) -> Answer:
         config = entry.config
-        check_running(entry)
+        check_node_running(entry)
         try:
             async with connect_node(config) as client:
                 return await question(client)
-        except Unreachable as error:
+        except NodeUnreachable as error:
             raise ClusterError(
                 f"{config.name}: {await describe_certificate_rejection(config) or error}"
             ) from None
@@ -54,6 +54,6 @@ def call_nodes(entries: list[NodeEntry], question: Callable[[NodeClient], Awaita
             raise ClusterError(f"{config.name}: {error}") from None
 
     async def call_all() -> list[Answer]:
-        return list(await asyncio.gather(*(call_entry(entry) for entry in entries)))
+        return list(await asyncio.gather(*(call_one_node(entry) for entry in entries)))
 
     return asyncio.run(call_all())

@@ -10,7 +10,7 @@ from typing import Any
 from shoal.cluster.connections import connect_node
 from shoal.cluster.record import NodeEntry
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.status import NodeStatus
 
 TIMEOUT_S = 1.0
@@ -39,7 +39,7 @@ async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus 
         try:
             async with connect_node(entry.config, TIMEOUT_S) as client:
                 return await client.fetch_status()
-        except (Unreachable, NodeError):
+        except (NodeUnreachable, NodeError):
             return None
 
     statuses = await asyncio.gather(*(query_node(entry) for entry in entries))

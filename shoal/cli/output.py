@@ -55,19 +55,19 @@ def combine_click_options(*options: Callable[[Any], Any]) -> Callable[[Command],
     return lambda command: reduce(lambda decorated, option: option(decorated), options, command)
 
 
-def python_option(command: Command) -> Command:
+def python_interpreter_option(command: Command) -> Command:
     """Add the option --python, which chooses the interpreter for the built-in image `python`.
 
     The command receives it as a dict of node settings: {"python": PATH}, or {} without the option.
     """
 
-    def to_setting(_context: object, _option: object, path: Path | None) -> dict[str, str]:
+    def path_to_node_settings(_context: object, _option: object, path: Path | None) -> dict[str, str]:
         return {} if path is None else {"python": str(path.absolute())}  # keeps a venv's symlink
 
     return click.option(
         "--python",
         type=click.Path(exists=True, dir_okay=False, path_type=Path),
-        callback=to_setting,
+        callback=path_to_node_settings,
         help="Interpreter for the `python` image, such as .venv/bin/python.  [default: Shoal's own]",
     )(command)
 

@@ -13,35 +13,35 @@ from dataclasses import dataclass
 
 import click
 
-from shoal.cli.node_calls import check_running
-from shoal.cluster.capture.reasons import ClusterTables, explain_steps
+from shoal.cli.node_calls import check_node_running
+from shoal.cluster.capture.reasons import ClusterForwardingTables, explain_packet_hops
 from shoal.cluster.capture.walk import (
     PING_BYTES,
     PacketTraceStep,
-    request_hop_names,
+    hop_names_on_request_path,
     select_packet_path,
     select_traced_connection,
     select_traced_ping,
     steps_before_tcp_close,
-    steps_from_frames,
+    trace_steps_from_frames,
 )
 from shoal.cluster.connections import connect_node
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
-from shoal.node.model.address import format_ip, parse_ip, with_port
+from shoal.node.interfaces import NodeUnreachable
+from shoal.node.model.address import format_ip, join_address_and_port, parse_ip
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.node.stack.interface import is_loopback
 from shoal.node.wire import arp, discovery, ethernet, show
-from shoal.node.wire.malformed import Malformed
-from shoal.scenario.schema.fault_text import describe
+from shoal.node.wire.malformed import MalformedPacket
+from shoal.scenario.schema.fault_text import describe_active_fault
 
 REPORT_TIMEOUT_S = 10.0
 """The timeout for all nodes to deliver their captures after the ping."""
@@ -53,7 +53,7 @@ TOOLS_S = 60
 """The tools container exits by itself after this long, in case it is not removed."""
 PLACE_COLUMN = 15
 """The output column where the node and interface start, after the time."""
-FAULT_DROPS = {Drop.CONTAINER_FAULT, Drop.UNDERLAY_FAULT, Drop.PORT_CLOSED}
+FAULT_DROPS = {DropReason.CONTAINER_FAULT, DropReason.UNDERLAY_FAULT, DropReason.PORT_CLOSED}
 FRAME_PLANES = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
 STAGES = {
     "transmit": "sent",
@@ -92,7 +92,7 @@ def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) 
 
     If the destination is HOST:PORT, open one TCP connection instead.
     """
-    check_running(entry)
+    check_node_running(entry)
     engine = EngineClient(entry.config.socket_path, timeout_s=PREPARED_S)
     host, port = split_destination(destination)
     try:
@@ -112,7 +112,7 @@ def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) 
                 int(port) if port else None,
             )
             return asyncio.run(_send_probe_and_capture_path(cluster, entry.config.name, probe))
-    except EngineError as error:
+    except EngineApiError as error:
         raise ClusterError(f"{entry.config.name}: {error}") from None
 
 
@@ -125,7 +125,9 @@ def split_destination(destination: str) -> tuple[str, str]:
     else:
         host, colon, port = destination.partition(":")
     if (colon or port) and not (colon and re.fullmatch(r"\d{1,5}", port)):
-        raise click.UsageError(f'"{destination}": the port must be a number, as in {with_port(host, 80)}')
+        raise click.UsageError(
+            f'"{destination}": the port must be a number, as in {join_address_and_port(host, 80)}'
+        )
     return host, port
 
 
@@ -202,9 +204,9 @@ class PacketHopCollector:
         self, node: str, answers: AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]
     ) -> None:
         """Read one node's capture stream until it ends, and collect the packet hops in it."""
-        with suppress(Unreachable, NodeError):
+        with suppress(NodeUnreachable, NodeError):
             async for caught, _ in answers:
-                self.steps.extend(steps_from_frames(node, caught))
+                self.steps.extend(trace_steps_from_frames(node, caught))
                 self._reported_until[node] = caught.told_until
                 if caught.left_out:
                     self._left_out.add(node)
@@ -270,12 +272,12 @@ async def _send_probe_and_capture_path(cluster: Cluster, node: str, probe: Trace
         steps=tuple(walk),
         answered=code == 0,
         culprits=tuple(culprits) if code else (),
-        reasons=tuple(explain_steps(walk, ClusterTables(tables, names, probe.route))),
+        reasons=tuple(explain_packet_hops(walk, ClusterForwardingTables(tables, names, probe.route))),
         arp_error=describe_unanswered_arp(tuple(walk), probe.address)
         if code and not culprits and not missed
         else "",
         output=_last_output_line(probe, output) if code else "",
-        places=tuple(request_hop_names(walk, probe.container, parse_ip(probe.address))),
+        places=tuple(hop_names_on_request_path(walk, probe.container, parse_ip(probe.address))),
         missed=missed,
         refused=code != 0 and os.strerror(errno.ECONNREFUSED) in output,  # nc exits with 1 on any error
     )
@@ -315,7 +317,7 @@ def format_path(walk: PacketPath) -> list[str]:
     if walk.missed:
         lines.append(incomplete_capture_warning(walk))
     for node, seen in walk.culprits:
-        what = f"{describe(seen)}, {seen.remaining_s:.0f} s left"
+        what = f"{describe_active_fault(seen)}, {seen.remaining_s:.0f} s left"
         lines.append(f"LOST to fault {seen.fault.id} on {node}: {what}")
     if not walk.steps and not walk.missed:
         lines.append(_explain_empty_capture(walk))
@@ -406,11 +408,11 @@ def _parse_address_resolution(frame: bytes) -> tuple[bytes, bool] | None:
     Return None for any other frame.
     """
     if (message := discovery.parse_frame(frame)) is not None:
-        return message.target, isinstance(message, discovery.Advertisement)
+        return message.target, isinstance(message, discovery.NeighborAdvertisement)
     if frame[12:14] != ethernet.ARP:
         return None
     try:
         packet = arp.parse(frame[ethernet.HEADER_BYTES :])
-    except Malformed:
+    except MalformedPacket:
         return None
     return (packet.sender_ip, True) if packet.operation == arp.REPLY else (packet.target_ip, False)

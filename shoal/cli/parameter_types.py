@@ -75,7 +75,7 @@ BYTES = QuantityParam(
 )
 
 
-class _CompletableNames(click.ParamType[str]):
+class _TabCompletedNameParam(click.ParamType[str]):
     """A click parameter type that tab-completes a name, or a comma-separated list of names.
 
     The callback ``known`` supplies the names to choose from.
@@ -105,16 +105,16 @@ def _cluster_nodes(ctx: click.Context) -> list[NodeEntry]:
 
 
 def _container_names(ctx: click.Context) -> list[str]:
-    from shoal.cluster.engine_client import list_node_containers, listed_container_name
+    from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
     found = (
-        listed_container_name(container)
+        container_name_from_list_entry(container)
         for entry in _cluster_nodes(ctx)
         for container in list_node_containers(entry) or ()
     )
     return sorted(set(found))
 
 
-CLUSTER = _CompletableNames(lambda _: cluster_names())
-NODE = _CompletableNames(lambda ctx: [entry.config.name for entry in _cluster_nodes(ctx)])
-CONTAINER = _CompletableNames(_container_names)
+CLUSTER = _TabCompletedNameParam(lambda _: cluster_names())
+NODE = _TabCompletedNameParam(lambda ctx: [entry.config.name for entry in _cluster_nodes(ctx)])
+CONTAINER = _TabCompletedNameParam(_container_names)

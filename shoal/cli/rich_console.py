@@ -13,22 +13,22 @@ from rich.console import Console
 from rich.text import Text
 
 from shoal.cli.terminal import SanitizedOutput, mark_escapes_trusted
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 
 
 class RichConsole(Console):
     """A rich Console that escapes control characters in text, but keeps rich's own escape sequences."""
 
     def __init__(self, *, width: int | None = None) -> None:
-        file = _TrustedEscapeWriter(sys.stdout) if isinstance(sys.stdout, SanitizedOutput) else sys.stdout
+        file = _AnsiPassthroughWriter(sys.stdout) if isinstance(sys.stdout, SanitizedOutput) else sys.stdout
         # rich would make emoji of ":cd:" and ":ab:" in MAC and IPv6 addresses.
         super().__init__(file=file, width=width, highlight=False, markup=False, emoji=False)  # type: ignore[arg-type]
 
     def render_str(self, text: str, **settings: Any) -> Text:
-        return super().render_str(escape_controls(text), **settings)
+        return super().render_str(escape_control_characters(text), **settings)
 
 
-class _TrustedEscapeWriter(io.TextIOBase):
+class _AnsiPassthroughWriter(io.TextIOBase):
     """A file object through which the rich library prints colours and cursor movements.
 
     Shoal's stdout normally neutralizes escape sequences. This wrapper marks them as trusted, so they pass.

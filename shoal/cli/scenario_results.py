@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
     from shoal.scenario.worlds.testbed import Testbed
-    from shoal.web.runs import Recording
+    from shoal.web.runs import RunRecording
 
 FILE = click.Path(dir_okay=False, writable=True, path_type=Path)
 report_option = click.option("--report", type=FILE, help="Write an HTML report that replays the run.")
@@ -35,7 +35,7 @@ class ReportWriter:
     html: Path | None = None
     junit: Path | None = None
     folder: Path | None = None
-    recording: Recording | None = None
+    recording: RunRecording | None = None
     other_failures: Sequence[Result] = ()
     """The other failed runs that a search has found. Each becomes a test suite in the JUnit report."""
 
@@ -55,9 +55,9 @@ class ReportWriter:
         """
         if not self.html_report_paths:
             return nullcontext()
-        from shoal.web.runs import Recording, record_live_cluster
+        from shoal.web.runs import RunRecording, record_live_cluster
 
-        self.recording = Recording(keeps_output=self.folder is not None)
+        self.recording = RunRecording(keeps_output=self.folder is not None)
         return record_live_cluster(self.recording, scenario, name, testbed)
 
     def write(self, scenario: Scenario, result: Result, again: str) -> None:
@@ -104,7 +104,7 @@ class ReportWriter:
                 click.echo(f"The report is in {written}.", err=True)
 
 
-def report_options(command: Callable[..., int]) -> Callable[..., int]:
+def add_report_options(command: Callable[..., int]) -> Callable[..., int]:
     """Add the options --report, --junit and --keep to a click command.
 
     The command receives their values as a single ReportWriter, in its parameter ``reports``.

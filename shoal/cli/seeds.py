@@ -14,7 +14,7 @@ from click.core import ParameterSource
 
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.seed_ranges import SEEDS_MAX, is_seed_count, parse_seeds
-from shoal.cli.terminal import StatusLine, log_line
+from shoal.cli.terminal import StatusLine, print_stderr_line
 
 if TYPE_CHECKING:
     from shoal.search.runs import RunT
@@ -64,11 +64,13 @@ class SeedSearchRequest:
 
         search: SeedSearch[RunT] = SeedSearch(None if self.is_endless else len(self.seeds), self.options)
         try:
-            with closing(with_progress_line(search.track_runs(runs), search.planned)) as counted_runs:
+            with closing(
+                iter_runs_showing_progress(search.yield_runs_until_limit(runs), search.planned)
+            ) as counted_runs:
                 for run in counted_runs:
                     for group in search.groups.values():
                         if group.first is run and self.options.keeps_going:
-                            log_line(f"seed {run.seed} has failed: {group.failure_description}")
+                            print_stderr_line(f"seed {run.seed} has failed: {group.failure_description}")
         finally:
             if search.run_count:
                 click.echo("\n".join(search.summary_lines(again)), err=err)
@@ -106,7 +108,9 @@ def seed_search_from_options(options: Mapping[str, Any], option: str = "--seeds"
     return None
 
 
-def with_progress_line(runs: Generator[RunT, None, None], planned: int | None) -> Generator[RunT, None, None]:
+def iter_runs_showing_progress(
+    runs: Generator[RunT, None, None], planned: int | None
+) -> Generator[RunT, None, None]:
     """Yield each of ``runs`` unchanged, while showing on stderr how many seeds have run and failed."""
     from shoal.search.seeds import format_runs_per_hour
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 
 COLUMNS = ("SERVICE", "MODE", "RUNNING", "IMAGE", "TASKS ON", "UPDATE")
 _RUNNING = '{"desired-state":["running"]}'
@@ -21,7 +21,7 @@ def fetch_services(managers: Sequence[EngineClient]) -> list[dict[str, Any]]:
             names = {
                 node["ID"]: node["Description"]["Hostname"] for node in engine.request_json("GET", "/nodes")
             }
-        except EngineError:
+        except EngineApiError:
             continue
         return sorted(
             (_service_json(service, tasks, names) for service in found), key=lambda service: service["name"]
@@ -47,7 +47,7 @@ def _service_json(
     }
 
 
-def table_rows(found: Sequence[dict[str, Any]]) -> list[tuple[str, ...]]:
+def service_table_rows(found: Sequence[dict[str, Any]]) -> list[tuple[str, ...]]:
     """Return one row for each swarm service, for the table that `shoal status` prints."""
     return [
         (

@@ -15,7 +15,7 @@ from typing import Any, TextIO
 
 import click
 
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 
 LOG_EVERY_S = 15.0
 _OWN = f"<{os.urandom(8).hex()}>"
@@ -37,7 +37,7 @@ class SanitizedOutput(io.TextIOWrapper):
 
     def write(self, text: str) -> int:
         """Write text with its control characters escaped, except in sequences marked as trusted."""
-        return super().write("\x1b".join(escape_controls(part) for part in text.split(_OWN)))
+        return super().write("\x1b".join(escape_control_characters(part) for part in text.split(_OWN)))
 
 
 def sanitize_stdout_and_stderr() -> None:
@@ -97,7 +97,7 @@ class StatusLine:
             click.echo(text, err=True)
 
 
-def log_line(text: str) -> None:
+def print_stderr_line(text: str) -> None:
     """Clear the terminal's status line, and print a permanent line on stderr."""
     set_status_line("")
     click.echo(text, err=True)

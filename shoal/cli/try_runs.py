@@ -19,18 +19,18 @@ from shoal.cli.output import print_error, print_json
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.compose import ComposeOutput, read_model, variable_assignments
-from shoal.cluster.testbed.compose_files import find_files
-from shoal.cluster.testbed.stages import check_ports, run_experiments_on_live_cluster
+from shoal.cluster.testbed.compose import ComposeProgressLogger, project_env_var_assignments, read_model
+from shoal.cluster.testbed.compose_files import find_compose_files
+from shoal.cluster.testbed.stages import require_published_ports_free, run_experiments_on_live_cluster
 from shoal.report.experiment_formats import as_json, as_junit
-from shoal.report.experiment_table import format_duration, result_lines
-from shoal.scenario.compose.project import Project
+from shoal.report.experiment_table import format_duration, try_report_lines
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import with_relative_folders
 from shoal.scenario.files.write import scenario_to_yaml
-from shoal.scenario.planner.layout import base_scenario
-from shoal.scenario.planner.planner import FaultExperimentRunner, TryOptions
+from shoal.scenario.planner.layout import scenario_for_compose_project
+from shoal.scenario.planner.planner import FaultExperimentRunner, TryCommandOptions
 from shoal.scenario.results.experiments import ExperimentResultRow
-from shoal.scenario.schema.model import Scenario, is_local
+from shoal.scenario.schema.model import Scenario, is_local_exec_step
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.try_page import try_report_html
 
@@ -69,18 +69,18 @@ class ExperimentProgressPrinter:
 
 
 def create_experiment_planner(
-    given: Sequence[Path], options: TryOptions, settings: dict[str, str]
-) -> tuple[FaultExperimentRunner, ComposeOutput]:
+    given: Sequence[Path], options: TryCommandOptions, settings: dict[str, str]
+) -> tuple[FaultExperimentRunner, ComposeProgressLogger]:
     """Validate the Compose files and options of `shoal try`, and set up its fault experiments.
 
     Return the FaultExperimentRunner and a handler for Docker Compose's output. Raises Unsupported.
     """
     _check_options(given, options)
     progress = ExperimentProgressPrinter()
-    files, output = find_files(given), ComposeOutput(progress.show_progress)
+    files, output = find_compose_files(given), ComposeProgressLogger(progress.show_progress)
     model = read_model(files, output.warn_once)
-    scenario = replace(base_scenario(model, files), settings=settings)
-    project = Project.from_compose_model(model, scenario)
+    scenario = replace(scenario_for_compose_project(model, files), settings=settings)
+    project = DeployableComposeProject.from_compose_model(model, scenario)
     started = [name for name in project.services_in_dependency_order if project.hosts_of(name)]
     for name in (*options.services, options.tester):
         if name and name not in started:
@@ -94,12 +94,12 @@ def create_experiment_planner(
     planner = FaultExperimentRunner(scenario, project, options, progress)
     planner.add_notes(*project.multi_host_notes(scenario))
     if options.command and not options.tester:
-        check_ports(project, planner.add_notes)
+        require_published_ports_free(project, planner.add_notes)
     progress.show_progress(f"Trying {', '.join(map(os.path.relpath, files))}")
     return planner, output
 
 
-def _check_options(files: Sequence[Path], options: TryOptions) -> None:
+def _check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
     for file in files:
         if shutil.which(file) and not (file.is_dir() or file.suffix in (".yaml", ".yml", ".json")):
             raise Unsupported(f"{file} is a program, not a Compose file: write -- before your command")
@@ -113,7 +113,9 @@ def _check_options(files: Sequence[Path], options: TryOptions) -> None:
         raise Unsupported("--settle and --budget are longer than 0s")
 
 
-def run_experiments(planner: FaultExperimentRunner, output: ComposeOutput, outputs: OutputOptions) -> int:
+def run_experiments(
+    planner: FaultExperimentRunner, output: ComposeProgressLogger, outputs: OutputOptions
+) -> int:
     """Test a Compose project under each fault that ``planner`` chooses, and return the exit code.
 
     The results are printed and written to the report files, even after Ctrl-C.
@@ -134,7 +136,7 @@ def run_experiments(planner: FaultExperimentRunner, output: ComposeOutput, outpu
 
 def _write_results(planner: FaultExperimentRunner, outputs: OutputOptions) -> None:
     set_status_line("")
-    variables, rows = variable_assignments(planner.scenario.compose_files), list(planner.result.rows)
+    variables, rows = project_env_var_assignments(planner.scenario.compose_files), list(planner.result.rows)
     for place, row in enumerate(rows):
         if row.is_bad:
             rows[place] = _save_scenario(row, planner.scenarios[row.name], outputs.scenarios, variables)
@@ -147,7 +149,7 @@ def _write_results(planner: FaultExperimentRunner, outputs: OutputOptions) -> No
     if outputs.as_json:
         print_json(as_json(result))
     else:
-        click.echo("\n".join(("", *result_lines(result))))
+        click.echo("\n".join(("", *try_report_lines(result))))
 
 
 def _save_scenario(
@@ -162,7 +164,7 @@ def _save_scenario(
     file = folder / f"{'-'.join(words)}.yaml"
     if not _try_write_file(file, scenario_to_yaml(with_relative_folders(scenario, folder), is_compact=True)):
         return row
-    allowance = " --allow-local" if any(map(is_local, scenario.timeline)) else ""
+    allowance = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
     play = suggested_command(f"play {shlex.quote(str(file))}{allowance}")
     return replace(row, scenario=str(file), again=" ".join([*variables, play]))
 

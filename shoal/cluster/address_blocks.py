@@ -23,7 +23,7 @@ NAMED_BLOCKS = range(1, 200)
 
 
 @dataclass(frozen=True, slots=True)
-class AddressBlockClaim:
+class LoopbackSubnetReservation:
     """A reservation of the loopback addresses 127.0.BLOCK.0/24 for a cluster.
 
     The reservation lasts as long as some process keeps the socket ``held`` open.
@@ -35,7 +35,7 @@ class AddressBlockClaim:
 
 def reserve_address_block(
     wanted: int | None = None, *, name: str = DEFAULT_CLUSTER, last: bool = False
-) -> AddressBlockClaim:
+) -> LoopbackSubnetReservation:
     """Reserve a block of loopback addresses, 127.0.K.0/24, for a cluster. Raises ClusterError.
 
     Pass ``wanted`` to request a specific K, or set ``last`` to get the highest free K. By default, the search
@@ -48,8 +48,8 @@ def reserve_address_block(
     every = [(begin + step) % BLOCKS_MAX for step in range(BLOCKS_MAX)]
     blocks = every if wanted is None else [wanted]
     for block in reversed(blocks) if last else blocks:
-        if block not in taken and (held := _try_lock_block(block)) is not None:
-            return AddressBlockClaim(block, held)
+        if block not in taken and (held := _try_lock_loopback_subnet(block)) is not None:
+            return LoopbackSubnetReservation(block, held)
     if wanted is None:
         raise ClusterError(
             f"all {BLOCKS_MAX} address blocks are in use: "
@@ -66,7 +66,7 @@ def preferred_block(name: str) -> int:
     return 0 if name == DEFAULT_CLUSTER else NAMED_BLOCKS[zlib.crc32(name.encode()) % len(NAMED_BLOCKS)]
 
 
-def _try_lock_block(block: int) -> socket.socket | None:
+def _try_lock_loopback_subnet(block: int) -> socket.socket | None:
     """Reserve the addresses 127.0.BLOCK.0/24 by binding a socket; return it, or None if they are taken.
 
     The socket binds UDP at etcd's client port, which is free because etcd uses only TCP.

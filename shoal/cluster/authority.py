@@ -22,7 +22,7 @@ from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, Cl
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, CERTIFICATE, KEY
 from shoal.node.edge.tls import x509
-from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, DAY_S, Subject
+from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, DAY_S, CertificateSubject
 from shoal.node.settings import NODE_NAME
 
 CLOCK_BACK_S = 365 * DAY_S
@@ -37,7 +37,9 @@ class IssuedCertificate:
     shown: x509.CertificateInfo
 
 
-def make_authority(directory: Path, name: str, now: float, days: int = x509.AUTHORITY_DAYS) -> Path:
+def create_certificate_authority(
+    directory: Path, name: str, now: float, days: int = x509.AUTHORITY_DAYS
+) -> Path:
     """Create the CA and return its directory. ``now`` is Unix time. Raises ClusterError."""
     place = directory / AUTHORITY
     if place.exists():
@@ -45,15 +47,15 @@ def make_authority(directory: Path, name: str, now: float, days: int = x509.AUTH
             f"there is already an authority in {place}. A new one would make its certificates invalid: "
             "choose another --directory"
         )
-    with _as_cluster_errors():
-        key_pair = x509.new_authority(name, now, days)
+    with _reraise_as_cluster_error():
+        key_pair = x509.new_certificate_authority(name, now, days)
     write_private_files(place, {AUTHORITIES: key_pair.certificate, AUTHORITY_KEY: key_pair.key})
     return place
 
 
 def issue_certificate(
     directory: Path,
-    subject: x509.Subject,
+    subject: x509.CertificateSubject,
     now: float,
     days: int = x509.CERTIFICATE_DAYS,
     *,
@@ -67,8 +69,8 @@ def issue_certificate(
         )
     if place.exists() and not replace:
         raise ClusterError(f"{place} already exists: use --replace to replace the certificate")
-    authority = _load_authority(directory)
-    with _as_cluster_errors():
+    authority = _load_certificate_authority(directory)
+    with _reraise_as_cluster_error():
         key_pair = x509.issue_key_pair(authority, subject, now, days)
     # Write the certificate last: a concurrent reader then sees a mismatch between key and certificate.
     write_private_files(
@@ -93,7 +95,7 @@ def _read_certificate_info(path: Path) -> x509.CertificateInfo:
         raise ClusterError(f"{path} cannot be read: {error}") from None
 
 
-def _load_authority(directory: Path) -> x509.KeyPair:
+def _load_certificate_authority(directory: Path) -> x509.KeyPair:
     place = directory / AUTHORITY
     try:
         return x509.KeyPair((place / AUTHORITIES).read_bytes(), (place / AUTHORITY_KEY).read_bytes())
@@ -105,7 +107,7 @@ def _load_authority(directory: Path) -> x509.KeyPair:
 
 
 @contextmanager
-def _as_cluster_errors() -> Iterator[None]:
+def _reraise_as_cluster_error() -> Iterator[None]:
     """Re-raise an x509.BadCertificate from the `with` block as a ClusterError."""
     try:
         yield
@@ -137,16 +139,16 @@ def create_credentials(cluster: Cluster, now: float) -> None:
     directory = cluster.certificate_directory
     assert directory is not None, "an insecure cluster has no certificates"
     write_private_files(cluster.directory, {METRICS_PASSWORD: secrets.token_urlsafe().encode()})
-    make_authority(directory, f"shoal {cluster.name}", now)
-    subjects = [Subject(BENCH, "client")]
+    create_certificate_authority(directory, f"shoal {cluster.name}", now)
+    subjects = [CertificateSubject(BENCH, "client")]
     for entry in cluster.nodes:
         config = entry.config
         part = "manager" if config.role == "manager" else "worker"
-        subjects.append(Subject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
+        subjects.append(CertificateSubject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
     if cluster.swarm:
         for number in range(1, cluster.etcd_members + 1):
             # Members also check the source address of a call, which is 127.0.0.1 on loopback.
             addresses = tuple(dict.fromkeys((etcd_address(cluster.block, number), "127.0.0.1")))
-            subjects.append(Subject(etcd_member_name(number), "store", (SERVER_NAME,), addresses))
+            subjects.append(CertificateSubject(etcd_member_name(number), "store", (SERVER_NAME,), addresses))
     for subject in subjects:
         issue_certificate(directory, subject, now, AUTHORITY_DAYS)

@@ -33,7 +33,7 @@ class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     moment: str = ""
 
 
-def parse_command(data: bytes) -> Command:
+def parse_supervisor_command(data: bytes) -> Command:
     """Decode a command. Raises ClusterError."""
     if len(data) > COMMAND_BYTES_MAX:
         raise ClusterError(f"a command has at most {COMMAND_BYTES_MAX} bytes")

@@ -12,7 +12,7 @@ from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_si
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
-from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import diagnose_handshake
 
 
@@ -62,6 +62,8 @@ async def describe_certificate_rejection(config: NodeConfig) -> str:
     )
 
 
-def _load_client_credentials(config: NodeConfig) -> Credentials | None:
+def _load_client_credentials(config: NodeConfig) -> ReloadingTlsCredentials | None:
     """Load the client certificate of the `shoal` command, which is stored next to the node's."""
-    return None if config.certificates is None else Credentials(config.certificates.parent / BENCH)
+    return (
+        None if config.certificates is None else ReloadingTlsCredentials(config.certificates.parent / BENCH)
+    )

@@ -28,7 +28,7 @@ def delete_cluster_directory(directory: Path) -> None:
 
     def delete_or_record_error() -> None:
         try:
-            asyncio.run(_delete_by_keeper(directory))
+            asyncio.run(_delete_directory_via_keeper(directory))
         except (NodeError, OSError) as error:
             reasons.append(str(error))
 
@@ -40,7 +40,7 @@ def delete_cluster_directory(directory: Path) -> None:
         raise ClusterError(f"files of containers are left{why}: sudo rm -r {directory}")
 
 
-async def _delete_by_keeper(directory: Path) -> None:
+async def _delete_directory_via_keeper(directory: Path) -> None:
     """Delete a directory from a keeper's user namespace. Raises NodeError, OSError."""
     from shoal.node.edge.keeper.requests import FileRequestHandlers
     from shoal.node.edge.keeper_client.connection import KeeperClient

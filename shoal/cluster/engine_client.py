@@ -22,7 +22,7 @@ from urllib.parse import urlencode
 from shoal.cluster.record import NodeEntry
 from shoal.machine import timeouts
 from shoal.scenario.worlds import engine_api
-from shoal.scenario.worlds.engine_api import EngineError as EngineError
+from shoal.scenario.worlds.engine_api import EngineApiError as EngineApiError
 from shoal.scenario.worlds.engine_api import response_body_or_raise
 from shoal.scenario.worlds.testbed import Outcome
 
@@ -36,7 +36,7 @@ IDLE_MAX, IDLE_S = 16, 30.0
 
 
 class EngineClient:
-    """Sends requests to the Engine API of one node. Every method but close() raises EngineError."""
+    """Sends requests to the Engine API of one node. Every method but close() raises EngineApiError."""
 
     def __init__(
         self, path: Path, timeout_s: float = TIMEOUT_S, name: str = "", *, keeps_alive: bool = False
@@ -47,7 +47,9 @@ class EngineClient:
         """
         self._path = path
         self._timeout_s = timeout_s
-        self._program_s = None if timeout_s >= timeouts.HANG_S else timeouts.HANG_S * timeouts.factor()
+        self._program_s = (
+            None if timeout_s >= timeouts.HANG_S else timeouts.HANG_S * timeouts.timeout_scale_factor()
+        )
         """The default timeout for a program in a container; None if the client's timeout is long enough."""
         self._name = name or f"the node at {path}"
         self._open: set[socket.socket] = set()
@@ -79,7 +81,7 @@ class EngineClient:
         """Send an Engine API request, and return the response's status and body, even for an HTTP error.
 
         ``timeout_s`` overrides the client's default timeout, in real seconds. If the default timeout expires,
-        the EngineError has status 504. Pass a buffer as ``received`` to collect the body while it arrives.
+        the EngineApiError has status 504. Pass a buffer as ``received`` to collect the body while it arrives.
         """
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
@@ -90,7 +92,9 @@ class EngineClient:
         try:
             if self._is_closed:
                 raise ConnectionAbortedError("the client is closed")
-            connected.settimeout(timeout_s or max(self._timeout_s, timeouts.HANG_S) * timeouts.factor())
+            connected.settimeout(
+                timeout_s or max(self._timeout_s, timeouts.HANG_S) * timeouts.timeout_scale_factor()
+            )
             if not reused:
                 connected.connect(str(self._path))
             connection.request(method, path, content, headers)
@@ -104,7 +108,7 @@ class EngineClient:
             return response.status, data
         except (OSError, http.client.HTTPException) as error:
             status = TIMED_OUT if isinstance(error, TimeoutError) and not timeout_s else 0
-            raise EngineError(f"{self._name} does not answer: {error}", status) from None
+            raise EngineApiError(f"{self._name} does not answer: {error}", status) from None
         finally:
             self._open.discard(connected)
             with self._lock:
@@ -149,14 +153,16 @@ class EngineClient:
         with contextlib.closing(http.client.HTTPConnection("localhost", blocksize=1 << 20)) as connection:
             connection.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             try:
-                connection.sock.settimeout(max(self._timeout_s, timeouts.HANG_S) * timeouts.factor())
+                connection.sock.settimeout(
+                    max(self._timeout_s, timeouts.HANG_S) * timeouts.timeout_scale_factor()
+                )
                 connection.sock.connect(str(self._path))
                 connection.request(method, path, body)
                 if (response := connection.getresponse()).status >= 400:
                     response_body_or_raise(response.status, response.read())
                 shutil.copyfileobj(response, output)
             except (OSError, http.client.HTTPException) as error:
-                raise EngineError(f"a transfer with {self._name} has failed: {error}", 0) from None
+                raise EngineApiError(f"a transfer with {self._name} has failed: {error}", 0) from None
 
     def run_container(
         self,
@@ -258,17 +264,17 @@ def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[
         listed = EngineClient(entry.config.socket_path, LISTING_S).request_json(
             "GET", "/containers/json", all=int(ended)
         )
-    except EngineError:
+    except EngineApiError:
         return None
     return sorted(listed, key=lambda container: int(container["Created"]))
 
 
-def listed_container_name(container: dict[str, Any]) -> str:
+def container_name_from_list_entry(container: dict[str, Any]) -> str:
     """Return a container's name from its entry in the Engine API's container list."""
     return str(container["Names"][0]).lstrip("/")
 
 
-def task_names(container: dict[str, Any]) -> tuple[str, ...]:
+def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
     """Return the names of the swarm task and service that a container runs, such as ("web.1", "web").
 
     A task without a slot number has only the service's name. A container outside any service gives ().
@@ -283,8 +289,10 @@ def task_names(container: dict[str, Any]) -> tuple[str, ...]:
 
 def resolve_container_names(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
     """Resolve the name of a container, task or service to container names. Unknown names pass through."""
-    if name in map(listed_container_name, listed):
+    if name in map(container_name_from_list_entry, listed):
         return (name,)
     return tuple(
-        listed_container_name(container) for container in listed if name in task_names(container)
+        container_name_from_list_entry(container)
+        for container in listed
+        if name in task_and_service_names(container)
     ) or (name,)

@@ -21,7 +21,7 @@ from shoal.node.edge.telemetry.mqtt import AT_LEAST_ONCE
 from shoal.node.edge.telemetry.mqtt_client import check_broker_reachable, client
 from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent, topic
 from shoal.node.model.times import sortable_timestamp
-from shoal.node.settings import EXPECTED, error_message
+from shoal.node.settings import EXPECTED, invalid_value_message
 
 START_S = 5.0
 """The timeout for connecting to a broker that may still be starting."""
@@ -41,10 +41,10 @@ async def stream_events(
     first message that cannot be decoded.
     """
     if not EXPECTED["broker"].holds(broker):
-        raise ClusterError(f"--broker: {error_message('broker', str, broker)}")
+        raise ClusterError(f"--broker: {invalid_value_message('broker', str, broker)}")
     living = {entry.config.name for entry in cluster.nodes if entry.is_alive} if cluster else set()
     async with connect_to_broker(broker) as subscriber:
-        subscription = _Subscription(subscriber, cluster.name if cluster else "+", warn)
+        subscription = _ClusterEventSubscription(subscriber, cluster.name if cluster else "+", warn)
         for event in await subscription.fetch_recent_events(living):
             yield event
         if not follow:
@@ -82,7 +82,7 @@ async def _wait_for_broker(broker: str) -> None:
             return
 
 
-class _Subscription:
+class _ClusterEventSubscription:
     """Subscribes to the events of a cluster, and drops duplicates."""
 
     def __init__(self, client: aiomqtt.Client, cluster: str, warn: Callable[[str], None]) -> None:

@@ -25,7 +25,7 @@ from shoal.cluster.record import (
     NodeEntry,
     cluster_directory_path,
 )
-from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, Neighbor, NodeConfig
+from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, LanNeighborAddresses, NodeConfig
 
 ETCD_MEMBERS = (1, 3, 5)
 """Allowed etcd cluster sizes. An even size tolerates no more failures than the odd one below it."""
@@ -80,7 +80,7 @@ class ClusterOptions:
     """The address of an MQTT broker. With "" there is no broker; with None the cluster starts its own."""
 
 
-def node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
+def build_node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
     """Validate a new cluster's options, and return an entry with the config of each node.
 
     Raises ClusterError.
@@ -108,13 +108,13 @@ def build_cluster_record(options: ClusterOptions, block: int) -> Cluster:
         directory=cluster_directory_path(options.name),
         block=block,
         swarm=options.swarm,
-        nodes=node_entries(options, block),
+        nodes=build_node_entries(options, block),
         tls=not options.insecure,
         etcd_members=options.etcd_members,
         own_broker=options.broker is None
         and (not options.insecure or port_bind_error(etcd_address(block), MQTT_PORT) is None),
     )
-    check_ports(cluster)
+    check_ports_free(cluster)
     return cluster
 
 
@@ -133,7 +133,7 @@ def _node_config(options: ClusterOptions, directory: Path, block: int, number: i
             role="manager" if number <= options.managers else "worker",
             seed=options.seed,
             lan_hairpin=options.lan_hairpin,
-            neighbors=_neighbors(options, block, number),
+            neighbors=_other_hosts_on_lan(options, block, number),
             store_starter=directory / COMMAND_SOCKET,
             certificates=directory / "certificates" / name if secure else None,
             authority=directory / "certificates" / AUTHORITY if signs else None,
@@ -160,10 +160,10 @@ def _lan_address(node: int) -> str:
     return f"192.168.65.{node + 1}"
 
 
-def _neighbors(options: ClusterOptions, block: int, node: int) -> dict[str, Neighbor]:
+def _other_hosts_on_lan(options: ClusterOptions, block: int, node: int) -> dict[str, LanNeighborAddresses]:
     """Return the other hosts on the LAN of a node."""
     return {
-        f"node-{other}": Neighbor(_underlay_address(block, other), _lan_address(other))
+        f"node-{other}": LanNeighborAddresses(_underlay_address(block, other), _lan_address(other))
         for other in range(1, options.nodes + 1)
         if other != node
     }
@@ -194,7 +194,7 @@ def etcd_address(block: int, member: int = 1) -> str:
     return f"127.0.{block}.{1 if member == 1 else 249 + member}"
 
 
-def check_ports(cluster: Cluster) -> None:
+def check_ports_free(cluster: Cluster) -> None:
     """Check that all ports are free. Raises ClusterError, which names the first that is not."""
     if cluster.swarm:
         for number in range(1, cluster.etcd_members + 1):

@@ -28,8 +28,8 @@ from shoal.cluster.processes import (
     find_cluster_processes,
     identify_process,
     ignore_interrupts,
-    is_busy,
     is_process_alive,
+    is_process_busy,
     send_signal,
     wait_for_exit,
 )
@@ -42,7 +42,7 @@ from shoal.cluster.record import (
     cluster_directory_path,
     disk_full_message,
     load,
-    require_cluster,
+    require_running_cluster,
 )
 from shoal.machine import timeouts
 
@@ -190,7 +190,7 @@ def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, pro
         starting = [supervisor, *(entry.process for entry in cluster.nodes if entry.state != "ready")]
         deadline.restart()
         while not select.select([changes], [], [], timeouts.STEP_S)[0]:
-            if any(map(is_busy, starting)):
+            if any(map(is_process_busy, starting)):
                 deadline.restart()
             if deadline.is_over():
                 raise ClusterTimedOut(
@@ -214,12 +214,12 @@ def _log_tail(log: Path) -> str:
     return " / ".join(lines[-LOG_LINES:]) or "its log is empty"
 
 
-def send_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **words: str) -> Any:
+def send_supervisor_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **words: str) -> Any:
     """Have a cluster's supervisor process execute a command, and return the response. Raises ClusterError."""
     if cluster.is_remote:
         raise ClusterError(f'cluster "{cluster.name}" runs on other machines: you can only do this there')
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-        connection.settimeout(timeout_s * timeouts.factor())
+        connection.settimeout(timeout_s * timeouts.timeout_scale_factor())
         try:
             connection.connect(str(cluster.command_socket))
             connection.sendall(json.dumps(words).encode())
@@ -256,19 +256,19 @@ def check_restartable(cluster: Cluster) -> None:
 
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     if cluster.node_by_name(node).is_alive:  # a dead one has nothing to lose
         check_restartable(cluster)
-    send_command(cluster, command="restart", node=node)
-    _check_started(require_cluster(name).node_by_name(node))
+    send_supervisor_command(cluster, command="restart", node=node)
+    _check_started(require_running_cluster(name).node_by_name(node))
 
 
 def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
     """Freeze, resume or kill a node (live/node_processes.py). Raises ClusterError if it is not running."""
     from shoal.cluster.live import node_processes  # slow to import, and `shoal up` does not need it
 
-    cluster = require_cluster(cluster_name)
-    entry = cluster.local_node(node)
+    cluster = require_running_cluster(cluster_name)
+    entry = cluster.require_node_on_this_machine(node)
     unfinished: list[str] = []
     actions: dict[str, Callable[[NodeEntry], bool]] = {
         "kill": partial(node_processes.kill, on_unfinished=partial(unfinished.append, node)),
@@ -276,7 +276,7 @@ def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill"
         "resume": node_processes.resume,
     }
     if cluster.is_simulated and entry.is_alive:
-        send_command(cluster, command=verb, node=node)
+        send_supervisor_command(cluster, command=verb, node=node)
     elif cluster.is_simulated or not actions[verb](entry):
         again = suggested_command(f"restart {node}", cluster_name)
         raise ClusterError(f'{node} is not running: start it with "{again}"')

@@ -28,7 +28,7 @@ POLL_S = 1.0
 INHERITED = ("supervisor.log", "broker.log", "etcd*/etcd.log", "*/output.log")
 
 
-class LogFile:
+class NodeLogFollower:
     """Follows a node's log like `tail -F`, returning each line once."""
 
     def __init__(self, config: NodeConfig) -> None:
@@ -60,7 +60,7 @@ class LogFile:
                     self._open = self._path.open("rb")
                 except FileNotFoundError:
                     return text
-            is_current = _is_file_at(self._open, self._path)
+            is_current = _is_open_file_still_at_path(self._open, self._path)
             if self._open.tell() > os.fstat(self._open.fileno()).st_size:
                 self._open.seek(0)  # it was truncated: see rotate()
             text += self._open.read()
@@ -70,7 +70,7 @@ class LogFile:
             self._open = None
 
 
-def _is_file_at(opened: BufferedReader, path: Path) -> bool:
+def _is_open_file_still_at_path(opened: BufferedReader, path: Path) -> bool:
     """Return whether ``path`` still names the file ``opened``."""
     try:
         return os.path.samestat(os.fstat(opened.fileno()), path.stat())
@@ -84,13 +84,13 @@ def start_log_rotation(directory: Path, in_child: Callable[[], None]) -> int:
     def rotate_periodically() -> None:
         in_child()
         while directory.exists():
-            rotate(directory)
+            rotate_oversized_logs(directory)
             time.sleep(POLL_S)
 
     return processes.fork(rotate_periodically)
 
 
-def rotate(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:
+def rotate_oversized_logs(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:
     """Rotate a cluster's oversized log files: copy the end of each to a backup, then truncate the log.
 
     Processes that have the log open can keep writing to it, because they use O_APPEND.

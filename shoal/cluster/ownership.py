@@ -11,7 +11,7 @@ import itertools
 import os
 from pathlib import Path
 
-from shoal.cluster.record import cluster_directory_path, home, make_directory
+from shoal.cluster.record import cluster_directory_path, home, make_private_directory
 
 LOCK = "running.lock"
 
@@ -34,12 +34,12 @@ def is_cluster_directory_locked(directory: Path) -> bool:
     return False
 
 
-def reserve_temporary_name(purpose: str) -> str:
+def reserve_temporary_cluster_name(purpose: str) -> str:
     """Reserve a unique name for a temporary cluster by creating its directory, and return the name.
 
     The name is PURPOSE-PID, with a number appended if that is taken.
     """
-    make_directory(home())
+    make_private_directory(home())
     name, numbers = f"{purpose}-{os.getpid()}", itertools.count(2)
     while True:
         try:

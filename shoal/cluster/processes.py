@@ -56,12 +56,12 @@ def _process_state(process: ProcessIdentity) -> str:
         return "X"
 
 
-def is_stopped(process: ProcessIdentity) -> bool:
+def is_stopped_by_signal(process: ProcessIdentity) -> bool:
     """Return whether a signal has stopped this process."""
     return _process_state(process) == "T"
 
 
-def is_busy(process: ProcessIdentity | None) -> bool:
+def is_process_busy(process: ProcessIdentity | None) -> bool:
     """Return whether a process is runnable or waiting for disk I/O (state R or D)."""
     return process is not None and _process_state(process) in "RD"
 
@@ -74,14 +74,14 @@ def read_process_name(process: ProcessIdentity) -> str:
         return ""
 
 
-def wait_idle(processes: list[ProcessIdentity], timeout_s: float) -> bool:
+def wait_until_processes_idle(processes: list[ProcessIdentity], timeout_s: float) -> bool:
     """Wait until all these processes are asleep. Return False after the timeout.
 
     They may wake each other, so they count as idle only if no thread has run between two consecutive polls.
     """
     deadline, before = timeouts.Deadline(timeout_s), None
     while not deadline.is_over():
-        now = [_context_switches(process) for process in processes]
+        now = [_count_context_switches(process) for process in processes]
         if now == before and None not in now:
             return True
         before = now
@@ -89,7 +89,7 @@ def wait_idle(processes: list[ProcessIdentity], timeout_s: float) -> bool:
     return False
 
 
-def _context_switches(process: ProcessIdentity) -> int | None:
+def _count_context_switches(process: ProcessIdentity) -> int | None:
     """Count the voluntary context switches of all threads of a process.
 
     Return None if a thread is runnable, or if the main thread waits for a disk.

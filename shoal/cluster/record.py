@@ -25,7 +25,7 @@ from typing import Literal
 import msgspec
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.processes import ProcessIdentity, is_process_alive, is_stopped
+from shoal.cluster.processes import ProcessIdentity, is_process_alive, is_stopped_by_signal
 from shoal.node.config import NodeConfig
 from shoal.versions.stored_formats import CLUSTER, UnknownFormat
 
@@ -92,7 +92,7 @@ class NodeEntry(msgspec.Struct, kw_only=True):
     @property
     def is_paused(self) -> bool:
         """Whether the node runs on this machine and is frozen."""
-        return self.state == "paused" or (self.process is not None and is_stopped(self.process))
+        return self.state == "paused" or (self.process is not None and is_stopped_by_signal(self.process))
 
 
 class Cluster(msgspec.Struct, kw_only=True):
@@ -131,7 +131,7 @@ class Cluster(msgspec.Struct, kw_only=True):
                 return entry
         raise NoSuchNode(self, name)
 
-    def local_node(self, name: str) -> NodeEntry:
+    def require_node_on_this_machine(self, name: str) -> NodeEntry:
         """Return a node by name that runs on this machine. Raises ClusterError."""
         entry = self.node_by_name(name)
         if entry.state == "elsewhere":
@@ -178,8 +178,8 @@ class Cluster(msgspec.Struct, kw_only=True):
 
     def make_directory(self) -> None:
         """Create the cluster's directory. Raises ClusterError."""
-        make_directory(self.directory.parent)
-        make_directory(self.directory)
+        make_private_directory(self.directory.parent)
+        make_private_directory(self.directory)
 
     def save_record(self) -> None:
         """Write the record atomically."""
@@ -223,7 +223,7 @@ def cluster_directory_path(name: str) -> Path:
     return home() / name
 
 
-def make_directory(path: Path) -> None:
+def make_private_directory(path: Path) -> None:
     """Make a directory that only the user can open. Raises ClusterError if it belongs to another user."""
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = path.stat()
@@ -277,7 +277,7 @@ def _decode_path(kind: type, value: object) -> object:
     return Path(str(value))
 
 
-def require_cluster(name: str) -> Cluster:
+def require_running_cluster(name: str) -> Cluster:
     """Return a running cluster. Raises ClusterError if there is none."""
     cluster = load(name)
     if cluster is None:
@@ -292,7 +292,7 @@ def require_live_cluster(name: str, needed: str) -> Cluster:
 
     ``needed`` names, for the error message, the feature that only a live cluster has.
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     if cluster.is_simulated:
         other = suggested_command("up -d --name live")
         raise ClusterError(f'cluster "{name}" is simulated, and has no {needed}: "{other}" starts a live one')

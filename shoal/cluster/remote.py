@@ -18,12 +18,12 @@ from shoal.cluster.record import (
     NodeEntry,
     cluster_directory_path,
     load,
-    make_directory,
+    make_private_directory,
 )
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
-from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import check_store_tls_handshake
 from shoal.node.errors import NodeError
 from shoal.node.model.member import Member, NodeRecord
@@ -41,8 +41,8 @@ async def connect(name: str, endpoints: Sequence[str], certificates: Path | None
     if known_cluster is not None and not known_cluster.is_remote:
         raise ClusterError(f'cluster "{name}" runs on this machine: choose another --name')
     members, records = await _read_members(endpoints, certificates)
-    make_directory(directory.parent)
-    make_directory(directory)
+    make_private_directory(directory.parent)
+    make_private_directory(directory)
     if certificates is not None and certificates != directory / "certificates" / BENCH:
         _copy_certificate(certificates, directory / "certificates" / BENCH)
     cluster = Cluster(
@@ -54,7 +54,7 @@ async def connect(name: str, endpoints: Sequence[str], certificates: Path | None
         nodes=[],
     )
     for member in members:
-        config = _node_config(member, records[member.name].role, cluster, endpoints)
+        config = _reconstruct_node_config(member, records[member.name].role, cluster, endpoints)
         cluster.nodes.append(NodeEntry(config=config, state="elsewhere"))
     cluster.save_record()
     return cluster
@@ -65,7 +65,7 @@ async def _read_members(
 ) -> tuple[list[Member], dict[str, NodeRecord]]:
     """Return the living members, and all node records by name. Raises ClusterError."""
     try:
-        credentials = Credentials(certificates) if certificates is not None else None
+        credentials = ReloadingTlsCredentials(certificates) if certificates is not None else None
         store = EtcdStore(
             endpoints, credentials=lambda: credentials and credentials.grpc_channel_credentials()
         )
@@ -86,7 +86,9 @@ async def _read_members(
     return sorted(members, key=lambda member: (len(member.name), member.name)), records
 
 
-def _node_config(member: Member, role: str, cluster: Cluster, endpoints: Sequence[str]) -> NodeConfig:
+def _reconstruct_node_config(
+    member: Member, role: str, cluster: Cluster, endpoints: Sequence[str]
+) -> NodeConfig:
     """Reconstruct a remote node's configuration from its records in etcd."""
     return NodeConfig(
         name=member.name,
@@ -103,7 +105,7 @@ def _node_config(member: Member, role: str, cluster: Cluster, endpoints: Sequenc
 
 def _copy_certificate(certificates: Path, place: Path) -> None:
     """Copy the certificate of the `shoal` command."""
-    make_directory(place)
+    make_private_directory(place)
     for name in (AUTHORITIES, CERTIFICATE, KEY):
         shutil.copyfile(certificates / name, place / name)
         (place / name).chmod(0o600)

@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass, replace
 
 from shoal.advice.suggestions import docker_env_command
-from shoal.cluster.engine_client import list_node_containers, listed_container_name
+from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.http.engine_server import Application
@@ -26,7 +26,7 @@ def hosts_with_container(cluster: Cluster, term: str, besides: str = "") -> list
         for entry in cluster.nodes
         if entry.config.name != besides
         and any(
-            term == listed_container_name(container)
+            term == container_name_from_list_entry(container)
             or (_ID.fullmatch(term) and container["Id"].startswith(term))
             for container in list_node_containers(entry, ended=True) or ()
         )
@@ -34,7 +34,7 @@ def hosts_with_container(cluster: Cluster, term: str, besides: str = "") -> list
 
 
 @dataclass(frozen=True, slots=True)
-class ApiWithHostHints:
+class WrongHostHintMiddleware:
     """An Engine API wrapper that extends "No such container" errors with the host that has the container."""
 
     cluster: str
@@ -52,12 +52,12 @@ class ApiWithHostHints:
             and request.headers.get("user-agent", "").startswith(DOCKER_COMMAND)
             and answer.body.startswith(b'{"message":')
             and (missing := _MISSING.fullmatch(json.loads(answer.body)["message"]))
-            and (directions := await asyncio.to_thread(self._host_hint, missing[1]))
+            and (directions := await asyncio.to_thread(self._describe_where_container_is, missing[1]))
         ):
             return replace(answer, body=json_response({"message": f"{missing[0]}{directions}"}).body)
         return answer
 
-    def _host_hint(self, term: str) -> str:
+    def _describe_where_container_is(self, term: str) -> str:
         try:
             cluster = load(self.cluster)
         except ClusterError:

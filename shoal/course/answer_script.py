@@ -25,7 +25,7 @@ from shoal.maelstrom.programs.jails import ENVIRONMENT
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.model.times import parse_duration
 from shoal.simulator.kernel.folders import chown_to_program_user, prepare_jail_root, remove
-from shoal.simulator.kernel.fork_server import ExecRequest, fork_server
+from shoal.simulator.kernel.fork_server import ExecRequest, get_or_start_fork_server
 from shoal.simulator.kernel.processes import JailedProcess
 
 PRELUDE = Path(__file__).with_name("prelude.sh")
@@ -110,7 +110,7 @@ class AnswerScriptRunner:
         return folder
 
     def _start_in_jail(self, sockets: Path, files: list[int], opened: AsyncExitStack) -> JailedProcess:
-        server = fork_server(sys.executable)
+        server = get_or_start_fork_server(sys.executable)
         root = server.new_folder()
         opened.callback(remove, root)
         write_files(self._files, root / "app")

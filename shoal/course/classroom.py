@@ -24,7 +24,7 @@ from shoal.course.grading import TIME_LIMIT_S, GradingJob
 from shoal.course.isolation import grade_in_subprocess
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
-from shoal.course.students import STUDENT, is_same_name, parse_student_file, seed_of
+from shoal.course.students import STUDENT, derive_student_seed, is_same_name, parse_student_file
 from shoal.course.submissions import StudentWork, read_student_work
 from shoal.course.values import canonical_form
 from shoal.pools.process_pool import assign_cpus
@@ -73,7 +73,9 @@ class ClassGrader:
         def grade_submission(name: str) -> tuple[str, Grade, bool]:
             job, refusal = self._prepare_job(submissions[name])
             if refusal:
-                grade = msgspec.structs.replace(job.unchecked_grade(str(refusal)), digest="refused")
+                grade = msgspec.structs.replace(
+                    job.make_grade_with_checks_skipped(str(refusal)), digest="refused"
+                )
             elif (kept := self._read_stored_grade(name)) is not None and kept.digest == job.cache_key:
                 return name, kept, False
             else:
@@ -125,7 +127,7 @@ class ClassGrader:
             name = student
         if begun.get("course", self.course) != self.course:
             notes.append(f'The lab was started for the course "{begun["course"]}", not for "{self.course}".')
-        seeds = (seed_of(name, self.file.name, self.course), *self.more_seeds)
+        seeds = (derive_student_seed(name, self.file.name, self.course), *self.more_seeds)
         work = migrate_old_submission(work, self.file, seeds[0])
         remarks = (*work.remarks, *notes)
         job = GradingJob(self.file, student, seeds, work.files, remarks, self.trusts, self.time_limit_s)
@@ -167,7 +169,10 @@ class ClassGrader:
         self, named: Mapping[str, Grade], submissions: Mapping[str, Submission]
     ) -> Iterator[str]:
         grades = list(named.values())
-        right = {grade.seed: self._right_answers(grade.seed) if grade.answers else set() for grade in grades}
+        right = {
+            grade.seed: self._correct_answers_for_seed(grade.seed) if grade.answers else set()
+            for grade in grades
+        }
         for name, grade in named.items():
             if replaced := submissions[name].replaced:
                 yield f"{grade.student}: a later upload is graded in place of {', '.join(replaced)}."
@@ -184,7 +189,7 @@ class ClassGrader:
                 if other.seed == grade.seed and submissions[folder].paths != submissions[name].paths:
                     yield f"{grade.student}: {other.student} has the same seed, so the same answers fit."
 
-    def _right_answers(self, seed: int) -> set[tuple[str, str]]:
+    def _correct_answers_for_seed(self, seed: int) -> set[tuple[str, str]]:
         return {
             (fact, canonical_form(answer))
             for fact, answer in self.file.parse_with_seed(seed).correct_answers.items()

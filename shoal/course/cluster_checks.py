@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
-from shoal.course.lab import Condition, InspectFieldSelector, Lab
+from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
 from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import DockerClient, error_message
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.invariant_runner import INTERVAL_S
 from shoal.scenario.play.sequence import execute_steps_and_judge
-from shoal.scenario.schema.model import Scenario, duration_of
+from shoal.scenario.schema.model import Scenario, fault_duration_of
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
 from shoal.simulator.stub_gaps import REMEDY
@@ -48,7 +48,7 @@ async def check_condition_on_cluster(condition: Condition, testbed: Testbed) -> 
     that holds despite such a command passes.
     """
     verdict = await _evaluate_condition(condition, testbed)
-    crashes = testbed.take_crashes()
+    crashes = testbed.collect_new_node_crashes()
     bugs = (finding.sentence for finding in (*verdict.findings, *crashes.findings) if finding.kind == "crash")
     gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
     if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
@@ -87,13 +87,13 @@ async def _evaluate_condition(condition: Condition, testbed: Testbed) -> Verdict
     verdict = await execute_steps_and_judge(
         Scenario(title="", timeline=steps, traffic=condition.traffic), testbed
     )
-    if faults := tuple(step.id for step in steps if duration_of(step)):
+    if faults := tuple(step.id for step in steps if fault_duration_of(step)):
         await testbed.end_faults(faults)
     return verdict
 
 
 async def _check_inspected_field(
-    condition: Condition, inspection: InspectFieldSelector, testbed: Testbed
+    condition: Condition, inspection: DockerInspectFieldSelector, testbed: Testbed
 ) -> Verdict:
     if isinstance(value := await _fetch_inspected_field(inspection, testbed), Verdict):
         return value
@@ -116,7 +116,7 @@ def _are_disjoint_subnets(subnet: str, other: str) -> bool:
         return False
 
 
-async def _fetch_inspected_field(inspection: InspectFieldSelector, testbed: Testbed) -> Any:
+async def _fetch_inspected_field(inspection: DockerInspectFieldSelector, testbed: Testbed) -> Any:
     """Return a field of `docker inspect`, or a failed Verdict if the request fails."""
     node, name = (
         inspection.on or testbed.node_names()[0],

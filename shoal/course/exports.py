@@ -24,7 +24,7 @@ import yaml
 
 from shoal.course.archives import archive_suffix, decode_file_name, is_ignored
 from shoal.course.lab import LabError
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 from shoal.node.text import decode_text
 
 ANONYMOUS = "anon"
@@ -58,7 +58,7 @@ class Submission:
     """The names of earlier submissions, which are not graded."""
 
 
-class _Upload(NamedTuple):
+class _StudentUpload(NamedTuple):
     order: int
     student: str
     identity: str
@@ -87,15 +87,20 @@ def find_submissions(folder: Path) -> tuple[dict[str, Submission], list[str]]:
         if not known and (upload := _identify_upload(path)):
             uploads.append(upload)
         else:
-            strays.append(escape_controls(decode_file_name(path.name)))
+            strays.append(escape_control_characters(decode_file_name(path.name)))
     latest: dict[tuple[str, str], Submission] = {}
     for upload in sorted(uploads):
         submission = latest.setdefault(
-            (upload.student, upload.identity), Submission(escape_controls(upload.student))
+            (upload.student, upload.identity), Submission(escape_control_characters(upload.student))
         )
-        submission.platform_id, submission.members = escape_controls(upload.platform_id), upload.members
+        submission.platform_id, submission.members = (
+            escape_control_characters(upload.platform_id),
+            upload.members,
+        )
         for name in [name for name in submission.paths if upload.is_whole or name == upload.name]:
-            submission.replaced += (escape_controls(decode_file_name(submission.paths.pop(name).name)),)
+            submission.replaced += (
+                escape_control_characters(decode_file_name(submission.paths.pop(name).name)),
+            )
         submission.paths[upload.name] = upload.path
     used: Counter[str] = Counter()
     submissions = {}
@@ -106,14 +111,14 @@ def find_submissions(folder: Path) -> tuple[dict[str, Submission], list[str]]:
     return submissions, strays
 
 
-def _identify_upload(path: Path) -> _Upload | None:
+def _identify_upload(path: Path) -> _StudentUpload | None:
     """Identify the student from the name of an uploaded file or folder. Return None if that fails."""
     name, changed = decode_file_name(path.name), path.lstat().st_mtime_ns
     archive = archive_suffix(name)
     if moodle := _MOODLE.fullmatch(name):
         student, identity, file = moodle.groups("")
         members = _student_names_unless_group(student) if identity else ()  # only the default group has no id
-        return _Upload(changed, student, identity, file, path, identity, members)
+        return _StudentUpload(changed, student, identity, file, path, identity, members)
     if "_assignsubmission_" in name:
         return None  # a text or a comment that was typed into Moodle
     canvas = _CANVAS_ANONYMOUS.fullmatch(name) or _CANVAS.fullmatch(name)
@@ -121,13 +126,13 @@ def _identify_upload(path: Path) -> _Upload | None:
     if canvas and not path.is_dir():
         student, identity, file = canvas[1], canvas[2], canvas[4] + canvas[5]
         if student == ANONYMOUS:
-            return _Upload(int(canvas[3]), f"{student}_{identity}", "", file, path, identity)
-        return _Upload(
+            return _StudentUpload(int(canvas[3]), f"{student}_{identity}", "", file, path, identity)
+        return _StudentUpload(
             int(canvas[3]), student, identity, file, path, identity, _student_names_unless_group(student)
         )
     if archive or path.is_dir():
         student = name[: len(name) - len(archive)]
-        return _Upload(
+        return _StudentUpload(
             changed,
             student,
             "",
@@ -144,14 +149,14 @@ def _student_names_unless_group(name: str) -> tuple[str, ...]:
     return () if _NO_PERSON.search(name) else (name,)
 
 
-def _gradescope_uploads(folder: Path) -> Iterator[_Upload]:
+def _gradescope_uploads(folder: Path) -> Iterator[_StudentUpload]:
     """Yield an upload for each submitter in Gradescope's metadata file, if the folder has such a file."""
     try:
         if (file := folder / AUTOGRADER_METADATA).is_file():
             # A teacher's test submission has no users.
             users = json.loads(decode_text(file.read_bytes()))["users"] or [{"name": "nobody"}]
             names, email = tuple(str(user["name"]) for user in users), users[0].get("email") or ""
-            yield _Upload(0, names[0], "", "", folder / "submission", str(email), names)
+            yield _StudentUpload(0, names[0], "", "", folder / "submission", str(email), names)
         elif (file := folder / EXPORT_METADATA).is_file():
             listed = yaml.load(decode_text(file.read_bytes()), yaml.BaseLoader)  # noqa: S506 - only texts
             for name, metadata in listed.items():
@@ -160,6 +165,6 @@ def _gradescope_uploads(folder: Path) -> Iterator[_Upload]:
                 for who in metadata[":submitters"]:
                     email = who.get(":email", "").strip()
                     shown = email or who.get(":sid", "").strip()
-                    yield _Upload(order, who[":name"], email, "", path, shown, names, is_whole=True)
+                    yield _StudentUpload(order, who[":name"], email, "", path, shown, names, is_whole=True)
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError, yaml.YAMLError) as error:
         raise LabError(f"{file} is not as Gradescope writes it ({error!r}): export it again") from None

@@ -8,11 +8,11 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from shoal.course.lab import Check, Condition, Lab
+from shoal.course.lab import Condition, Lab, LabCheck
 from shoal.course.students import ANSWERS
 from shoal.course.values import contains, is_same_value
 from shoal.judge.verdict import Finding, Verdict
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 
 SEEN_CHARACTERS_MAX = 3000
 UNDECIDED = "Not checked, because Shoal could not decide it."
@@ -119,7 +119,7 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
 Examine = Callable[[Condition], ConditionOutcome]
 
 
-def grade_checks(
+def run_lab_checks(
     lab: Lab,
     answers: Mapping[str, str],
     examine: Examine,
@@ -148,15 +148,15 @@ def grade_checks(
         yield mark
 
 
-def not_checked_results(lab: Lab, because: str) -> tuple[LabCheckResult, ...]:
+def results_with_all_checks_skipped(lab: Lab, because: str) -> tuple[LabCheckResult, ...]:
     """Return a "not checked" result for every check of a lab, with ``because`` as the reason."""
-    why = f"Not checked, because {escape_controls(because)}."
+    why = f"Not checked, because {escape_control_characters(because)}."
     return tuple(
         LabCheckResult(check.name, check.points, "not checked", why, undecided=True) for check in lab.checks
     )
 
 
-def _grade_check(check: Check, answers: Mapping[str, str], examine: Examine) -> LabCheckResult:
+def _grade_check(check: LabCheck, answers: Mapping[str, str], examine: Examine) -> LabCheckResult:
     """Evaluate the conditions of one lab check, and return the check's result.
 
     The feedback comes from the first condition that fails, or else from the first that is undecided.
@@ -181,7 +181,7 @@ def _grade_check(check: Check, answers: Mapping[str, str], examine: Examine) -> 
 
 
 def _truncate(seen: str) -> str:
-    return escape_controls(seen[:SEEN_CHARACTERS_MAX])
+    return escape_control_characters(seen[:SEEN_CHARACTERS_MAX])
 
 
 def _check_written_answer(condition: Condition, answer: str) -> ConditionOutcome:

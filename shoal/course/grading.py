@@ -21,21 +21,21 @@ from shoal.course.grade import (
     Grade,
     LabCheckResult,
     failed_condition_verdict,
-    grade_checks,
-    not_checked_results,
+    results_with_all_checks_skipped,
+    run_lab_checks,
 )
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LabFile
 from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.student_program import choose_how_to_run, jail_limits
+from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import StartError
 from shoal.node.errors import Failed
-from shoal.node.model.visible import escape_controls
-from shoal.simulator.kernel.fork_server import fork_server
+from shoal.node.model.visible import escape_control_characters
+from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 from shoal.versions.code_digest import code_digest
 
 TIME_LIMIT_S = 60.0
@@ -71,23 +71,23 @@ class GradingJob:
 
         ``notes`` are shown to the student. ``remark`` is shown to both the student and the teacher.
         """
-        remarks = tuple(map(escape_controls, filter(None, (*self.notes, remark))))
+        remarks = tuple(map(escape_control_characters, filter(None, (*self.notes, remark))))
         answers = parse_key_value_lines(self.files.get(ANSWERS, b""))
         return Grade(
             lab=lab.title,
             student=self.student,
             seed=self.seeds[0],
             marks=check_marks,
-            notes=(*remarks, *map(escape_controls, notes)),
+            notes=(*remarks, *map(escape_control_characters, notes)),
             remarks=remarks,
-            answers={key: escape_controls(answers.get(key, "")) for key in lab.facts},
+            answers={key: escape_control_characters(answers.get(key, "")) for key in lab.facts},
             digest=self.cache_key,
         )
 
-    def unchecked_grade(self, because: str) -> Grade:
+    def make_grade_with_checks_skipped(self, because: str) -> Grade:
         """Return the job's Grade with every check marked "not checked", for the given reason."""
         lab = self.file.parse_with_seed(self.seeds[0])
-        return self.make_grade(lab, not_checked_results(lab, because))
+        return self.make_grade(lab, results_with_all_checks_skipped(lab, because))
 
 
 def grade(
@@ -102,7 +102,7 @@ def grade(
     """
     lab = job.file.parse_with_seed(job.seeds[0])
     try:
-        missing = fork_server(sys.executable).missing
+        missing = get_or_start_fork_server(sys.executable).missing
         if "files" in missing and not job.trusts:
             raise LabError(
                 f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
@@ -123,7 +123,7 @@ def _grade_docker_commands(job: GradingJob, lab: Lab, show: Callable[[bytes], No
         else:
             notes = asyncio.run(AnswerScriptRunner(driver, job.files, show).run(job.time_limit_s))
         simulation, answers = driver.simulation, parse_key_value_lines(job.files.get(ANSWERS, b""))
-        check_marks = grade_checks(
+        check_marks = run_lab_checks(
             lab,
             answers,
             lambda condition: simulation.run_coroutine(
@@ -136,7 +136,9 @@ def _grade_docker_commands(job: GradingJob, lab: Lab, show: Callable[[bytes], No
 def _grade_program(job: GradingJob, lab: Lab, progress: Callable[[str], None]) -> Grade:
     name = next((name for name in PROGRAMS if name in job.files), "")
     if not name:
-        return job.unchecked_grade(f"the submission has none of the files {', '.join(PROGRAMS)}")
+        return job.make_grade_with_checks_skipped(
+            f"the submission has none of the files {', '.join(PROGRAMS)}"
+        )
     answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
     with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
         write_files(job.files, Path(place, "app"))
@@ -144,17 +146,17 @@ def _grade_program(job: GradingJob, lab: Lab, progress: Callable[[str], None]) -
         if Path(name).suffix in COMPILERS:
             progress(f"building {name}; the first build can take minutes")
         try:
-            choice = choose_how_to_run(Path(place, "app", name), Path(place, "built"))
+            choice = prepare_program_invocation(Path(place, "app", name), Path(place, "built"))
         except BuildError as error:
             return job.make_grade(lab, _check_results_for_build_error(lab, answers, error.lines))
         except StartError as error:
             if Path(name).suffix not in COMPILERS:
                 raise
             # Other submissions need other compilers. This one is graded again once its compiler works.
-            return msgspec.structs.replace(job.unchecked_grade(str(error)), digest="")
+            return msgspec.structs.replace(job.make_grade_with_checks_skipped(str(error)), digest="")
         labs = {job.seeds[0]: lab} | {seed: job.file.parse_with_seed(seed) for seed in job.seeds[1:]}
         checks = StudentProgramChecker(labs, choice, jail_limits())
-        check_marks = tuple(grade_checks(lab, answers, checks.check_condition, progress))
+        check_marks = tuple(run_lab_checks(lab, answers, checks.check_condition, progress))
     notes = [] if choice.language else [f"{REAL_TIME} {choice.why_real}".strip()]
     if (
         name == "main"
@@ -173,7 +175,7 @@ def _check_results_for_build_error(
     """
     seen = iter([lines])
     return tuple(
-        grade_checks(
+        run_lab_checks(
             lab, answers, lambda _: ConditionOutcome(failed_condition_verdict(next(seen, "")), NOT_BUILT)
         )
     )

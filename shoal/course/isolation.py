@@ -27,7 +27,7 @@ import msgspec
 from shoal.course.grade import Grade
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
-from shoal.pools.process_pool import end_with_parent, exclude_cwd_from_child_imports
+from shoal.pools.process_pool import exclude_cwd_from_child_imports, exit_when_parent_exits
 from shoal.simulator.kernel.fork_server import end_fork_servers
 
 MEMORY_BYTES_MAX = 2 << 30
@@ -48,7 +48,7 @@ def grade_in_subprocess(job: GradingJob, processor: int | None = None, stop: Eve
     Raises LabError if the lab cannot run here, and KeyboardInterrupt on Ctrl-C or when ``stop`` is set.
     """
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
-    context = _fork_server()
+    context = _start_fork_server()
     ours, theirs = context.Pipe(duplex=False)
     limit_s = TIME_LIMITS * job.time_limit_s * len(job.seeds)
     if job.files.keys() & SLOW_FILES:
@@ -87,7 +87,7 @@ def grade_in_subprocess(job: GradingJob, processor: int | None = None, stop: Eve
 
 
 @functools.cache
-def _fork_server() -> ForkServerContext:
+def _start_fork_server() -> ForkServerContext:
     """Start the fork server for the grading subprocesses, and return its multiprocessing context."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload([__name__])
@@ -116,11 +116,11 @@ def _grade_for_aborted_job(job: GradingJob, because: str) -> Grade:
     The grading machine may be at fault. So the grade has no cache key, and the next `shoal grade` tries
     again.
     """
-    return msgspec.structs.replace(job.unchecked_grade(because), digest="")
+    return msgspec.structs.replace(job.make_grade_with_checks_skipped(because), digest="")
 
 
 def _run_grading_process(job: GradingJob, result: Connection, place: str, processor: int | None) -> None:
-    end_with_parent()
+    exit_when_parent_exits()
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     gc.freeze()
     tempfile.tempdir = place

@@ -26,7 +26,7 @@ class LabError(Exception):
     """A lab cannot be found, parsed or run on this machine. The message says what to do."""
 
 
-class InspectFieldSelector(Struct, frozen=True, kw_only=True):
+class DockerInspectFieldSelector(Struct, frozen=True, kw_only=True):
     """Selects one field of `docker inspect` for a container, a network or a service."""
 
     container: str = ""
@@ -38,7 +38,7 @@ class InspectFieldSelector(Struct, frozen=True, kw_only=True):
     """A dotted path, such as "HostConfig.NetworkMode" or "IPAM.Config.0.Subnet"."""
 
 
-class RunSizeOverride(Struct, frozen=True, kw_only=True):
+class NodeCountAndLoadOverride(Struct, frozen=True, kw_only=True):
     """Overrides the number of nodes, the number of clients or the request rate in some tries of a run."""
 
     nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] | None = None
@@ -46,7 +46,7 @@ class RunSizeOverride(Struct, frozen=True, kw_only=True):
     rate: Annotated[float, Meta(gt=0, le=1000)] | None = None
 
 
-class LabRun(Struct, frozen=True, kw_only=True):
+class LabRunConfig(Struct, frozen=True, kw_only=True):
     """One run of a student's program on nodes n1, n2 ... The keys are options of `shoal maelstrom test`."""
 
     nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 3
@@ -60,7 +60,7 @@ class LabRun(Struct, frozen=True, kw_only=True):
     nemesis_interval: Seconds = seconds(3.0)
     tries: Annotated[int, Meta(ge=1, le=1000)] = 1
     """How often a check plays the run. Each further try has another seed, and other faults of `nemesis`."""
-    sizes: tuple[RunSizeOverride, ...] = ()
+    sizes: tuple[NodeCountAndLoadOverride, ...] = ()
     """Further sizes of the run. The tries cycle through the run's own size and these sizes."""
     recovery: Seconds = seconds(0.0)
     """The time after the faults by which confirmed writes must be visible, and new requests must succeed."""
@@ -88,7 +88,7 @@ class LabRun(Struct, frozen=True, kw_only=True):
         return self.rule
 
 
-class RunWithRules(LabRun, frozen=True, kw_only=True):
+class LabRunConfigWithRules(LabRunConfig, frozen=True, kw_only=True):
     """A run of a lab that has a rules.py, with the text of that file."""
 
     rules: str
@@ -104,12 +104,12 @@ class Condition(Struct, frozen=True, kw_only=True):
     steps: tuple[AnyStep, ...] = ()
     traffic: tuple[ScenarioTraffic, ...] = ()
     invariants: tuple[str, ...] = ()
-    inspect: InspectFieldSelector | None = None
+    inspect: DockerInspectFieldSelector | None = None
     fact: str = ""
     equals: Value | None = msgspec.field(name="is", default=None)
     is_not: Value | None = None
     contains: str = ""
-    apart_from: InspectFieldSelector | None = None
+    apart_from: DockerInspectFieldSelector | None = None
     """A second inspected subnet, which must not overlap that of `inspect`."""
     run: str = ""
     without: tuple[MaelstromKind, ...] | None = None
@@ -118,7 +118,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     at_least: dict[Measure, float] = msgspec.field(default_factory=dict)
 
 
-class Check(Struct, frozen=True, kw_only=True):
+class LabCheck(Struct, frozen=True, kw_only=True):
     """A graded item, which awards its points only if all its conditions hold."""
 
     name: str
@@ -142,12 +142,12 @@ class Lab(Struct, frozen=True, kw_only=True):
     """The questions of answers.yaml, by their keys."""
     readable: tuple[str, ...] = ()
     """The facts that students are meant to read directly from `docker ps`, `inspect` or the logs."""
-    runs: dict[str, LabRun] = msgspec.field(default_factory=dict)
+    runs: dict[str, LabRunConfig] = msgspec.field(default_factory=dict)
     promises: dict[str, str] = msgspec.field(default_factory=dict)
     """The lab's requirements, keyed by the request type, rule, workload or measure that tests them."""
     silent: str = ""
     """The student's feedback if a script's request gets no response. It overrides the condition's `why`."""
-    checks: Annotated[tuple[Check, ...], Meta(min_length=1)]
+    checks: Annotated[tuple[LabCheck, ...], Meta(min_length=1)]
 
     @property
     def max_points(self) -> int:

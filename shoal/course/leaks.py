@@ -85,12 +85,12 @@ async def _sample_docker_output(testbed: SimulatedTestbed) -> list[DockerOutputS
     for after_s in LOOKS_S:
         await testbed.sleep_until(begin + after_s)
         for node in testbed.node_names():
-            for command, output in (await _docker_outputs(testbed, node)).items():
+            for command, output in (await _collect_docker_command_outputs(testbed, node)).items():
                 found += _texts_in_json(command, (), output)
     return list(dict.fromkeys(found))
 
 
-async def _docker_outputs(testbed: SimulatedTestbed, node: str) -> dict[str, object]:
+async def _collect_docker_command_outputs(testbed: SimulatedTestbed, node: str) -> dict[str, object]:
     """Return the output of `docker inspect`, `top`, `logs` and similar commands on a host, by command.
 
     `docker ps` is left out, because `docker inspect` shows the same information.

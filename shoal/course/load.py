@@ -17,13 +17,13 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
-from shoal.course.lab import Condition, Lab, LabError, LabRun, RunWithRules
+from shoal.course.lab import Condition, Lab, LabError, LabRunConfig, LabRunConfigWithRules
 from shoal.course.reasons import required_feedback_keys
 from shoal.course.rules import RULES, defined_function_names
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml
 from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.invariants.catalogue import KINDS
@@ -56,7 +56,7 @@ class LabFile:
         Placeholders that are listed together, as in "a, b", get distinct values.
         """
         drawn: dict[str, str] = {}
-        for key, choices in _read_vary_section(self).items():
+        for key, choices in _read_per_student_variations(self).items():
             names = [name.strip() for name in key.split(",")]
             if isinstance(choices, str) and (found := _RANGE.fullmatch(choices)):
                 choices = range(int(found[1]), int(found[2]) + 1)  # noqa: PLW2901
@@ -118,14 +118,14 @@ def read_text(path: Path) -> str:
         raise LabError(f"{path}: a file of a lab has at most {EXPANDED_BYTES_MAX >> 20} MiB")
     try:
         return decode_text(content)
-    except NotText as error:
+    except TextDecodeError as error:
         raise LabError(f"{path}: {error}") from None
 
 
 @lru_cache(32)
 def _parse_lab(file: LabFile, seed: int) -> Lab:
     name, drawn = f"{file.name}/{FILE}", file.placeholder_values(seed).values()
-    problems = partial(_lab_problems, functions=defined_function_names(file.rules, file.name))
+    problems = partial(_find_lab_definition_errors, functions=defined_function_names(file.rules, file.name))
     try:
         value, positions = parse_yaml(file.fill_placeholders(file.text, seed), name)
         convert_and_validate(
@@ -136,10 +136,10 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
             positions,
             name,
             Lab,
-            _cluster_problems,
+            _find_cluster_section_errors,
         )
-        runs: dict[str, LabRun] = {
-            key: RunWithRules(**asdict(run), rules=file.rules) for key, run in lab.runs.items()
+        runs: dict[str, LabRunConfig] = {
+            key: LabRunConfigWithRules(**asdict(run), rules=file.rules) for key, run in lab.runs.items()
         }
         return replace(lab, runs=runs) if file.rules else lab
     except ScenarioError as error:
@@ -147,7 +147,7 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
 
 
 @lru_cache(32)
-def _read_vary_section(file: LabFile) -> dict[str, Any]:
+def _read_per_student_variations(file: LabFile) -> dict[str, Any]:
     try:
         value, _ = parse_yaml(file.text, f"{file.name}/{FILE}")
     except ScenarioError as error:
@@ -180,7 +180,7 @@ def _filter_variants_and_add_defaults(value: Any, is_drawn: Callable[[str], bool
     }
 
 
-def _cluster_problems(lab: Lab) -> Iterator[Problem]:
+def _find_cluster_section_errors(lab: Lab) -> Iterator[Problem]:
     if lab.cluster is not None:
         for key, reason in validation.problems(lab.cluster):
             yield ("cluster", *key), reason
@@ -189,7 +189,7 @@ def _cluster_problems(lab: Lab) -> Iterator[Problem]:
                 yield ("cluster", unused), f'"{unused}" does nothing while a student works: leave it out'
 
 
-def _lab_problems(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
+def _find_lab_definition_errors(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
     if (lab.cluster is None) == (not lab.runs):
         yield ("title",), "a lab has either a cluster, for docker commands, or runs, for a program"
     earlier: list[str] = []
@@ -202,17 +202,20 @@ def _lab_problems(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
                     yield ("checks", number, part), f'no earlier check has the name "{name}"'
         earlier.append(check.name)
         for place, condition in enumerate(check.conditions):
-            for reason in (*_condition_problems(lab, condition), *_missing_feedback_problems(lab, condition)):
+            for reason in (
+                *_find_check_condition_errors(lab, condition),
+                *_find_missing_feedback_errors(lab, condition),
+            ):
                 yield ("checks", number, "conditions", place), reason
     for name, run in lab.runs.items():
-        for key, reason in (*_lab_run_problems(run), *_rule_problems(run, functions)):
+        for key, reason in (*_find_run_config_errors(run), *_find_rule_errors(run, functions)):
             yield ("runs", name, *key), reason
     for fact in sorted(set(lab.readable).difference(lab.facts)):
         yield ("readable",), f'there is no fact "{fact}": this lab has {", ".join(lab.facts) or "none"}'
     yield from limits.problems(lab)
 
 
-def _missing_feedback_problems(lab: Lab, condition: Condition) -> Iterator[str]:
+def _find_missing_feedback_errors(lab: Lab, condition: Condition) -> Iterator[str]:
     if condition.why:
         return
     if condition.run not in lab.runs:
@@ -223,7 +226,7 @@ def _missing_feedback_problems(lab: Lab, condition: Condition) -> Iterator[str]:
             yield f'a student would get no reason: add "why" here, or "{name}" to the lab\'s promises'
 
 
-def _condition_problems(lab: Lab, condition: Condition) -> Iterator[str]:
+def _find_check_condition_errors(lab: Lab, condition: Condition) -> Iterator[str]:
     if (
         sum(
             map(
@@ -257,7 +260,7 @@ def _condition_problems(lab: Lab, condition: Condition) -> Iterator[str]:
         yield "inspect names one container, network or service"
     if lab.cluster is None and not (condition.run or condition.fact):
         yield "this condition needs a lab with a cluster"
-    hosts = [node for step in condition.steps for _, node in validation.nodes_of(step)]
+    hosts = [node for step in condition.steps for _, node in validation.nodes_named_in_step(step)]
     for what, names, known in (
         ("fact", [condition.fact], [*lab.facts]),
         ("run", [condition.run], [*lab.runs]),
@@ -273,7 +276,7 @@ def _condition_problems(lab: Lab, condition: Condition) -> Iterator[str]:
                 yield f'there is no {what} "{name}": this lab has {", ".join(known) or "none"}'
 
 
-def _lab_run_problems(run: LabRun) -> Iterator[Problem]:
+def _find_run_config_errors(run: LabRunConfig) -> Iterator[Problem]:
     if run.workload not in WORKLOADS:
         yield ("workload",), f"write one of {', '.join(WORKLOADS)}"
     if not (run.script or run.time_limit > 0):
@@ -301,15 +304,15 @@ def _lab_run_problems(run: LabRun) -> Iterator[Problem]:
         if isinstance(step, steps.Find):
             known |= {step.name, f"not-{step.name}", *step.others}
         if isinstance(step, steps.Ask):
-            yield from ((("script", number), reason) for reason in _ask_step_problems(step))
+            yield from ((("script", number), reason) for reason in _find_ask_step_errors(step))
 
 
-def _rule_problems(run: LabRun, functions: Sequence[str]) -> Iterator[Problem]:
+def _find_rule_errors(run: LabRunConfig, functions: Sequence[str]) -> Iterator[Problem]:
     rules = [("rule", name) for name in run.rule_names]
     for key, name in (*rules, ("requests", run.requests), ("last_requests", run.last_requests)):
         if name and name not in functions:
             yield (key,), f'{RULES} has no function "{name}": it has {", ".join(functions) or "none"}'
-    if run.requests and (not run.rule or not run.time_limit or run.workload != LabRun().workload):
+    if run.requests and (not run.rule or not run.time_limit or run.workload != LabRunConfig().workload):
         yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
     if run.last_requests and not run.requests:
         yield ("last_requests",), "last_requests needs requests"
@@ -317,7 +320,7 @@ def _rule_problems(run: LabRun, functions: Sequence[str]) -> Iterator[Problem]:
         yield ("observe",), "observe needs a rule"
 
 
-def _ask_step_problems(step: steps.Ask) -> Iterator[str]:
+def _find_ask_step_errors(step: steps.Ask) -> Iterator[str]:
     if step.client and (step.source or step.background or not isinstance(step.body.get("msg_id"), int)):
         yield "client needs a whole number as the msg_id of its body, and neither from nor background"
     if step.rising and not isinstance(step.body.get(step.rising), int):

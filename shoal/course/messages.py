@@ -16,7 +16,7 @@ NETWORK = "network"
 OBSERVED_MAX = 100_000
 
 
-class ResponseRecorder:
+class NodeResponseRecorder:
     """Records the responses that nodes send, even those that the network then loses.
 
     Only responses to the request ``types`` are recorded. A lab lists these under `observe` in lab.yaml.
@@ -44,14 +44,14 @@ class ResponseRecorder:
         elif "in_reply_to" in body:
             request = self._requests.get((message.dest, message.src, repr(body["in_reply_to"])))
             if request and body.get("type") in (f"{request[1]['type']}_ok", "error"):
-                self.operations.append(self._make_operation(*request, message))
+                self.operations.append(self._make_history_operation(*request, message))
         elif body.get("type") in self._types and body.get("msg_id") is not None:
             key = message.src, message.dest, repr(body.get("msg_id"))
             first = self._requests.setdefault(key, (self.now(), body))
             if first is not None and first[1] != body:
                 self._requests[key] = None
 
-    def _make_operation(self, asked_at: float, request: Body, answer: Message) -> Operation:
+    def _make_history_operation(self, asked_at: float, request: Body, answer: Message) -> Operation:
         return Operation(
             NETWORK,
             request["type"],

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
 from shoal.course.grade import HINT, Grade, LabCheckResult
-from shoal.report.markup import Content, Markup, document, section, tag
+from shoal.report.markup import Content, SafeHtml, document, section, tag
 
 MISTAKES_MAX = 10
 COLORS = {"passed": "good-soft", "failed": "bad-soft", "not checked": "faint"}
@@ -89,7 +89,7 @@ def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
     ]
 
 
-def _student_row(link: str, grade: Grade) -> Markup:
+def _student_row(link: str, grade: Grade) -> SafeHtml:
     cells = [
         tag(
             "td",
@@ -107,5 +107,5 @@ def _color_style(mark: LabCheckResult) -> str:
     return f"background: var(--{COLORS[mark.state]}); color: var(--ink)"
 
 
-def _list_section(title: str, items: Sequence[str]) -> Markup | None:
+def _list_section(title: str, items: Sequence[str]) -> SafeHtml | None:
     return section(title, tag("ul", [tag("li", item) for item in items])) if items else None

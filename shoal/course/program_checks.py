@@ -10,10 +10,10 @@ from functools import partial
 import msgspec
 
 from shoal.course.grade import ConditionOutcome
-from shoal.course.lab import Condition, Lab, LabError, LabRun
-from shoal.course.messages import MessageSenderTracker, ResponseRecorder
+from shoal.course.lab import Condition, Lab, LabError, LabRunConfig
+from shoal.course.messages import MessageSenderTracker, NodeResponseRecorder
 from shoal.course.reasons import feedback_for_finding
-from shoal.course.rules import RuleBugMessage, make_history_checker, make_request_generators
+from shoal.course.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
@@ -23,7 +23,7 @@ from shoal.maelstrom.play import play
 from shoal.maelstrom.programs.choose import ProgramInvocation
 from shoal.maelstrom.questions import WRONG
 from shoal.maelstrom.result import Result
-from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, RunObserver
+from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
 from shoal.maelstrom.script import step_of_finding
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
@@ -43,12 +43,12 @@ MEASURES = {
 }
 
 
-def play_run(
-    run: LabRun,
+def run_student_program(
+    run: LabRunConfig,
     choice: ProgramInvocation,
     seed: int,
     jail: Limits | None,
-    watch: RunObserver = QUIET,
+    watch: MaelstromRunCallbacks = QUIET,
     cluster: str = "",
 ) -> Result:
     """Run a student's program through one of the test runs that a lab defines, and return the result.
@@ -56,10 +56,12 @@ def play_run(
     If ``cluster`` names a live cluster, the program runs in containers there. Raises StartError, Failed,
     ClusterError, LabError.
     """
-    return play_run_with_settings(run, maelstrom_settings_of(run, jail, cluster), choice, seed, watch)
+    return run_student_program_with_settings(
+        run, maelstrom_settings_of(run, jail, cluster), choice, seed, watch
+    )
 
 
-def run_variant_for_attempt(run: LabRun, seed: int, number: int) -> tuple[LabRun, int]:
+def config_and_seed_for_repetition(run: LabRunConfig, seed: int, number: int) -> tuple[LabRunConfig, int]:
     """Return the configuration and seed for one repetition of a lab's test run. ``number`` starts at 1.
 
     Repetition 1 uses the run as written. Later repetitions vary how often faults occur, and disable some
@@ -79,7 +81,7 @@ def run_variant_for_attempt(run: LabRun, seed: int, number: int) -> tuple[LabRun
     return msgspec.structs.replace(run, nemesis=kinds, nemesis_interval=interval), rng.getrandbits(30)
 
 
-def maelstrom_settings_of(run: LabRun, jail: Limits | None, cluster: str = "") -> Settings:
+def maelstrom_settings_of(run: LabRunConfig, jail: Limits | None, cluster: str = "") -> Settings:
     """Convert a test run from lab.yaml into the settings of a Maelstrom run. Raises LabError."""
     if cluster and any(isinstance(step, steps.Partition) and step.type for step in run.script):
         raise LabError(
@@ -105,8 +107,12 @@ def maelstrom_settings_of(run: LabRun, jail: Limits | None, cluster: str = "") -
     )
 
 
-def play_run_with_settings(
-    run: LabRun, settings: Settings, choice: ProgramInvocation, seed: int, watch: RunObserver = QUIET
+def run_student_program_with_settings(
+    run: LabRunConfig,
+    settings: Settings,
+    choice: ProgramInvocation,
+    seed: int,
+    watch: MaelstromRunCallbacks = QUIET,
 ) -> Result:
     """Play a lab's test run with the given Maelstrom settings, which may differ from those in lab.yaml.
 
@@ -116,7 +122,7 @@ def play_run_with_settings(
     nodes = settings.options.nodes
     senders, answers, rule = (
         MessageSenderTracker(run.one_sender),
-        ResponseRecorder(run.observe),
+        NodeResponseRecorder(run.observe),
         settings.rule,
     )
 
@@ -124,7 +130,7 @@ def play_run_with_settings(
         answers.now = clock.now
         watch.begins(clock)
 
-    def judge_with_answers(history: Sequence[Operation]) -> Verdict:
+    def judge_with_recorded_responses(history: Sequence[Operation]) -> Verdict:
         assert rule is not None, "the loader refuses `observe` without a rule"
         whole = sorted([*history, *answers.operations], key=lambda operation: operation.begin)
         return rule(whole) + answers.verdict
@@ -136,7 +142,7 @@ def play_run_with_settings(
             watch.messages(event, message)
 
     if run.observe:
-        settings = replace(settings, rule=judge_with_answers)
+        settings = replace(settings, rule=judge_with_recorded_responses)
     result = play(settings, choice, seed, replace(watch, messages=note, begins=begin))
     measures = {**result.measures, "messages_of_one_node": max(senders.sent[node] for node in nodes)}
     return msgspec.structs.replace(result, verdict=senders.verdict + result.verdict, measures=measures)
@@ -164,11 +170,13 @@ class StudentProgramChecker:
         Return the outcome of the first seed that fails, or else of the first seed that is undecided.
         """
         place = next(
-            place for place, candidate in _conditions_by_position(self._own).items() if candidate is condition
+            place
+            for place, candidate in _conditions_by_check_and_index(self._own).items()
+            if candidate is condition
         )
         worst = ConditionOutcome(Verdict())
         for seed, lab in self._labs.items():
-            varied = _conditions_by_position(lab).get(place)
+            varied = _conditions_by_check_and_index(lab).get(place)
             if varied is None or not varied.run:
                 continue  # `only` leaves it out for this seed
             outcome = self._repeat_run_until_failure(lab, varied, seed)
@@ -186,7 +194,7 @@ class StudentProgramChecker:
         outcomes = []
         for number in range(1, lab.runs[condition.run].tries + 1):
             (run, try_seed), key = (
-                run_variant_for_attempt(lab.runs[condition.run], seed, number),
+                config_and_seed_for_repetition(lab.runs[condition.run], seed, number),
                 (condition.run, seed, number),
             )
             if key not in self._results:
@@ -204,11 +212,11 @@ class StudentProgramChecker:
                 return ConditionOutcome(verdict, why, replay, hint)
             outcomes.append(ConditionOutcome(verdict, replay=replay if verdict.undecided else ""))
         for outcome in outcomes:
-            if any(isinstance(reason, RuleBugMessage) for reason in outcome.verdict.undecided):
+            if any(isinstance(reason, RulesFileErrorMessage) for reason in outcome.verdict.undecided):
                 return outcome
         return next((outcome for outcome in outcomes if outcome.verdict), outcomes[0])
 
-    def _play_unless_program_cannot_start(self, run: LabRun, seed: int) -> Result:
+    def _play_unless_program_cannot_start(self, run: LabRunConfig, seed: int) -> Result:
         """Run the student's program through one of the lab's test runs, and return the result.
 
         If several runs were tried and the program never started, save time by returning the last such result.
@@ -216,9 +224,9 @@ class StudentProgramChecker:
         played = list(self._results.values())
         if len(played) >= STARTS_MAX and all(map(_program_failed_to_start, played)):
             return played[-1]
-        return play_run(run, self._choice, seed, self._jail)
+        return run_student_program(run, self._choice, seed, self._jail)
 
-    def _replay_first_failure(self, run: LabRun, result: Result) -> None:
+    def _replay_first_failure(self, run: LabRunConfig, result: Result) -> None:
         """Check that a failure is reproducible by replaying the run.
 
         This is done only once per submission.
@@ -228,7 +236,12 @@ class StudentProgramChecker:
         )  # these are slow to hit
         if self.differs is None and result.run_log and is_cheap:
             play_again = partial(
-                play_run, run, self._choice, result.seed, self._jail, RunObserver(run_log=True)
+                run_student_program,
+                run,
+                self._choice,
+                result.seed,
+                self._jail,
+                MaelstromRunCallbacks(run_log=True),
             )
             self.differs = confirm_by_replay(result, play_again).replay_differs
 
@@ -237,7 +250,7 @@ def _program_failed_to_start(result: Result) -> bool:
     return not result.has_requests and any(finding.kind == BROKEN for finding in result.mistakes)
 
 
-def _conditions_by_position(lab: Lab) -> dict[tuple[str, int], Condition]:
+def _conditions_by_check_and_index(lab: Lab) -> dict[tuple[str, int], Condition]:
     return {
         (check.name, number): condition
         for check in lab.checks
@@ -245,7 +258,7 @@ def _conditions_by_position(lab: Lab) -> dict[tuple[str, int], Condition]:
     }
 
 
-def _evaluate_condition(condition: Condition, run: LabRun, result: Result) -> Verdict:
+def _evaluate_condition(condition: Condition, run: LabRunConfig, result: Result) -> Verdict:
     """Return whether a test run's findings and measurements satisfy a lab's condition, as a Verdict."""
     kinds = condition.without
     for finding in result.mistakes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from shoal.course.lab import Condition, Lab, LabRun
+from shoal.course.lab import Condition, Lab, LabRunConfig
 from shoal.judge.verdict import Finding
 from shoal.maelstrom import steps
 from shoal.maelstrom.questions import SILENT
@@ -61,7 +61,7 @@ def _feedback_for_failed_step(
     return StudentFeedback(lab.promises[_feedback_key_of_step(step)], step.hint or condition.hint)
 
 
-def required_feedback_keys(condition: Condition, run: LabRun) -> list[str]:
+def required_feedback_keys(condition: Condition, run: LabRunConfig) -> list[str]:
     """Return the keys that the `promises` section of lab.yaml must define for this condition.
 
     That section states the lab's requirements in words. It supplies the student's feedback when a condition

@@ -11,16 +11,16 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
-from shoal.course.lab import LabError, LabRun, RunWithRules
+from shoal.course.lab import LabError, LabRunConfig, LabRunConfigWithRules
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.maelstrom.messages import Body
-from shoal.maelstrom.workloads.own import RequestGenerators, Rule
+from shoal.maelstrom.workloads.own import CustomRequestFunctions, Rule
 
 RULES = "rules.py"
 
 
-class RuleBugMessage(str):
+class RulesFileErrorMessage(str):
     """An error message saying that a run could not be judged because the lab's rules.py has a bug.
 
     An undecided run is normally ignored if another repetition passes. This string type marks the exception:
@@ -40,7 +40,7 @@ def defined_function_names(source: str, lab: str) -> list[str]:
         raise LabError(f"{lab}/{RULES}: {error}") from None
 
 
-def make_history_checker(run: LabRun) -> Rule | None:
+def make_history_checker(run: LabRunConfig) -> Rule | None:
     """Return a function that checks a history against the run's rules; None if the run has no rules.
 
     The function stops at the first rule that is broken.
@@ -57,7 +57,7 @@ def make_history_checker(run: LabRun) -> Rule | None:
     return judge if run.rule else None
 
 
-def _apply_rule(run: LabRun, rule: str, history: Sequence[Operation]) -> Verdict:
+def _apply_rule(run: LabRunConfig, rule: str, history: Sequence[Operation]) -> Verdict:
     """Check a history with the function ``rule`` of the lab's rules.py.
 
     A failed assertion gives a finding. A bug in the function itself makes the verdict undecided.
@@ -69,21 +69,23 @@ def _apply_rule(run: LabRun, rule: str, history: Sequence[Operation]) -> Verdict
     except Undecided as reason:
         return Verdict(undecided=(str(reason),))
     except Exception as error:  # noqa: BLE001 - it is reported
-        return Verdict(undecided=(RuleBugMessage(_describe_exception(rule, error)),))
+        return Verdict(undecided=(RulesFileErrorMessage(_describe_exception(rule, error)),))
     if returned is None or isinstance(returned, Verdict):
         return Verdict() if returned is None else returned
     return Verdict(
-        undecided=(RuleBugMessage(f"{rule} in {RULES} returns {returned!r}: use assert, or a Verdict"),)
+        undecided=(
+            RulesFileErrorMessage(f"{rule} in {RULES} returns {returned!r}: use assert, or a Verdict"),
+        )
     )
 
 
-def make_request_generators(run: LabRun) -> RequestGenerators | None:
+def make_request_generators(run: LabRunConfig) -> CustomRequestFunctions | None:
     """Return the functions of the lab's rules.py that generate client requests; None if the run uses none.
 
     The returned functions raise LabError if rules.py fails or returns an invalid request.
     """
 
-    def make_bodies(name: str, *arguments: object) -> list[Body]:
+    def generate_request_bodies(name: str, *arguments: object) -> list[Body]:
         try:
             made = _look_up_function(run, name)(*arguments)
             found: list[Body] = json.loads(json.dumps([made] if name == run.requests else list(made)))
@@ -94,18 +96,18 @@ def make_request_generators(run: LabRun) -> RequestGenerators | None:
         return found
 
     def next_request(rng: random.Random, history: Sequence[Operation]) -> Body:
-        return make_bodies(run.requests, rng, history)[0]
+        return generate_request_bodies(run.requests, rng, history)[0]
 
     def last_requests(history: Sequence[Operation]) -> list[Body]:
-        return make_bodies(run.last_requests, history)
+        return generate_request_bodies(run.last_requests, history)
 
     if not run.requests:
         return None
-    return RequestGenerators(next_request, last_requests if run.last_requests else None)
+    return CustomRequestFunctions(next_request, last_requests if run.last_requests else None)
 
 
-def _look_up_function(run: LabRun, name: str) -> Any:
-    assert isinstance(run, RunWithRules), "the loader has found the function"
+def _look_up_function(run: LabRunConfig, name: str) -> Any:
+    assert isinstance(run, LabRunConfigWithRules), "the loader has found the function"
     return _execute_rules_source(run.rules)[name]
 
 

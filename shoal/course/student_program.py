@@ -8,12 +8,12 @@ from pathlib import Path
 from shoal.maelstrom.programs.choose import ProgramInvocation, find_interpreter
 from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.settings import Limits
-from shoal.simulator.kernel.fork_server import fork_server
+from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 
 LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 
 
-def choose_how_to_run(program: Path, place: Path | None = None) -> ProgramInvocation:
+def prepare_program_invocation(program: Path, place: Path | None = None) -> ProgramInvocation:
     """Choose how to run a student's program, by its file extension. Raises StartError, BuildError.
 
     The shebang is ignored, because a student must not choose what starts outside the jail. Go, Java and Rust
@@ -32,4 +32,4 @@ def choose_how_to_run(program: Path, place: Path | None = None) -> ProgramInvoca
 
 def jail_limits() -> Limits | None:
     """Return the limits for a student's program; None if this machine cannot create jails."""
-    return None if "files" in fork_server(sys.executable).missing else LIMITS
+    return None if "files" in get_or_start_fork_server(sys.executable).missing else LIMITS

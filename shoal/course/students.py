@@ -24,10 +24,10 @@ QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"
 LINES_MAX, VALUE_CHARACTERS_MAX = 200, 300
 
 
-def seed_of(student: str, lab: str, course: str = "") -> int:
+def derive_student_seed(student: str, lab: str, course: str = "") -> int:
     """Derive a student's seed for a lab by hashing the names. Anyone can compute it.
 
-    >>> seed_of("Zoë O'Neil", "02-bridge") == seed_of("oneil, zoe", "02-bridge")
+    >>> derive_student_seed("Zoë O'Neil", "02-bridge") == derive_student_seed("oneil, zoe", "02-bridge")
     True
     """
     return (

@@ -24,7 +24,7 @@ from shoal.course.lab import Lab
 from shoal.course.load import LABS
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, STUDENT, parse_key_value_lines
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 
 FILES_MAX = 1000
 BYTES_MAX = 16 << 20
@@ -74,7 +74,7 @@ def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None
         wanted = (SCRIPT,) if lab.cluster else PROGRAMS
     try:
         with ExitStack() as opened:
-            search = _FileSelector(SubmissionFileListing(paths, opened), name)
+            search = _SubmissionFileSelector(SubmissionFileListing(paths, opened), name)
             files = search.select_files(wanted)
     except UnreadableSubmission:
         raise
@@ -121,7 +121,7 @@ def write_files(files: Mapping[str, bytes], folder: Path) -> None:
         path.chmod(0o755)
 
 
-class _FileSelector:
+class _SubmissionFileSelector:
     """Chooses which files of a submission are graded.
 
     Its methods can raise UnreadableSubmission, and the errors of zipfile and tarfile.
@@ -263,7 +263,7 @@ class _FileSelector:
         kept, omitted, room = dict(chosen), [], BYTES_MAX - sum(entry.size for entry in chosen.values())
         for name in sorted(others, key=rank):
             try:
-                _check_file_fits(name, others[name], len(kept), room)
+                _check_file_type_and_limits(name, others[name], len(kept), room)
             except UnreadableSubmission as error:
                 if not may_omit:
                     raise
@@ -281,7 +281,7 @@ class _FileSelector:
         return {name: self._read_cached(entry) for name, entry in kept.items()}
 
 
-def _check_file_fits(name: str, entry: SubmittedFile, count: int, room: int) -> None:
+def _check_file_type_and_limits(name: str, entry: SubmittedFile, count: int, room: int) -> None:
     """Raise UnreadableSubmission if a file is not regular, or would exceed a submission's limits.
 
     ``count`` is the number of files accepted so far, and ``room`` the number of bytes still allowed.
@@ -310,7 +310,7 @@ def _as_utf8(name: str, content: bytes) -> bytes:
     if name.endswith(SOURCES):
         return decode_text(content, strict=False).encode()
     if name == "main":
-        with suppress(NotText):  # a compiled program
+        with suppress(TextDecodeError):  # a compiled program
             text = decode_text(content)
             return text.encode() if text.startswith("#!") else content
     return content

@@ -24,7 +24,7 @@ SOLUTION = "solution"
 WRONG = "wrong.yaml"
 
 
-class WrongAnswer(Struct, frozen=True, kw_only=True):
+class DeliberatelyWrongSolution(Struct, frozen=True, kw_only=True):
     """A deliberately wrong solution, used to test a lab.
 
     It consists of edits to the reference solution, and the checks that must fail as a result.
@@ -38,18 +38,22 @@ class WrongAnswer(Struct, frozen=True, kw_only=True):
     """A substring that the student's feedback must contain."""
 
 
-def wrong_answers(folder: Path) -> dict[str, WrongAnswer]:
+def wrong_answers(folder: Path) -> dict[str, DeliberatelyWrongSolution]:
     """Read a lab's deliberately wrong solutions from its wrong.yaml, by name. Raises LabError."""
     if not (path := folder / WRONG).exists():
         return {}
     try:
         value, positions = parse_yaml(read_text(path), str(path))
-        return convert_and_validate(value, positions, str(path), dict[str, WrongAnswer], lambda _: ())
+        return convert_and_validate(
+            value, positions, str(path), dict[str, DeliberatelyWrongSolution], lambda _: ()
+        )
     except ScenarioError as error:
         raise LabError(str(error)) from None
 
 
-def solution_files(folder: Path, seed: int, wrong: WrongAnswer | None = None) -> dict[str, bytes]:
+def solution_files(
+    folder: Path, seed: int, wrong: DeliberatelyWrongSolution | None = None
+) -> dict[str, bytes]:
     """Return the files of a lab's reference solution for a seed. Raises LabError.
 
     With ``wrong``, the files are edited to contain that deliberate mistake.
@@ -92,10 +96,12 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
     problems = [
         f"{name}: {problem}"
         for name in answers
-        for problem in _grade_problems(load(folder).parse_with_seed(seed), grades[name], answers[name])
+        for problem in _describe_unexpected_grade(
+            load(folder).parse_with_seed(seed), grades[name], answers[name]
+        )
     ]
     if not only_solution:
-        problems += _untested_field_problems(load(folder).parse_with_seed(seed), grades.values())
+        problems += _find_untested_inspect_fields(load(folder).parse_with_seed(seed), grades.values())
         problems += find_leaked_answers(load(folder), seed)
     return [f"{folder.name}, seed {seed}, {problem}" for problem in problems]
 
@@ -109,7 +115,7 @@ def untested_checks(folder: Path) -> list[str]:
     return [check.name for check in load(folder).parse_with_seed(0).checks if check.name not in lost]
 
 
-def _untested_field_problems(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
+def _find_untested_inspect_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
     """Yield an error for each `inspect` condition that would still pass if its field name had a typo.
 
     Docker omits many empty fields, so a misspelt field looks like an empty field. A condition is safe if it
@@ -136,7 +142,7 @@ def _untested_field_problems(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]
                 )
 
 
-def _dependent_checks(lab: Lab, lost: Collection[str]) -> set[str]:
+def _checks_depending_on(lab: Lab, lost: Collection[str]) -> set[str]:
     """Return the names of the checks that depend, directly or indirectly, on a failed check in ``lost``.
 
     A check declares its dependencies with the key `after` in lab.yaml.
@@ -148,14 +154,16 @@ def _dependent_checks(lab: Lab, lost: Collection[str]) -> set[str]:
     return reached.difference(lost)
 
 
-def _grade_problems(lab: Lab, actual: Grade, wrong: WrongAnswer | None) -> Iterator[str]:
+def _describe_unexpected_grade(
+    lab: Lab, actual: Grade, wrong: DeliberatelyWrongSolution | None
+) -> Iterator[str]:
     """Yield an error message if the grade ``actual`` is not what the lab's author expects.
 
     ``wrong`` is the deliberately wrong solution that was graded, or None for the reference solution.
     """
     if wrong is None and actual.passed:
         return
-    later = _dependent_checks(lab, wrong.loses if wrong else ())
+    later = _checks_depending_on(lab, wrong.loses if wrong else ())
     relevant = [mark for mark in actual.marks if mark.name not in later]
     failed = {mark.name: mark for mark in relevant if mark.state == "failed"}
     if undecided := [f"{mark.why} {mark.seen}".strip() for mark in relevant if mark.undecided]:

@@ -12,7 +12,7 @@ from pathlib import Path
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.record import RECORDING, cluster_directory_path, require_cluster
+from shoal.cluster.record import RECORDING, cluster_directory_path, require_running_cluster
 from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
@@ -20,7 +20,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course import cluster_checks
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.earlier_work import migrate_old_submission
-from shoal.course.grade import Grade, grade_checks
+from shoal.course.grade import Grade, run_lab_checks
 from shoal.course.grading import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, LabFile, find, load, read_text
@@ -29,9 +29,9 @@ from shoal.course.students import (
     LANGUAGES,
     PROGRAMS,
     STUDENT,
+    derive_student_seed,
     parse_key_value_lines,
     parse_student_file,
-    seed_of,
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
@@ -72,7 +72,7 @@ class StudentLabFolder:
     @property
     def student_seed(self) -> int:
         """The student's seed for this lab."""
-        return seed_of(self.student, self.source.name, self.course)
+        return derive_student_seed(self.student, self.source.name, self.course)
 
     @property
     def lab_file(self) -> LabFile:
@@ -166,7 +166,7 @@ class StudentLabFolder:
             launch.start(name, cluster_checks.initial_cluster_state(lab, self.student_seed))
         label.write_text(str(self.student_seed))
 
-    def check_cluster(self, name: str) -> Grade:
+    def grade_student_cluster(self, name: str) -> Grade:
         """Grade the cluster that the student has set up by hand.
 
         A simulated cluster is first copied by replaying it, so that the checks do not change the original.
@@ -180,11 +180,13 @@ class StudentLabFolder:
             raise LabError(
                 f'the cluster of this lab does not run: "{suggested_command("lab start", name)}" starts it'
             )
-        cluster, answers = require_cluster(name), parse_key_value_lines(job.files.get(ANSWERS, b""))
+        cluster, answers = require_running_cluster(name), parse_key_value_lines(job.files.get(ANSWERS, b""))
         if cluster.is_simulated:
-            lifecycle.send_command(cluster, command="wait")  # brings the recording up to the current time
+            lifecycle.send_supervisor_command(
+                cluster, command="wait"
+            )  # brings the recording up to the current time
             with closing(replay(*recording.read(cluster.directory / RECORDING))) as copy:
-                check_marks = grade_checks(
+                check_marks = run_lab_checks(
                     lab,
                     answers,
                     lambda condition: copy.run_coroutine(
@@ -195,7 +197,7 @@ class StudentLabFolder:
         with asyncio.Runner() as runner:
             testbed = runner.run(_live_testbed(name))
             try:
-                check_marks = grade_checks(
+                check_marks = run_lab_checks(
                     lab,
                     answers,
                     lambda condition: runner.run(

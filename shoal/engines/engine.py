@@ -14,13 +14,13 @@ from shoal.advice.suggestions import suggested_command
 from shoal.guest.choice import EngineChoice
 from shoal.guest.progress import Progress
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
-from shoal.scenario.faults.fork import apply_forks
+from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.play.log import Emit
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 
 if TYPE_CHECKING:
-    from shoal.web.runs import Recording
+    from shoal.web.runs import RunRecording
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +52,7 @@ class Engine(ABC):
         Faults that the user has excluded with the option --without are left out.
         """
         return (
-            apply_forks(generate_scenario_for_seed(scenario, seed), self.without)
+            remove_faults_after_times(generate_scenario_for_seed(scenario, seed), self.without)
             if self.without
             else generate_scenario_for_seed(scenario, seed)
         )
@@ -65,7 +65,7 @@ class Engine(ABC):
         """Return the command that repeats a run."""
         return " --without ".join([f"{self.shell_command_for(file)} --seed {result.seed}", *self.without])
 
-    def recording_of_run(self, scenario: Scenario, result: Result) -> Recording | None:
+    def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording | None:
         """Return the events and container output that were recorded in the run that produced ``result``.
 
         Return None if this engine does not record its runs. The caller must then replay the run to record it.
@@ -89,7 +89,7 @@ class Engine(ABC):
         """
 
     @abstractmethod
-    def confirm_result(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+    def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         """Replay a failed run to check that it is reproducible.
 
         Return ``result``, updated with any difference between the two runs. An engine may also add details

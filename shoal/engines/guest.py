@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from shoal.cluster.testbed.compose import read_model, variable_assignments
+from shoal.cluster.testbed.compose import project_env_var_assignments, read_model
 from shoal.engines.engine import Engine, EngineOptions
 from shoal.guest.choice import EngineChoice
 from shoal.guest.experiment import Experiment
-from shoal.guest.shrink import GuestShrinker
+from shoal.guest.shrink import GuestScenarioShrinker
 from shoal.judge.verdict import Verdict
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results import guest_run
@@ -23,7 +23,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import group_seeds_by_variable_values, variable_values_for_seed
 
 if TYPE_CHECKING:
-    from shoal.web.runs import Recording
+    from shoal.web.runs import RunRecording
 
 
 class GuestKernelEngine(Engine):
@@ -51,7 +51,7 @@ class GuestKernelEngine(Engine):
         model = None
         if scenario.compose:
             model = read_model(scenario.compose_files, options.progress.log, variables=variables)
-            self._assignments = variable_assignments(scenario.compose_files)
+            self._assignments = project_env_var_assignments(scenario.compose_files)
         self._experiment = Experiment(scenario, options.progress, options.cluster, model, options.keep)
         self._variables = variables
         if options.replay:
@@ -71,7 +71,7 @@ class GuestKernelEngine(Engine):
     def replay_command(self, file: Path, result: Result) -> str:
         return super().replay_command(file, result) + (f" --replay {result.guest.id}" if result.guest else "")
 
-    def recording_of_run(self, scenario: Scenario, result: Result) -> Recording:
+    def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:
         return self.prepare_experiment(scenario, result.seed).recording_of_run(scenario, result, self.without)
 
     def close(self) -> None:
@@ -90,24 +90,24 @@ class GuestKernelEngine(Engine):
         for block in group_seeds_by_variable_values(scenario, seeds):
             yield from self.prepare_experiment(scenario, block[0]).play_seeds(scenario, block, machines)
 
-    def confirm_result(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+    def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         experiment = self.prepare_experiment(scenario, result.seed)
         if not (wanted := self.options.replay) or result.guest is None:
-            return experiment.check_replay(scenario, result, self.without)
+            return experiment.check_failure_replays_identically(scenario, result, self.without)
         if not (
             difference := experiment.describe_replay_difference(wanted, scenario, result.guest, self.without)
         ):
             return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
         result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
-        return experiment.check_replay(scenario, result, self.without)
+        return experiment.check_failure_replays_identically(scenario, result, self.without)
 
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
         experiment = self.prepare_experiment(scenario, result.seed)
-        shrinker = GuestShrinker(experiment, result, self.options.progress.status)
+        shrinker = GuestScenarioShrinker(experiment, result, self.options.progress.status)
         if (shrunk := shrinker.shrink(scenario)) == scenario:
             return None
         if not (smaller := experiment.play(shrunk, shrinker.seed)).verdict.findings:
             return None
         self.without = ()
-        experiment.store_start_date_for(shrunk)
+        experiment.save_guest_start_date_for(shrunk)
         return shrunk, smaller

@@ -41,9 +41,9 @@ class SimulatorEngine(Engine):
     ) -> Generator[Result, None, None]:
         return explore(scenario, seeds, machines=machines)
 
-    def confirm_result(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+    def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         scenario = self.scenario_for_seed(scenario, result.seed)
-        result = simulator.check_run_repeats(scenario, result)
+        result = simulator.check_failure_reproduces(scenario, result)
         folders = sorted({program.files for _, program in all_programs(scenario) if program.files})
         if folders and (has_pages or not result.passed):
             result = replace(

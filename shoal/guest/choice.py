@@ -57,7 +57,7 @@ def load_scenario_and_choose_engine(
     """
     scenario, positions = read_file(file)
     choice = choose_engine(scenario, guest=guest, no_original="only it has --trace" if traces else "")
-    if choice.is_guest and not (has_cluster or _has_registry(scenario)):
+    if choice.is_guest and not (has_cluster or _is_image_registry_available(scenario)):
         choice = choose_engine(scenario, guest=guest, no_original="no registry may be asked")
     if not choice.is_guest:
         return resolve_references(scenario, positions, file, simulated=True), choice
@@ -66,7 +66,7 @@ def load_scenario_and_choose_engine(
     return resolve_references(scenario, positions, file, read_model=read_model), choice
 
 
-def _has_registry(scenario: Scenario) -> bool:
+def _is_image_registry_available(scenario: Scenario) -> bool:
     from shoal.cluster.live.downloads import has_internet  # slow to import
 
     mirror = scenario.settings.get("registry_mirror") or os.environ.get("SHOAL_NODE_REGISTRY_MIRROR")

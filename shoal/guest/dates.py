@@ -14,7 +14,7 @@ from pathlib import Path
 
 from cryptography import x509
 
-from shoal.guest.inputs import hash_of
+from shoal.guest.inputs import sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.node.edge.builtin_images.layers import build_folder_once
 
@@ -23,7 +23,7 @@ RACE_S = 60
 """How many seconds in the future a stored date may lie, because a concurrent command may have stored it."""
 
 
-def certificate_dates(data: bytes) -> set[int]:
+def certificate_validity_dates(data: bytes) -> set[int]:
     """Return the Unix times at which the PEM certificates in some bytes become valid or invalid."""
     dates = set()
     for text in CERTIFICATE.findall(data):
@@ -37,7 +37,7 @@ def certificate_dates(data: bytes) -> set[int]:
     return dates
 
 
-def start_date(content: str, deadlines: Iterable[int], now: int) -> int:
+def guest_clock_start_date(content: str, deadlines: Iterable[int], now: int) -> int:
     """Return the Unix time to which a guest's clock is set at boot. Raises NodeError.
 
     ``content`` is a hash of the run's files. To keep runs reproducible, the first call for a hash caches
@@ -49,7 +49,7 @@ def start_date(content: str, deadlines: Iterable[int], now: int) -> int:
         (folder / "date").write_text(str(now))
 
     passed = sorted(deadline for deadline in deadlines if deadline <= now)
-    folder = build_folder_once(CACHE / "dates" / hash_of(content, passed), write_date)
+    folder = build_folder_once(CACHE / "dates" / sha256_of_values(content, passed), write_date)
     text = (folder / "date").read_text()
     if text.isdecimal() and int(text) <= now + RACE_S:
         return int(text)

@@ -19,18 +19,18 @@ from msgspec import structs
 from shoal.cluster.live.downloads import has_internet
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.refusals import describe_why_unplayable
-from shoal.guest.inputs import changed_inputs, hashes_by_input_group, store_inputs
-from shoal.guest.machine import GuestEnded, GuestMachine
+from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
+from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Played, Said
 from shoal.guest.modes import why_no_fast_mode
-from shoal.guest.outcome import recording_of, result_of
+from shoal.guest.outcome import recording_from_guest_result, result_of
 from shoal.guest.preparation import PreparedGuestFiles
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.judge.verdict import Verdict
 from shoal.pools.process_pool import assign_cpus, play_in_seed_order, play_seeds_on_dask
 from shoal.report.difference import first_difference
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.log import Emit, ignore_progress
@@ -39,7 +39,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scenario.worlds.transcript import ContainerLogGap
-from shoal.web.runs import Recording
+from shoal.web.runs import RunRecording
 
 
 class Experiment:
@@ -72,7 +72,7 @@ class Experiment:
         if scenario.compose and model is None:
             model = read_model(scenario.compose_files, progress.log)
         self.model, self._cluster = model, cluster
-        project = Project.from_compose_model(model, scenario) if model else None
+        project = DeployableComposeProject.from_compose_model(model, scenario) if model else None
         self._prepared = PreparedGuestFiles(
             scenario, project, progress, cluster=cluster, kept=kept, downloads=downloads
         )
@@ -95,12 +95,12 @@ class Experiment:
         The mode is either fast (seccomp) or safe (ptrace). The date is not adopted if files, images or other
         inputs have changed since that run, because a new certificate might not be valid on the old date.
         """
-        hashes = hashes_by_input_group(self._prepared.hashed_run_inputs(scenario, without))
+        hashes = hashes_by_input_group(self._prepared.input_hashes_for_replay(scenario, without))
         if wanted.date is not None and not wanted.changed_inputs(hashes):
             self._boot = replace(self._boot, date=wanted.date)
         self._boot = replace(self._boot, is_fast=self._boot.is_fast and wanted.is_fast)
 
-    def store_start_date_for(self, smaller: Scenario) -> None:
+    def save_guest_start_date_for(self, smaller: Scenario) -> None:
         """Make future runs of the shrunk scenario ``smaller`` boot with this experiment's start date.
 
         The date is saved in the cache, so that a later command can reproduce the failure.
@@ -113,7 +113,9 @@ class Experiment:
         """Describe how a run differs from the run with the replay id ``wanted``; "" if they are the same."""
         return run.describe_replay_mismatch(
             wanted,
-            changed_inputs(self._prepared.hashed_run_inputs(scenario, without), ReplayId.parse(wanted)),
+            inputs_changed_since_run(
+                self._prepared.input_hashes_for_replay(scenario, without), ReplayId.parse(wanted)
+            ),
         )
 
     @contextmanager
@@ -133,7 +135,7 @@ class Experiment:
         root = self.snapshot_key_for(scenario, seed)
         with GuestMachine(replace(root.boot, stop_s=stop_s)) as machine:
             machine.queue_message(root.deploy)
-            machine.queue_play_request(self._prepared.play_request(scenario, without, seed), cancelled)
+            machine.queue_play_request(self._prepared.build_play_request(scenario, without, seed), cancelled)
             yield machine
 
     @contextmanager
@@ -141,7 +143,7 @@ class Experiment:
         self, scenario: Scenario, seed: int, cancelled: threading.Event | None
     ) -> Iterator[GuestMachine]:
         with SNAPSHOTS.borrow_guest(self.snapshot_key_for(scenario, seed)) as machine:
-            machine.queue_play_request(self._prepared.play_request(scenario, (), seed), cancelled)
+            machine.queue_play_request(self._prepared.build_play_request(scenario, (), seed), cancelled)
             yield machine
 
     def snapshot_key_for(self, scenario: Scenario, seed: int) -> SnapshotKey:
@@ -152,7 +154,7 @@ class Experiment:
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
         return SnapshotKey(
-            self, replace(self._boot, seed=boot_seed_for(seed)), self._prepared.deploy_request(scenario)
+            self, replace(self._boot, seed=boot_seed_for(seed)), self._prepared.build_deploy_request(scenario)
         )
 
     def play(
@@ -188,12 +190,12 @@ class Experiment:
                 while isinstance(message := machine.receive_message(), Said):
                     self.forward_progress_line(message, emit)
                 if not isinstance(message, Played):
-                    raise GuestEnded("the guest has sent no result: report it")
-        except GuestEnded as error:
+                    raise GuestExitedEarly("the guest has sent no result: report it")
+        except GuestExitedEarly as error:
             return Result(
                 title=scenario.title, world=WORLD, seed=seed, verdict=Verdict(undecided=(str(error),))
             )
-        store_inputs(inputs := self._prepared.hashed_run_inputs(scenario, without))
+        save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         self._last = last = result_of(message, inputs, self._boot), message
         return last[0]
 
@@ -207,7 +209,9 @@ class Experiment:
         elif emit is not ignore_progress:
             self._progress.log(said.what)
 
-    def check_replay(self, scenario: Scenario, result: Result, without: Sequence[str] = ()) -> Result:
+    def check_failure_replays_identically(
+        self, scenario: Scenario, result: Result, without: Sequence[str] = ()
+    ) -> Result:
         """Replay a failed run, and return its result with a note of whether the replay was identical.
 
         If it was not, the field ``replay_differs`` describes the first difference.
@@ -224,7 +228,7 @@ class Experiment:
         elif (again.guest.inputs, again.guest.mode) != (result.guest.inputs, result.guest.mode):
             # Another machine has played it.
             if again.verdict.findings:
-                return self.check_replay(scenario, again, without)
+                return self.check_failure_replays_identically(scenario, again, without)
             difference = self.describe_replay_difference(result.guest.id, scenario, again.guest, without)
             differs = f"The seed does not fail on this machine: {difference}."
         elif again.guest.id == result.guest.id:
@@ -235,7 +239,9 @@ class Experiment:
             )
         return structs.replace(result, run_log=(), replay_differs=differs)
 
-    def recording_of_run(self, scenario: Scenario, result: Result, without: Sequence[str] = ()) -> Recording:
+    def recording_of_run(
+        self, scenario: Scenario, result: Result, without: Sequence[str] = ()
+    ) -> RunRecording:
         """Return the recorded events and the containers' output of the run that produced ``result``.
 
         Only the latest run's recording is kept, so an older run is played again.
@@ -248,8 +254,8 @@ class Experiment:
         if result.guest is not None and not is_last_run():
             self.play(scenario, result.seed, without=without)
         if self._last is not None and is_last_run():
-            return recording_of(self._last[1])
-        empty = Recording()
+            return recording_from_guest_result(self._last[1])
+        empty = RunRecording()
         empty.printed = replace(
             empty.printed, gaps=(ContainerLogGap("", "the run did not end, or did not repeat"),)
         )
@@ -264,8 +270,8 @@ class Experiment:
         """
         if machines is not None:
             model, files = json.dumps(self.model), self._prepared.files_hash
-            job = _WorkerJob(scenario_to_yaml(scenario), model, self._cluster, self._boot.date, files)
-            yield from play_seeds_on_dask(machines, partial(_play_on_worker, job), seeds)
+            job = _DaskWorkerJob(scenario_to_yaml(scenario), model, self._cluster, self._boot.date, files)
+            yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, job), seeds)
             return
         pool, cancelled = ThreadPoolExecutor(count := len(assign_cpus())), threading.Event()
         try:
@@ -278,7 +284,7 @@ class Experiment:
 
 
 @dataclass(frozen=True, slots=True)
-class _WorkerJob:
+class _DaskWorkerJob:
     """The data that a remote Dask worker needs in order to play a scenario in its own guest kernel."""
 
     scenario: str
@@ -291,13 +297,13 @@ class _WorkerJob:
 
 
 @lru_cache(maxsize=1)
-def _experiment_on_worker(job: _WorkerJob) -> Experiment:
+def _prepare_guest_on_dask_worker(job: _DaskWorkerJob) -> Experiment:
     return Experiment(parse(job.scenario), cluster=job.cluster, model=json.loads(job.model), date=job.date)
 
 
-def _play_on_worker(job: _WorkerJob, seed: int) -> Result:
+def _play_seed_on_dask_worker(job: _DaskWorkerJob, seed: int) -> Result:
     """Play one seed on a Dask worker, which prepares its own copy of the kernel and the images."""
-    experiment = _experiment_on_worker(job)
+    experiment = _prepare_guest_on_dask_worker(job)
     if experiment._prepared.files_hash != job.files_hash:
         raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
     return experiment.play_from_snapshot(parse(job.scenario), seed)

@@ -25,7 +25,7 @@ NAMED_MAX = 10
 LIST = "inputs.msgpack"
 
 
-class RunInput(msgspec.Struct, frozen=True, array_like=True):
+class RunInputHash(msgspec.Struct, frozen=True, array_like=True):
     """The name and the content hash of one file, image or setting on which a guest run depends."""
 
     group: str
@@ -40,20 +40,20 @@ class RunInput(msgspec.Struct, frozen=True, array_like=True):
         return self.label or self.key
 
 
-def hash_of(*parts: object) -> str:
+def sha256_of_values(*parts: object) -> str:
     """Return the hexadecimal SHA-256 of the arguments, encoded with MessagePack."""
     return hashlib.sha256(msgspec.msgpack.encode(parts)).hexdigest()
 
 
-def hashes_by_input_group(inputs: Sequence[RunInput]) -> dict[str, str]:
+def hashes_by_input_group(inputs: Sequence[RunInputHash]) -> dict[str, str]:
     """Return one combined hash for each group of a run's inputs, such as "kernel", "images" or "project"."""
     return {
-        group: hash_of([(entry.key, entry.digest) for entry in inputs if entry.group == group])
+        group: sha256_of_values([(entry.key, entry.digest) for entry in inputs if entry.group == group])
         for group in INPUTS
     }
 
 
-def input_checksums(inputs: Iterable[RunInput]) -> tuple[int, int]:
+def input_checksums(inputs: Iterable[RunInputHash]) -> tuple[int, int]:
     """Return two checksums over the inputs, from which a single changed input can be identified later."""
     plain = weighted = 0
     for entry in inputs:
@@ -63,19 +63,19 @@ def input_checksums(inputs: Iterable[RunInput]) -> tuple[int, int]:
     return plain % PRIME, weighted % PRIME
 
 
-def store_inputs(inputs: Sequence[RunInput]) -> None:
+def save_run_input_hashes(inputs: Sequence[RunInputHash]) -> None:
     """Save the hashes of a run's files, images and settings in the cache. Raises NodeError.
 
     A later replay compares against them, to tell the user what has changed.
     """
 
-    def write_list(folder: Path) -> None:
+    def write_input_hashes(folder: Path) -> None:
         (folder / LIST).write_bytes(msgspec.msgpack.encode(inputs))
 
-    build_folder_once(_cache_folder(input_checksums(inputs)), write_list)
+    build_folder_once(_cache_folder(input_checksums(inputs)), write_input_hashes)
 
 
-def changed_inputs(inputs: Sequence[RunInput], wanted: ReplayId) -> list[str]:
+def inputs_changed_since_run(inputs: Sequence[RunInputHash], wanted: ReplayId) -> list[str]:
     """Return the names of the files, images and settings that have changed since the run ``wanted``.
 
     The list is empty if nothing has changed, or if the changes cannot be identified.
@@ -84,7 +84,7 @@ def changed_inputs(inputs: Sequence[RunInput], wanted: ReplayId) -> list[str]:
         return []
     try:
         before = msgspec.msgpack.decode(
-            (_cache_folder(wanted.locator) / LIST).read_bytes(), type=list[RunInput]
+            (_cache_folder(wanted.locator) / LIST).read_bytes(), type=list[RunInputHash]
         )
     except (FileNotFoundError, msgspec.DecodeError):  # it was played elsewhere, or by another release
         plain, weighted = (
@@ -107,7 +107,7 @@ def changed_inputs(inputs: Sequence[RunInput], wanted: ReplayId) -> list[str]:
 
 
 def _hash_modulo_prime(*parts: str) -> int:
-    return int(hash_of(*parts), 16) % PRIME
+    return int(sha256_of_values(*parts), 16) % PRIME
 
 
 def _cache_folder(sums: tuple[int, int]) -> Path:

@@ -50,7 +50,7 @@ def main(settings: dict[str, Any]) -> None:
             _enter_jail(template, settings, kernel)
         if not settings["descriptors"]:
             os._exit(0)
-        syscalls.end_with_parent()
+        syscalls.set_parent_death_signal()
         if not syscalls.disable_aslr():
             sys.exit(RANDOM_ADDRESSES)
         mode = ["seccomp=on"] if template and settings["is_fast"] else []
@@ -116,7 +116,7 @@ def _prepare_jail(settings: dict[str, Any]) -> jail.JailTemplate:
     The mounts are invisible outside these namespaces.
     """
     jail.unshare()
-    template = jail.prepare_template(f"{settings['place']}/template", settings["shared"])
+    template = jail.prepare_mounts_shared_by_jails(f"{settings['place']}/template", settings["shared"])
     jail.mount_limited_tmpfs(f"{settings['place']}/root", 1 << 20, 1000, os.geteuid() or jail.NOBODY)
     return template
 

@@ -50,14 +50,14 @@ _PLAN = struct.Struct("<6Q")
 _ORDER = struct.Struct("<3Q")
 
 
-class GuestEnded(Exception):
+class GuestExitedEarly(Exception):
     """Raised when a guest ends early, for example because it has crashed or exceeded a resource limit.
 
     The message tells the user what happened and what to do about it.
     """
 
 
-def configured_limit(name: str) -> int:
+def resource_limit_from_environment(name: str) -> int:
     """Return the limit in the environment variable ``name``, or its default. Raises InvalidParameter."""
     text = os.environ.get(name) or str(DEFAULTS[name])
     if not (text.isascii() and text.isdecimal() and 0 < int(text) < 1 << 20):
@@ -79,7 +79,7 @@ class BootConfig:
     seed: int = 0
     stop_s: float | None = None
     """The time in the timeline at which the debug prompt opens. Programs in the guest cannot read it."""
-    memory_mb: int = field(default_factory=lambda: configured_limit(MEMORY))
+    memory_mb: int = field(default_factory=lambda: resource_limit_from_environment(MEMORY))
     """The guest's memory in MB, in addition to the memory that the unpacked archives take."""
     date: int = UNPACKING_DATE
     """The Unix time at which the guest's calendar starts."""
@@ -110,7 +110,7 @@ class GuestMachine:
         self._boot, self.takes_snapshot = boot, takes_snapshot
         self.is_running = False
         self._cancelled = threading.Event()
-        self._left_s = self._left_for_branch_s = float(configured_limit(SECONDS))
+        self._left_s = self._left_for_branch_s = float(resource_limit_from_environment(SECONDS))
         self._unsent, self._received, self._console = bytearray(), bytearray(), bytearray()
         self._open = ExitStack()
 
@@ -183,7 +183,7 @@ class GuestMachine:
         """Queue the request that makes the guest play a scenario.
 
         Call this after queuing the Deploy message, or after the previous run has ended. Another thread can
-        abort the run by setting the event ``cancelled``; `receive_message` then raises GuestEnded.
+        abort the run by setting the event ``cancelled``; `receive_message` then raises GuestExitedEarly.
         """
         self._cancelled, self._left_s = cancelled or threading.Event(), self._left_for_branch_s
         self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, _max_thread_stall_us(request.seed))
@@ -198,15 +198,17 @@ class GuestMachine:
     def receive_message(self) -> Reply:
         """Wait for the guest's next message, and return it.
 
-        Raises GuestEnded if the guest ends first, and Unsupported if the guest reports that it cannot carry
-        out the request.
+        Raises GuestExitedEarly if the guest ends first, and Unsupported if the guest reports that it cannot
+        carry out the request.
         """
         while (frame := self._pop_received_message()) is None:
             self._poll_pipes()
         try:
             message = cast(Reply, msgspec.msgpack.decode(frame, type=Reply))
         except (msgspec.DecodeError, RecursionError) as error:
-            raise GuestEnded(f"the guest has sent what Shoal cannot read ({error}): report it") from None
+            raise GuestExitedEarly(
+                f"the guest has sent what Shoal cannot read ({error}): report it"
+            ) from None
         if isinstance(message, Unplayable):
             raise Unsupported(message.reason)
         if isinstance(message, Deployed):  # the deploy counts for each branch, as for a run from boot
@@ -222,7 +224,7 @@ class GuestMachine:
         if len(received) < (start := len(MARK) + LENGTH.size):
             return None
         if (end := start + LENGTH.unpack_from(received, len(MARK))[0]) > MESSAGE_BYTES_MAX:
-            raise GuestEnded("the guest has sent a message of more than 1 GiB: play a shorter run")
+            raise GuestExitedEarly("the guest has sent a message of more than 1 GiB: play a shorter run")
         if len(received) < end:
             return None
         frame = bytes(received[start:end])
@@ -246,17 +248,18 @@ class GuestMachine:
             self._write_queued_bytes()
         self._left_s -= min(time.monotonic() - began, timeouts.GAP_S)  # a laptop may have slept
         if self._cancelled.is_set():
-            raise GuestEnded("the run was interrupted")
+            raise GuestExitedEarly("the run was interrupted")
         if self._left_s < 0:
-            reason = f"the guest has used its {configured_limit(SECONDS)} s of real time: raise {SECONDS}"
+            limit_s = resource_limit_from_environment(SECONDS)
+            reason = f"the guest has used its {limit_s} s of real time: raise {SECONDS}"
             if MANY_MAPPINGS in self._console:
                 reason += ", or speed up its large processes with sudo sysctl vm.max_map_count=1048576"
-            raise GuestEnded(reason)
+            raise GuestExitedEarly(reason)
         if self._from_guest in ready and (data := os.read(self._from_guest, 1 << 20)):
             self._received += data
         elif console in ready:
             if not (data := os.read(console, 1 << 16)):
-                raise GuestEnded(self._describe_exit_reason())
+                raise GuestExitedEarly(self._describe_exit_reason())
             self._append_to_console(data)
 
     def _describe_exit_reason(self) -> str:

@@ -111,7 +111,7 @@ class KernelStatus(msgspec.Struct, frozen=True):
     first_forced: str
 
 
-class MissingFeature(msgspec.Struct, frozen=True):
+class MissingKernelFeature(msgspec.Struct, frozen=True):
     """A feature that a container has requested, and that the guest kernel lacks."""
 
     what: str
@@ -133,7 +133,7 @@ class Played(Message, frozen=True):
     begin: float | None
     now: float
     records: tuple[Record, ...]
-    missing: tuple[MissingFeature, ...] = ()
+    missing: tuple[MissingKernelFeature, ...] = ()
 
 
 class Stopped(Message, frozen=True):

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.live.downloads import has_internet
-from shoal.guest.messages import MissingFeature, Played
+from shoal.guest.messages import MissingKernelFeature, Played
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.internet.notices import SWITCHED_OFF
 
@@ -52,7 +52,7 @@ def verdict_allowing_for_missing_features(played: Played) -> Verdict:
         is_wrong_answer = finding.kind != "recovery" and any(
             finding.sentence == other.sentence for other in of_histories
         )
-        cause = "" if is_wrong_answer else next(_limitations_that_may_explain(played, finding), "")
+        cause = "" if is_wrong_answer else next(_limitations_that_may_cause_finding(played, finding), "")
         if cause:
             undecided.append(f"{cause}. So this does not count: {finding.sentence}")
         else:
@@ -60,7 +60,7 @@ def verdict_allowing_for_missing_features(played: Played) -> Verdict:
     return Verdict(tuple(findings), (*undecided, *result.verdict.undecided))
 
 
-def _limitations_that_may_explain(played: Played, finding: Finding) -> Iterator[str]:
+def _limitations_that_may_cause_finding(played: Played, finding: Finding) -> Iterator[str]:
     """Yield a sentence, with a remedy, for each limitation of the guest that may have caused a finding."""
     remedy = f'try "{suggested_command("play")}"'
     evidence = "\n".join([finding.sentence, *(line.what for line in finding.printed)])
@@ -93,7 +93,7 @@ def _may_exist_on_real_kernel(what: str) -> bool:
     return what.startswith("/proc/sys/net/") and not os.path.isdir(os.path.dirname(what))
 
 
-def _text_mentions_error(missing: MissingFeature, text: str) -> bool:
+def _text_mentions_error(missing: MissingKernelFeature, text: str) -> bool:
     if missing.error == errno.ENOENT:
         return missing.what in text
     return os.strerror(missing.error).lower() in text.lower()

@@ -53,7 +53,7 @@ def detect_jail_method() -> JailMethod:
         if done.returncode == 0:
             return candidate
         errors.append(crun.error_message(done.stderr.encode()))
-    return JailMethod("plain", namespaces.why_forbidden(*errors))
+    return JailMethod("plain", namespaces.why_user_namespaces_are_forbidden(*errors))
 
 
 def why_no_fast_mode(kernel: CachedKernel) -> str:

@@ -12,18 +12,18 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shoal.guest.inputs import RunInput, hashes_by_input_group, input_checksums
+from shoal.guest.inputs import RunInputHash, hashes_by_input_group, input_checksums
 from shoal.guest.machine import BootConfig
 from shoal.guest.messages import Played
 from shoal.guest.missing import verdict_allowing_for_missing_features
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
-from shoal.web.journal import Journal
-from shoal.web.runs import Recording
+from shoal.web.journal import ClusterEventJournal
+from shoal.web.runs import RunRecording
 
 
-def result_of(played: Played, inputs: Sequence[RunInput], boot: BootConfig) -> Result:
+def result_of(played: Played, inputs: Sequence[RunInputHash], boot: BootConfig) -> Result:
     """Build a run's Result from the message that the guest sent when the run ended.
 
     The result includes hashes of the run's inputs and output, so that a replay can be compared with it.
@@ -58,10 +58,12 @@ def result_of(played: Played, inputs: Sequence[RunInput], boot: BootConfig) -> R
     return replace(result, world=WORLD, guest=run, workloads=tuple(workloads), run_log=tuple(log))
 
 
-def recording_of(played: Played) -> Recording:
+def recording_from_guest_result(played: Played) -> RunRecording:
     """Build a run's Recording (its events and the containers' output) from the guest's final message."""
-    return Recording(
-        Journal.from_records(played.records, played.begin, played.now), played.origin, printed=played.printed
+    return RunRecording(
+        ClusterEventJournal.from_records(played.records, played.begin, played.now),
+        played.origin,
+        printed=played.printed,
     )
 
 

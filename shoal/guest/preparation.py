@@ -17,22 +17,22 @@ from typing import Any
 from msgspec import structs
 
 from shoal.cluster.layout import FROM_ENVIRONMENT
-from shoal.cluster.testbed.compose_files import is_named_after_folder
+from shoal.cluster.testbed.compose_files import is_project_named_after_folder
 from shoal.cluster.testbed.play import required_etcd_member_count
 from shoal.guest.archives import images, system
 from shoal.guest.archives.built_in import pack_built_in_images
-from shoal.guest.archives.cpio import proc_path_of
+from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
 from shoal.guest.archives.environment import VirtualEnvironment
-from shoal.guest.archives.mounts import GuestMounts, mounted_paths
-from shoal.guest.dates import start_date
-from shoal.guest.inputs import RunInput, hash_of
+from shoal.guest.archives.mounts import GuestMountMapper, mounted_paths
+from shoal.guest.dates import guest_clock_start_date
+from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE, find_or_build_kernel
-from shoal.guest.machine import MEMORY, BootConfig, GuestEnded
+from shoal.guest.machine import MEMORY, BootConfig, GuestExitedEarly
 from shoal.guest.messages import Deploy, Play
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import probe_interpreter
 from shoal.scenario.compose.portable import folder_independent_config, project_prefixed_name_pattern
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import map_folder_paths
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.deployment import deployment_only_scenario
@@ -51,7 +51,7 @@ class PreparedGuestFiles:
     def __init__(
         self,
         scenario: Scenario,
-        project: Project | None,
+        project: DeployableComposeProject | None,
         progress: Progress,
         *,
         cluster: str,
@@ -64,14 +64,16 @@ class PreparedGuestFiles:
         output folder of the option --keep, which is not copied into the guest.
         """
 
-        def boot_without_images() -> BootConfig:
-            paths = [archive.path for archive in system.system_archives(progress).values()]
+        def boot_config_without_images() -> BootConfig:
+            paths = [archive.path for archive in system.pack_system_archives(progress).values()]
             return BootConfig(find_or_build_kernel(progress, downloads=downloads), paths)
 
         paths = mounted_paths(scenario, project.model if project else {})
         try:
-            self._images = images.gather_images(scenario, project, cluster, boot_without_images, progress)
-        except GuestEnded as error:
+            self._images = images.collect_scenario_images(
+                scenario, project, cluster, boot_config_without_images, progress
+            )
+        except GuestExitedEarly as error:
             raise Unsupported(f"an image cannot be unpacked: {error}") from None
         self._python = scenario.settings.get("python") or sys.executable
         own_images = pack_built_in_images(self._images.built_in, Path(self._python), downloads=downloads)
@@ -81,7 +83,9 @@ class PreparedGuestFiles:
                 probe_interpreter(Path(self._python)), self._images, progress
             )
 
-        self._mounts = GuestMounts([*paths, *environment.editable_source_folders] if environment else paths)
+        self._mounts = GuestMountMapper(
+            [*paths, *environment.editable_source_folders] if environment else paths
+        )
         left_out = [kept.resolve()] if kept else []
         if environment:
             self._python = environment.guest_interpreter_path
@@ -98,31 +102,39 @@ class PreparedGuestFiles:
             self._files.write, left_out, keeps_modes=self._images.needs_group_0
         )
         self._files.flush()
-        self._model = project and self._portable_project(project, scenario)
+        self._model = project and self._compose_project_with_guest_paths(project, scenario)
 
-        tools = system.system_archives(progress)
+        tools = system.pack_system_archives(progress)
         if project:
-            tools |= system.docker_compose_archives(project, downloads=downloads)
+            tools |= system.pack_docker_compose_archives(project, downloads=downloads)
         archives = [*tools.values(), *own_images.archives.values(), *self._images.layers.values()]
         self.boot = BootConfig(
             find_or_build_kernel(progress, downloads=downloads),
-            [*(archive.path for archive in archives), proc_path_of(self._files)],
+            [*(archive.path for archive in archives), proc_fd_path_of(self._files)],
             own_images.shared,
         )
         self._of_user = [
             *self._contents.files.values(),
             *_hash_compose_sections(self._model or {}),
-            *self._images.hashed_run_inputs(),
-            *own_images.hashed_run_inputs(),
+            *self._images.input_hashes_for_replay(),
+            *own_images.input_hashes_for_replay(),
         ]
-        self._of_shoal = [
-            RunInput("kernel", "the guest kernel", hash_of(self.boot.kernel.executable_path.read_bytes())),
-            *(RunInput("shoal", name, archive.digest) for name, archive in tools.items()),
-            RunInput("machine", "the processor", hash_of(_processor_identity())),
-            RunInput("machine", MEMORY, str(self.boot.memory_mb)),
+        self._of_shoal = self._hash_shoal_and_machine(tools)
+
+    def _hash_shoal_and_machine(self, tools: Mapping[str, CachedArchive]) -> list[RunInputHash]:
+        """Hash the inputs of a run that are not the user's: kernel, Shoal's tools, processor and memory."""
+        return [
+            RunInputHash(
+                "kernel", "the guest kernel", sha256_of_values(self.boot.kernel.executable_path.read_bytes())
+            ),
+            *(RunInputHash("shoal", name, archive.digest) for name, archive in tools.items()),
+            RunInputHash("machine", "the processor", sha256_of_values(_processor_identity())),
+            RunInputHash("machine", MEMORY, str(self.boot.memory_mb)),
         ]
 
-    def _portable_project(self, project: Project, scenario: Scenario) -> dict[str, Any]:
+    def _compose_project_with_guest_paths(
+        self, project: DeployableComposeProject, scenario: Scenario
+    ) -> dict[str, Any]:
         """Return the Compose project for the guest, with host paths replaced by paths in the guest.
 
         By default Compose names a project after its folder, so checkouts in different folders would run
@@ -133,12 +145,14 @@ class PreparedGuestFiles:
         texts = [json.dumps(unnamed).encode(), scenario_to_yaml(pathless).encode()]
         texts += [image.document for image in self._images.stored]
         archives = [
-            proc_path_of(self._files),
+            proc_fd_path_of(self._files),
             *(self._images.layers[layer].path for layer in self._images.built),
         ]
         names = project_prefixed_name_pattern(project)
-        is_used = any(map(names.search, texts)) or any(_file_matches(path, names) for path in archives)
-        if is_used or not is_named_after_folder(scenario.compose_files):
+        is_used = any(map(names.search, texts)) or any(
+            _file_contains_pattern(path, names) for path in archives
+        )
+        if is_used or not is_project_named_after_folder(scenario.compose_files):
             return self._mounts.with_guest_paths(folder_independent_config(project, keeps_name=True))
         return unnamed
 
@@ -149,7 +163,7 @@ class PreparedGuestFiles:
     @property
     def files_hash(self) -> str:
         """A hash of the mounted files."""
-        return hash_of([file.digest for file in self._contents.files.values()])
+        return sha256_of_values([file.digest for file in self._contents.files.values()])
 
     def start_date(self, scenario: Scenario, now: int) -> int:
         """Return the Unix time to which the guest's clock is set at boot. Raises NodeError.
@@ -157,22 +171,26 @@ class PreparedGuestFiles:
         The first run of a scenario uses ``now``. Later runs with the same files and images reuse that time,
         so that they are reproducible.
         """
-        content = hash_of([entry.digest for entry in self._of_user], self.play_request(scenario).scenario)
-        return start_date(content, self._contents.deadlines, now)
+        content = sha256_of_values(
+            [entry.digest for entry in self._of_user], self.build_play_request(scenario).scenario
+        )
+        return guest_clock_start_date(content, self._contents.deadlines, now)
 
-    def hashed_run_inputs(self, scenario: Scenario, without: Sequence[str] = ()) -> list[RunInput]:
+    def input_hashes_for_replay(self, scenario: Scenario, without: Sequence[str] = ()) -> list[RunInputHash]:
         """Return a named hash of each thing that a run depends on: kernel, scenario, files, images, CPU.
 
         The seed, the start date and the kernel's mode (fast or safe) are not included.
         """
-        played = RunInput("project", "the scenario", hash_of(self.play_request(scenario).scenario, without))
+        played = RunInputHash(
+            "project", "the scenario", sha256_of_values(self.build_play_request(scenario).scenario, without)
+        )
         return [*self._of_shoal, played, *self._of_user]
 
-    def play_request(self, scenario: Scenario, without: Sequence[str] = (), seed: int = 0) -> Play:
+    def build_play_request(self, scenario: Scenario, without: Sequence[str] = (), seed: int = 0) -> Play:
         """Return the Play message that asks a guest to play a scenario with a seed."""
         return Play(self._scenario_text(scenario), tuple(without), seed)
 
-    def deploy_request(self, scenario: Scenario) -> Deploy:
+    def build_deploy_request(self, scenario: Scenario) -> Deploy:
         """Return the Deploy message that asks a guest to start the scenario's cluster and containers."""
         return Deploy(
             scenario=self._scenario_text(deployment_only_scenario(scenario)),
@@ -201,23 +219,25 @@ class PreparedGuestFiles:
         return text
 
 
-def _file_matches(path: Path, pattern: re.Pattern[bytes]) -> bool:
+def _file_contains_pattern(path: Path, pattern: re.Pattern[bytes]) -> bool:
     with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
         return pattern.search(content) is not None
 
 
-def _hash_compose_sections(model: Mapping[str, Any]) -> Iterator[RunInput]:
+def _hash_compose_sections(model: Mapping[str, Any]) -> Iterator[RunInputHash]:
     """Yield a named hash of each service in a Compose project, and of each other top-level section.
 
     A replay uses the hashes to tell which part of the project has changed.
     """
     for name, service in model.get("services", {}).items():
-        yield RunInput(
-            "project", f"the service {name} in the Compose file or its variables", hash_of(service)
+        yield RunInputHash(
+            "project", f"the service {name} in the Compose file or its variables", sha256_of_values(service)
         )
     for name, section in model.items():
         if name != "services":
-            yield RunInput("project", f'"{name}" in the Compose file or its variables', hash_of(section))
+            yield RunInputHash(
+                "project", f'"{name}" in the Compose file or its variables', sha256_of_values(section)
+            )
 
 
 def _processor_identity() -> list[str]:

@@ -21,7 +21,7 @@ SECONDS_MAX = 600.0
 SHORTEST_S = 1.0
 
 
-def similar_seeds(seed: int) -> list[int]:
+def seeds_likely_to_fail_alike(seed: int) -> list[int]:
     """Return the failing ``seed``, followed by a few other seeds that are likely to fail in the same way.
 
     With all of these seeds, the guest boots and deploys identically, and the random delays that it injects
@@ -31,7 +31,7 @@ def similar_seeds(seed: int) -> list[int]:
     return [seed, *(other for other in alike if other != seed)][:SEEDS]
 
 
-class GuestShrinker(ScenarioShrinker):
+class GuestScenarioShrinker(ScenarioShrinker):
     """Shrinks a scenario that has failed in the guest kernel, trying each smaller one with several seeds."""
 
     def __init__(self, experiment: Experiment, result: Result, emit: Callable[[str], None]) -> None:
@@ -45,7 +45,7 @@ class GuestShrinker(ScenarioShrinker):
         return self._remove_faults, self._shorten_run
 
     def _play_candidate(self, scenario: Scenario) -> Generator[Result, None, None]:
-        return self._experiment.play_seeds(scenario, similar_seeds(self.seed))
+        return self._experiment.play_seeds(scenario, seeds_likely_to_fail_alike(self.seed))
 
     def _shorten_run(self, scenario: Scenario) -> Scenario:
         """Try to shorten the run, by ending it just after the failure or at half its length."""

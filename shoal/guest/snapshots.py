@@ -99,7 +99,7 @@ class SnapshotCache:
     def _acquire_guest(self, root: SnapshotKey) -> GuestMachine:
         with self._lock:
             if not self._lent and not self._idle:
-                self._capacity = snapshot_capacity(root.boot)
+                self._capacity = max_snapshots_fitting_in_memory(root.boot)
             if self._lent >= self._capacity:
                 return GuestMachine(root.boot)
             self._lent += 1
@@ -133,7 +133,7 @@ class SnapshotCache:
         return idle.machine
 
 
-def snapshot_capacity(boot: BootConfig) -> int:
+def max_snapshots_fitting_in_memory(boot: BootConfig) -> int:
     """Return how many guests fit into the available memory, given that a snapshot doubles their size."""
     available = re.search(r"^MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
     available_bytes = int(available[1]) << 10 if available else 0

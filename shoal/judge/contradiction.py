@@ -17,14 +17,14 @@ from dataclasses import dataclass
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Model
-from shoal.judge.search import COMPARISONS_PER_STEP, LinearizationSearch, TooManySteps
+from shoal.judge.search import COMPARISONS_PER_STEP, LinearizationSearch, SearchLimitExceeded
 
 STEPS_MAX = 500_000
 """The step budget for shrinking. When it runs out, the contradiction is still valid, but not minimal."""
 
 
 @dataclass(frozen=True, slots=True)
-class Contradiction:
+class LinearizabilityViolation:
     """A set of responses that no linearization explains."""
 
     model: Model
@@ -47,9 +47,9 @@ class Contradiction:
         )
 
 
-def find_contradiction(
+def find_linearizability_violation(
     model: Model, operations: Sequence[Operation], steps_max: int, explained_until: float = -math.inf
-) -> Contradiction:
+) -> LinearizabilityViolation:
     """Return a minimal set of contradicting responses from a non-linearizable history of one key.
 
     ``explained_until`` is the time up to which the history is known to be linearizable. The first impossible
@@ -72,15 +72,17 @@ def find_contradiction(
             is_possible = LinearizationSearch(
                 model, _history_prefix(by_end, middle), steps_max
             ).has_linearization()
-        except TooManySteps:
+        except SearchLimitExceeded:
             is_possible = True  # not disproved
         if is_possible:
             possible = middle
         else:
             impossible = middle
     last, known = by_end[impossible - 1], _history_prefix(by_end, impossible)
-    others = _prefer_latest_write(model, known, last, _minimize_responses(model, known, last))
-    return Contradiction(model, last, others, tuple(operations))
+    others = _cite_latest_write_as_evidence(
+        model, known, last, _minimize_contradicting_operations(model, known, last)
+    )
+    return LinearizabilityViolation(model, last, others, tuple(operations))
 
 
 def _history_prefix(by_end: Sequence[Operation], answers: int) -> list[Operation]:
@@ -96,7 +98,9 @@ def _history_prefix(by_end: Sequence[Operation], answers: int) -> list[Operation
     ]
 
 
-def _minimize_responses(model: Model, known: list[Operation], last: Operation) -> tuple[Operation, ...]:
+def _minimize_contradicting_operations(
+    model: Model, known: list[Operation], last: Operation
+) -> tuple[Operation, ...]:
     """Return a small set of operations from ``known`` whose responses contradict the response of ``last``.
 
     Responses are dropped in ever smaller chunks, as in delta debugging. Reads are dropped first, because
@@ -125,7 +129,7 @@ def _minimize_responses(model: Model, known: list[Operation], last: Operation) -
             search = LinearizationSearch(model, fewer, min(steps_left, max(5_000, 20 * len(answered))))
             try:
                 is_needed = search.has_linearization()
-            except TooManySteps:
+            except SearchLimitExceeded:
                 is_needed = True  # not disproved
             if is_needed:
                 kept += some
@@ -136,7 +140,7 @@ def _minimize_responses(model: Model, known: list[Operation], last: Operation) -
     return tuple(sorted((known[index] for index in answered), key=lambda operation: operation.end))
 
 
-def _prefer_latest_write(
+def _cite_latest_write_as_evidence(
     model: Model, known: list[Operation], last: Operation, others: tuple[Operation, ...]
 ) -> tuple[Operation, ...]:
     """Make a linearizability violation easier to understand by citing the most recent write.
@@ -160,5 +164,5 @@ def _prefer_latest_write(
     ]
     try:
         return others if LinearizationSearch(model, fewer, STEPS_MAX).has_linearization() else instead
-    except TooManySteps:
+    except SearchLimitExceeded:
         return others

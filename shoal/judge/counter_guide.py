@@ -8,7 +8,7 @@ from itertools import accumulate
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.subset_sums import BITS_MAX, subset_with_sum, table_size_in_bits
-from shoal.judge.witness import Move, SearchHeuristic
+from shoal.judge.witness import LinearizationHeuristic, Move
 
 BITS_PER_STEP = 50_000
 
@@ -16,7 +16,7 @@ State = tuple[int, int]
 """The counter's value, and a bit mask of the unanswered adds that have taken effect."""
 
 
-class CounterSearchHeuristic(SearchHeuristic):
+class CounterSearchHeuristic(LinearizationHeuristic):
     """Proposes which counter operations the heuristic search should linearize next.
 
     Each proposal, called a move, is either the pending add that ends first, or a read together with the adds
@@ -41,11 +41,11 @@ class CounterSearchHeuristic(SearchHeuristic):
         for index, amount in enumerate(self._spare_amounts):
             self._spare_bits[amount] = self._spare_bits.get(amount, 0) | 1 << index
 
-    def matching_reads(self, state: State, window: Sequence[int]) -> list[int]:
+    def reads_matching_state(self, state: State, window: Sequence[int]) -> list[int]:
         value, values = state[0], self._values
         return [index for index in window if values[index] == value]
 
-    def propose_moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
+    def propose_next_operations(self, state: State, window: Sequence[int]) -> Iterator[Move]:
         value, used = state
         adds, reads = self._split_into_adds_and_reads(window)
         due = self._amounts[window[0]]
@@ -65,7 +65,7 @@ class CounterSearchHeuristic(SearchHeuristic):
         if due:
             yield window[:1], (value + due, used)
 
-    def moves_using_unanswered_writes(
+    def propose_next_with_unanswered_writes(
         self, state: State, window: Sequence[int], now: float
     ) -> Iterator[Move]:
         """Yield ways to explain a pending read by assuming that some unanswered adds took effect.

@@ -23,9 +23,13 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from itertools import accumulate
 
-from shoal.judge.contradiction import Contradiction
+from shoal.judge.contradiction import LinearizabilityViolation
 from shoal.judge.counter_guide import CounterSearchHeuristic
-from shoal.judge.explanations import describe, describe_as_past, finding_from_contradiction
+from shoal.judge.explanations import (
+    describe_operation_and_response,
+    describe_operation_in_past_tense,
+    finding_from_violation,
+)
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Counter
 from shoal.judge.verdict import Finding
@@ -49,7 +53,7 @@ def check_counter(model: Counter, operations: Sequence[Operation]) -> list[Findi
     adds = [add for add in adds if add.argument]
     reads.sort(key=lambda read: read.end)
     if (wrong := next(_reads_out_of_bounds(model.initial, adds, reads), None)) is not None:
-        return [finding_from_contradiction(Contradiction(model, wrong, (), tuple(operations)))]
+        return [finding_from_violation(LinearizabilityViolation(model, wrong, (), tuple(operations)))]
     amounts = {add.argument for add in adds}
     signs = {1 if amount > 0 else -1 for amount in amounts}
     if (
@@ -74,8 +78,8 @@ def _reads_out_of_bounds(
     A read is also yielded if its change from ``initial`` is not a multiple of the GCD of all added amounts.
     """
     rising, falling = [add for add in adds if add.argument > 0], [add for add in adds if add.argument < 0]
-    least_up, most_up = _confirmed_sum_by_time(rising), _begun_sum_by_time(rising)
-    least_down, most_down = _confirmed_sum_by_time(falling), _begun_sum_by_time(falling)
+    least_up, most_up = _running_total_of_confirmed_adds(rising), _running_total_of_started_adds(rising)
+    least_down, most_down = _running_total_of_confirmed_adds(falling), _running_total_of_started_adds(falling)
     divisor = math.gcd(*{add.argument for add in adds}) or 1
     for read in reads:
         if not (
@@ -89,14 +93,14 @@ def _reads_out_of_bounds(
             yield read
 
 
-def _confirmed_sum_by_time(adds: Sequence[Operation]) -> Callable[[float], int]:
+def _running_total_of_confirmed_adds(adds: Sequence[Operation]) -> Callable[[float], int]:
     """Return a function that maps a time to the total amount of the ``adds`` confirmed before that time."""
     pairs = sorted((add.end, add.argument) for add in adds)
     times, sums = [at for at, _ in pairs], [0, *accumulate(amount for _, amount in pairs)]
     return lambda at: sums[bisect_left(times, at)]
 
 
-def _begun_sum_by_time(adds: Sequence[Operation]) -> Callable[[float], int]:
+def _running_total_of_started_adds(adds: Sequence[Operation]) -> Callable[[float], int]:
     """Return a function that maps a time to the total amount of the ``adds`` started by that time."""
     pairs = sorted((add.begin, add.argument) for add in adds)
     times, sums = [at for at, _ in pairs], [0, *accumulate(amount for _, amount in pairs)]
@@ -121,7 +125,10 @@ def _find_impossible_monotonic_read(
     for place, (read, deadline) in enumerate(zip(ordered, deadlines, strict=True)):
         if read.begin > deadline:
             earlier = min(ordered[place:], key=lambda other: other.end)
-            message = f"{describe(read)}, although {earlier.result} {describe_as_past(earlier, 'read')}"
+            message = (
+                f"{describe_operation_and_response(read)}, although {earlier.result} "
+                f"{describe_operation_in_past_tense(earlier, 'read')}"
+            )
             return Finding("stale value", message, read.end, (earlier, read))
         while waiting and waiting[-1].begin <= deadline:
             add = waiting.pop()
@@ -143,7 +150,8 @@ def _find_impossible_monotonic_read(
 def _lost_additions_finding(read: Operation, earlier: Operation | None, missing: int) -> Finding:
     assert earlier is not None, "the bounds decide about the first read"
     message = (
-        f"{describe(read)}, which lacks at least {missing:,} of the confirmed additions: "
-        f"{earlier.result} {describe_as_past(earlier, 'read')}"
+        f"{describe_operation_and_response(read)}, which lacks at least "
+        f"{missing:,} of the confirmed additions: "
+        f"{earlier.result} {describe_operation_in_past_tense(earlier, 'read')}"
     )
     return Finding("lost write", message, max(read.end, earlier.end), (earlier, read))

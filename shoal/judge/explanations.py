@@ -3,14 +3,15 @@
     n3 answered 4 for key 11 at 9.20 s, although 2 had been confirmed at 8.71 s by n1,
     and nobody wrote 4 after that
 
-A custom model gets a generic message that lists the responses. Use ``explain.register`` for a better one.
+A custom model gets a generic message that lists the responses. Use
+``explain_linearizability_violation.register`` for a better one.
 """
 
 from __future__ import annotations
 
 from functools import singledispatch
 
-from shoal.judge.contradiction import Contradiction
+from shoal.judge.contradiction import LinearizabilityViolation
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Counter, Lock, Model, Queue, Register, Set, parse_set_result
 from shoal.judge.verdict import Finding, FindingKind
@@ -24,51 +25,49 @@ Explanation = tuple[FindingKind, str]
 """The kind of a finding, and its message."""
 
 
-def finding_from_contradiction(contradiction: Contradiction) -> Finding:
+def finding_from_violation(contradiction: LinearizabilityViolation) -> Finding:
     """Convert a set of contradicting responses into a finding, with an explanation for the user."""
-    kind, message = explain(contradiction.model, contradiction)
+    kind, message = explain_linearizability_violation(contradiction.model, contradiction)
     return Finding(kind, message, contradiction.last.end, (*contradiction.others, contradiction.last))
 
 
 @singledispatch
-def explain(model: Model, found: Contradiction) -> Explanation:
+def explain_linearizability_violation(model: Model, found: LinearizabilityViolation) -> Explanation:
     """Return the kind of finding and the message for a contradiction. Dispatches on the model's type."""
-    last = describe(found.last)
+    last = describe_operation_and_response(found.last)
     if not found.others:
         return "impossible answer", f"{last}, which no order of the operations before it explains"
-    others = [describe(operation) for operation in found.others[-NAMED_MAX:]]
+    others = [describe_operation_and_response(operation) for operation in found.others[-NAMED_MAX:]]
     more = f" and {len(found.others) - NAMED_MAX} earlier answers" if len(found.others) > NAMED_MAX else ""
     return "contradiction", f"{last}, which contradicts that {', and '.join(others)}{more}"
 
 
-@explain.register
-def _explain_register(model: Register, found: Contradiction) -> Explanation:
+@explain_linearizability_violation.register
+def _explain_register(model: Register, found: LinearizabilityViolation) -> Explanation:
     last = found.last
     if last.function == "cas" and last.result is False:
-        return explain.dispatch(Model)(model, found)
+        return explain_linearizability_violation.dispatch(Model)(model, found)
     seen = _observed_value(last)
-    claim = describe(last)
+    claim = describe_operation_and_response(last)
     if seen != model.initial and not any(_may_have_written(operation, seen) for operation in found.before):
         return _explain_unwritten_value(found, seen, claim)
     newer = [
         operation
         for operation in found.others
-        if operation.end < last.begin and _value_after(operation) != seen
+        if operation.end < last.begin and _register_value_after(operation) != seen
     ]
     if not newer:
-        return explain.dispatch(Model)(model, found)
+        return explain_linearizability_violation.dispatch(Model)(model, found)
     evidence = newer[-1]
-    value = _value_after(evidence)
+    value = _register_value_after(evidence)
     writes = [operation for operation in found.before if _may_have_written(operation, seen)]
     after = ""
     if any(write.end >= evidence.begin for write in writes):
         after = f", and the {format_value(seen)} that had been written was overwritten by then"
     elif writes:
         after = f", and nobody wrote {format_value(seen)} after that"
-    newer_value = (
-        f"{format_value(value)} "
-        f"{describe_as_past(evidence, 'read' if evidence.function == 'read' else 'confirmed')}"
-    )
+    verb = "read" if evidence.function == "read" else "confirmed"
+    newer_value = f"{format_value(value)} {describe_operation_in_past_tense(evidence, verb)}"
     message = f"{claim}, although {newer_value}{after}"
     later = [
         operation
@@ -80,7 +79,7 @@ def _explain_register(model: Register, found: Contradiction) -> Explanation:
     return "lost write" if is_lost else "stale value", message
 
 
-def _explain_unwritten_value(found: Contradiction, value: object, claim: str) -> Explanation:
+def _explain_unwritten_value(found: LinearizabilityViolation, value: object, claim: str) -> Explanation:
     """Explain a read of a value whose write failed, began only later, or never happened."""
     for operation in found.operations:
         if _may_have_written(operation, value) and operation.outcome is Outcome.FAILED:
@@ -95,7 +94,8 @@ def _explain_unwritten_value(found: Contradiction, value: object, claim: str) ->
                 f"{claim}, but {operation.client} began to write it only at {operation.begin:.2f} s",
             )
     if any(
-        _may_have_written(operation, _value_after(operation)) and str(_value_after(operation)) == str(value)
+        _may_have_written(operation, _register_value_after(operation))
+        and str(_register_value_after(operation)) == str(value)
         for operation in found.before
     ):
         return "value from nowhere", f"{claim} as {type(value).__name__}, but it was written as another type"
@@ -106,12 +106,12 @@ def _explain_unwritten_value(found: Contradiction, value: object, claim: str) ->
     return "value from nowhere", f"{claim}, but nobody ever wrote it"
 
 
-@explain.register
-def _explain_counter(model: Counter, found: Contradiction) -> Explanation:
+@explain_linearizability_violation.register
+def _explain_counter(model: Counter, found: LinearizabilityViolation) -> Explanation:
     last, added = found.last, [operation for operation in found.before if operation.function == "add"]
     least = model.initial + sum(add.argument for add in added if add.end < last.begin or add.argument < 0)
     most = model.initial + sum(add.argument for add in added if add.end < last.begin or add.argument > 0)
-    claim = describe(last)
+    claim = describe_operation_and_response(last)
     if not isinstance(last.result, int | float):
         return "impossible answer", f"{claim}, which is no number"
     if last.result > most:
@@ -124,13 +124,13 @@ def _explain_counter(model: Counter, found: Contradiction) -> Explanation:
     if earlier:
         return (
             "stale value",
-            f"{claim}, although {earlier[-1].result} {describe_as_past(earlier[-1], 'read')}",
+            f"{claim}, although {earlier[-1].result} {describe_operation_in_past_tense(earlier[-1], 'read')}",
         )
     return "impossible sum", f"{claim}, which no choice of the additions until then makes"
 
 
-@explain.register
-def _explain_set(model: Set, found: Contradiction) -> Explanation:
+@explain_linearizability_violation.register
+def _explain_set(model: Set, found: LinearizabilityViolation) -> Explanation:
     last = found.last
     sure = [operation for operation in found.before if operation.end < last.begin]
     seen = (
@@ -139,7 +139,7 @@ def _explain_set(model: Set, found: Contradiction) -> Explanation:
         else frozenset({last.argument} if last.result else ())
     )
     if seen is None:
-        return "impossible answer", f"{describe(last)}, which is no set"
+        return "impossible answer", f"{describe_operation_and_response(last)}, which is no set"
     for element in sorted(seen, key=repr):
         adds = [
             operation
@@ -147,15 +147,21 @@ def _explain_set(model: Set, found: Contradiction) -> Explanation:
             if operation.function == "add" and operation.argument == element
         ]
         if not adds:
-            return "value from nowhere", f"{describe(last)}, but nobody had added {format_value(element)}"
+            return (
+                "value from nowhere",
+                f"{describe_operation_and_response(last)}, but nobody had added {format_value(element)}",
+            )
         gone = [
             operation
             for operation in sure
             if operation.function == "remove" and operation.argument == element
         ]
         if gone and all(add.end < gone[-1].begin for add in adds):
-            removal = describe_as_past(gone[-1], "removed")
-            return "removed element", f"{describe(last)}, although {format_value(element)} {removal}"
+            removal = describe_operation_in_past_tense(gone[-1], "removed")
+            return (
+                "removed element",
+                f"{describe_operation_and_response(last)}, although {format_value(element)} {removal}",
+            )
     for operation in sure:
         is_missing = operation.function == "add" and operation.argument not in seen
         if is_missing and (last.function == "read" or last.argument == operation.argument):
@@ -163,16 +169,17 @@ def _explain_set(model: Set, found: Contradiction) -> Explanation:
             if not removed:
                 return (
                     "lost write",
-                    f"{describe(last)}, "
-                    f"although {format_value(operation.argument)} {describe_as_past(operation, 'added')}",
+                    f"{describe_operation_and_response(last)}, "
+                    f"although {format_value(operation.argument)} "
+                    f"{describe_operation_in_past_tense(operation, 'added')}",
                 )
-    return explain.dispatch(Model)(model, found)
+    return explain_linearizability_violation.dispatch(Model)(model, found)
 
 
-@explain.register
-def _explain_queue(model: Queue, found: Contradiction) -> Explanation:
+@explain_linearizability_violation.register
+def _explain_queue(model: Queue, found: LinearizabilityViolation) -> Explanation:
     last, item = found.last, found.last.result
-    claim = describe(last)
+    claim = describe_operation_and_response(last)
     if last.function == "dequeue" and item is not None:
         added = [
             operation
@@ -200,13 +207,13 @@ def _explain_queue(model: Queue, found: Contradiction) -> Explanation:
         return (
             "lost item" if item is None else "wrong order",
             f"{claim}, although {format_value(waiting[0].argument)} "
-            f"{describe_as_past(waiting[0], 'enqueued')}",
+            f"{describe_operation_in_past_tense(waiting[0], 'enqueued')}",
         )
-    return explain.dispatch(Model)(model, found)
+    return explain_linearizability_violation.dispatch(Model)(model, found)
 
 
-@explain.register
-def _explain_lock(model: Lock, found: Contradiction) -> Explanation:
+@explain_linearizability_violation.register
+def _explain_lock(model: Lock, found: LinearizabilityViolation) -> Explanation:
     last = found.last
     holders = [
         operation
@@ -216,13 +223,14 @@ def _explain_lock(model: Lock, found: Contradiction) -> Explanation:
     if last.function == "acquire" and last.result is not False and holders:
         holder = holders[-1]
         return "two holders", (
-            f"{describe(last)}, although {holder.client} had got it at {holder.end:.2f} s "
+            f"{describe_operation_and_response(last)}, although "
+            f"{holder.client} had got it at {holder.end:.2f} s "
             "and had not released it"
         )
-    return explain.dispatch(Model)(model, found)
+    return explain_linearizability_violation.dispatch(Model)(model, found)
 
 
-def describe(operation: Operation) -> str:
+def describe_operation_and_response(operation: Operation) -> str:
     """Describe an operation and its response as a clause, such as "n3 answered 4 at 9.20 s"."""
     key = "" if operation.key == "" else f" for key {operation.key}"
     who, at = operation.server or operation.client, f"at {operation.end:.2f} s"
@@ -250,7 +258,7 @@ def _observed_value(operation: Operation) -> object:
     return operation.argument[0] if operation.function == "cas" else operation.result
 
 
-def _value_after(operation: Operation) -> object:
+def _register_value_after(operation: Operation) -> object:
     """Return the register's value after an operation."""
     if operation.function == "cas":
         return operation.argument[0 if operation.result is False else 1]
@@ -259,10 +267,14 @@ def _value_after(operation: Operation) -> object:
 
 def _may_have_written(operation: Operation, value: object) -> bool:
     """Return whether an operation on a register can have written this value."""
-    return operation.function != "read" and operation.result is not False and _value_after(operation) == value
+    return (
+        operation.function != "read"
+        and operation.result is not False
+        and _register_value_after(operation) == value
+    )
 
 
-def describe_as_past(operation: Operation, verb: str) -> str:
+def describe_operation_in_past_tense(operation: Operation, verb: str) -> str:
     """Return a clause such as "had been confirmed at 8.71 s by n1" for an operation."""
     who = f"by {operation.client}"
     if operation.server and verb in ("read", "confirmed"):

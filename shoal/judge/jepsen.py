@@ -219,7 +219,7 @@ def _parse_invocation(
         raise ValueError(f'this model has no "{function}", only {", ".join(functions)}')
     key, value = _key_and_value(event, has_keys=has_keys)
     if function == TRANSACTION:
-        value = _validate_steps(value, functions[function], key)
+        value = _validate_transaction_steps(value, functions[function], key)
     elif functions[function] == "pair" and not _is_pair(value):
         raise ValueError(f"the value of {function} is [old, new]")
     elif functions[function] == "number" and not isinstance(value, int):
@@ -242,7 +242,7 @@ def _parse_completion(
     if outcome is Outcome.OK and begun.function in (*READS, TRANSACTION):
         result = _key_and_value(event, has_keys=has_keys)[1]
         if begun.function == TRANSACTION:
-            result = _validate_steps(result, functions[TRANSACTION], begun.key)
+            result = _validate_transaction_steps(result, functions[TRANSACTION], begun.key)
             if not answer_matches_request(replace(begun, result=result)):
                 raise ValueError(f"{begun.client} has begun a transaction with other steps")
         elif functions[begun.function] == "list" and not isinstance(result := result or (), tuple):
@@ -250,7 +250,7 @@ def _parse_completion(
     return replace(begun, result=result, end=now, outcome=outcome)
 
 
-def _validate_steps(steps: Any, write: str, independent_key: Any) -> Any:
+def _validate_transaction_steps(steps: Any, write: str, independent_key: Any) -> Any:
     """Validate and return the read and write steps of a transaction. Raises ValueError.
 
     ``independent_key`` names the sub-history in a `jepsen.independent` test. Unless it is "", each step's key

@@ -17,13 +17,19 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge.contradiction import find_contradiction
+from shoal.judge.contradiction import find_linearizability_violation
 from shoal.judge.counters import check_counter
-from shoal.judge.explanations import explain, finding_from_contradiction
+from shoal.judge.explanations import explain_linearizability_violation, finding_from_violation
 from shoal.judge.history import History, Operation, Outcome
 from shoal.judge.models import CasRegister, Counter, Model, Queue, Register, Set
 from shoal.judge.queues import check_queue
-from shoal.judge.search import BYTES_MAX, STEPS_MAX, LinearizationSearch, TooManySteps, TooMuchMemory
+from shoal.judge.search import (
+    BYTES_MAX,
+    STEPS_MAX,
+    LinearizationSearch,
+    SearchLimitExceeded,
+    SearchMemoryLimitExceeded,
+)
 from shoal.judge.sets import check_set
 from shoal.judge.verdict import Finding, Verdict
 
@@ -91,7 +97,7 @@ def linearizable(
         undecided.append("no operation was answered, so there is nothing to judge")
     elif needs_read and answered <= {*blind}:
         undecided.append("only writes were answered, so there is nothing to judge: let a client read")
-    check = _specialized_checker(model)
+    check = _fast_checker_for_model(model)
     verdicts = {
         key: Verdict((*wrong,)) for key, history in by_key.items() if (wrong := check(history)) is not None
     }
@@ -132,10 +138,12 @@ def _inherits_step_method(model: Model, kind: type[Model]) -> bool:
     return isinstance(model, kind) and getattr(model.step, "__func__", None) is kind.step
 
 
-def _specialized_checker(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | None]:
+def _fast_checker_for_model(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | None]:
     """Return the model's specialized checker, or a stub that always returns None (undecided)."""
     kind = next((kind for kind in CHECKS if _inherits_step_method(model, kind)), None)
-    if kind is None or explain.dispatch(type(model)) is not explain.dispatch(kind):
+    if kind is None or explain_linearizability_violation.dispatch(
+        type(model)
+    ) is not explain_linearizability_violation.dispatch(kind):
         return lambda _: None
     check, functions = CHECKS[kind]
 
@@ -195,7 +203,7 @@ def _continue_search(
         paused.popitem()
     try:
         is_right = search.has_linearization(pause_at)
-    except TooManySteps as limit:
+    except SearchLimitExceeded as limit:
         return Verdict(undecided=(_describe_search_limit(key, len(operations), limit, steps_max),))
     if is_right is None:
         paused[key] = search
@@ -205,7 +213,11 @@ def _continue_search(
     explained_until = search.explained_until
     del search  # frees its memory for the searches of the explanation
     return Verdict(
-        (finding_from_contradiction(find_contradiction(model, operations, steps_max, explained_until)),)
+        (
+            finding_from_violation(
+                find_linearizability_violation(model, operations, steps_max, explained_until)
+            ),
+        )
     )
 
 
@@ -213,10 +225,10 @@ def _describe_key(key: Hashable, count: int) -> str:
     return f"{'the history' if key == '' else f'key {key}'} has {count:,} operations"
 
 
-def _describe_search_limit(key: Hashable, count: int, limit: TooManySteps, steps_max: int) -> str:
+def _describe_search_limit(key: Hashable, count: int, limit: SearchLimitExceeded, steps_max: int) -> str:
     subject = _describe_key(key, count)
     advice = "use more keys with fewer operations each"
-    if isinstance(limit, TooMuchMemory):
+    if isinstance(limit, SearchMemoryLimitExceeded):
         return f"{subject}, and the search stopped at {BYTES_MAX // 1_000_000} MB of memory: {advice}"
     return f"{subject}, and the search stopped after {steps_max:,} steps: {advice}, or a larger steps_max"
 

@@ -33,7 +33,7 @@ class BadLine(ValueError):
     """A line looks like an operation record but is invalid. The message gives the error and its location."""
 
 
-class _BeginRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class _OperationBeginRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     begin: int | str
     function: str
     key: int | float | str | None = ""
@@ -42,14 +42,14 @@ class _BeginRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     server: str = ""
 
 
-class _EndRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class _OperationEndRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     end: int | str
     result: Any = None
     outcome: Outcome = Outcome.OK
     server: str = ""
 
 
-class _UnreadableRecord(msgspec.Struct, frozen=True):
+class _UnreadableOperationRecord(msgspec.Struct, frozen=True):
     """A printed line that seems to report an operation's end, but is truncated or has unknown fields."""
 
     number: int | str
@@ -72,11 +72,11 @@ def read_history(
     gaps: dict[tuple[str, int | str], str] = {}
     for at, container, text in lines:
         match _parse_record(at, container, text):
-            case _UnreadableRecord(number=number) if (container, number) in calls:
+            case _UnreadableOperationRecord(number=number) if (container, number) in calls:
                 gaps[container, number] = (
                     f"{container} at {at:.2f} s: this answer cannot be read: {text[:100]}"
                 )
-            case _BeginRecord() as begin:
+            case _OperationBeginRecord() as begin:
                 if (container, begin.begin) in gaps:  # the ID is reused, so the gap is permanent
                     history.gaps += [gaps.pop((container, begin.begin))][: GAPS_MAX - len(history.gaps)]
                 now = at - late_s
@@ -87,7 +87,7 @@ def read_history(
                     begin.argument,
                     server=begin.server,
                 )
-            case _EndRecord() as end:
+            case _OperationEndRecord() as end:
                 now = at
                 call = calls.pop((container, end.end), None)
                 gaps.pop((container, end.end), None)
@@ -95,34 +95,34 @@ def read_history(
                     raise BadLine(
                         f"{container} at {at:.2f} s: operation {end.end} ends, but it has not begun"
                     )
-                _finish_call(call, end)
+                _record_operation_outcome(call, end)
     history.gaps += list(gaps.values())[:GAPS_MAX]
     return history
 
 
 def _parse_record(
     at: float, container: str, text: str
-) -> _BeginRecord | _EndRecord | _UnreadableRecord | None:
+) -> _OperationBeginRecord | _OperationEndRecord | _UnreadableOperationRecord | None:
     """Parse a line as an operation record; return None for any other line. Raises BadLine."""
     line = text.removeprefix("\ufeff").strip()  # a program may print a file that has a BOM
     if not (line.startswith("{") and line.endswith("}")):
         cut = CUT_END.search(line)
-        return _UnreadableRecord(int(cut[1]) if cut[1] else cut[2]) if cut else None
+        return _UnreadableOperationRecord(int(cut[1]) if cut[1] else cut[2]) if cut else None
     try:
         value = msgspec.json.decode(line)
         if {"begin", "function"} <= value.keys():
-            return msgspec.convert(value, _BeginRecord)
-        if "end" in value and value.keys() <= {*_EndRecord.__struct_fields__}:
-            return msgspec.convert(value, _EndRecord)
+            return msgspec.convert(value, _OperationBeginRecord)
+        if "end" in value and value.keys() <= {*_OperationEndRecord.__struct_fields__}:
+            return msgspec.convert(value, _OperationEndRecord)
         if isinstance(value.get("end"), int | str):
-            return _UnreadableRecord(value["end"])
+            return _UnreadableOperationRecord(value["end"])
     except msgspec.MsgspecError as error:
         if '"begin"' in line or '"end"' in line:
             raise BadLine(f"{container} at {at:.2f} s: {error}, in {line[:200]}") from None
     return None
 
 
-def _finish_call(call: Call, end: _EndRecord) -> None:
+def _record_operation_outcome(call: Call, end: _OperationEndRecord) -> None:
     match end.outcome:
         case Outcome.OK:
             call.succeed(end.result, end.server)

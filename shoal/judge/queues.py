@@ -22,11 +22,11 @@ from collections.abc import Hashable, Sequence
 from itertools import accumulate, chain, repeat
 from typing import NamedTuple
 
-from shoal.judge.contradiction import Contradiction
+from shoal.judge.contradiction import LinearizabilityViolation
 from shoal.judge.explanations import (
-    describe,
-    describe_as_past,
-    finding_from_contradiction,
+    describe_operation_and_response,
+    describe_operation_in_past_tense,
+    finding_from_violation,
     format_value,
 )
 from shoal.judge.history import Operation, Outcome
@@ -34,18 +34,18 @@ from shoal.judge.models import Queue
 from shoal.judge.verdict import Finding, FindingKind
 
 
-class _Item(NamedTuple):
+class _EnqueueDequeuePair(NamedTuple):
     enqueue: Operation
     dequeue: Operation | None
     """None if no dequeue returned the item."""
 
 
-class _QueuedInterval(NamedTuple):
+class _ItemInQueueInterval(NamedTuple):
     """An open time interval during which an item is certainly in the queue."""
 
     since: float
     until: float
-    item: _Item
+    item: _EnqueueDequeuePair
 
 
 def check_queue(model: Queue, operations: Sequence[Operation]) -> list[Finding] | None:
@@ -65,7 +65,7 @@ def check_queue(model: Queue, operations: Sequence[Operation]) -> list[Finding] 
     empty = dequeues.pop(None, [])
     unanswered.sort()
     if (surplus := _first_surplus_dequeue(enqueues, dequeues)) is not None:
-        return [finding_from_contradiction(Contradiction(model, surplus, (), tuple(operations)))]
+        return [finding_from_violation(LinearizabilityViolation(model, surplus, (), tuple(operations)))]
     if (lost := _find_lost_items(enqueues, dequeues, empty, unanswered)) is not None:
         return [lost]
     items = [
@@ -136,7 +136,9 @@ def _find_lost_items(
     )
 
 
-def _pair_enqueues_with_dequeues(enqueues: list[Operation], dequeues: list[Operation]) -> list[_Item]:
+def _pair_enqueues_with_dequeues(
+    enqueues: list[Operation], dequeues: list[Operation]
+) -> list[_EnqueueDequeuePair]:
     """Pair the enqueues of one value with its dequeues, in order.
 
     An enqueue with an unknown outcome is included only if there are more dequeues than confirmed enqueues.
@@ -146,16 +148,16 @@ def _pair_enqueues_with_dequeues(enqueues: list[Operation], dequeues: list[Opera
         unanswered = sorted(enqueues[len(confirmed) :], key=lambda enqueue: enqueue.begin)
         needed = unanswered[: max(0, len(dequeues) - len(confirmed))]
         enqueues = sorted(confirmed + needed, key=lambda enqueue: enqueue.begin)
-    pairs = map(_Item, enqueues, chain(dequeues, repeat(None)))
+    pairs = map(_EnqueueDequeuePair, enqueues, chain(dequeues, repeat(None)))
     return [item for item in pairs if item.dequeue is not None or item.enqueue.outcome is Outcome.OK]
 
 
-def _later_ending_interval(stay: _QueuedInterval, other: _QueuedInterval) -> _QueuedInterval:
+def _later_ending_interval(stay: _ItemInQueueInterval, other: _ItemInQueueInterval) -> _ItemInQueueInterval:
     return other if other.until > stay.until else stay
 
 
 def _find_order_violation(
-    items: Sequence[_Item], empty: Sequence[Operation], unanswered: Sequence[float]
+    items: Sequence[_EnqueueDequeuePair], empty: Sequence[Operation], unanswered: Sequence[float]
 ) -> Finding | None:
     """Return a finding for the first dequeue that violates FIFO order by skipping an item, or None.
 
@@ -164,7 +166,9 @@ def _find_order_violation(
     """
     spare = chain(unanswered, repeat(math.inf))
     stays = [
-        _QueuedInterval(item.enqueue.end, next(spare) if item.dequeue is None else item.dequeue.begin, item)
+        _ItemInQueueInterval(
+            item.enqueue.end, next(spare) if item.dequeue is None else item.dequeue.begin, item
+        )
         for item in sorted(items, key=lambda item: item.enqueue.end)
     ]
     times = [stay.since for stay in stays]
@@ -174,12 +178,12 @@ def _find_order_violation(
     for index in reversed(range(len(stays) - 1)):
         if times[index + 1] < longest[index].until:
             occupied_until[index] = occupied_until[index + 1]
-    wrong: list[tuple[Operation, _Item]] = []
+    wrong: list[tuple[Operation, _EnqueueDequeuePair]] = []
     for enqueue, dequeue in items:
         if dequeue is None:
             continue
         if dequeue.end < enqueue.begin:  # only a wrong pairing of equal items
-            wrong.append((dequeue, _Item(enqueue, dequeue)))
+            wrong.append((dequeue, _EnqueueDequeuePair(enqueue, dequeue)))
         elif (before := bisect_left(times, enqueue.begin)) and longest[before - 1].until > dequeue.end:
             wrong.append((dequeue, longest[before - 1].item))
     for dequeue in empty:
@@ -189,8 +193,8 @@ def _find_order_violation(
         return None
     dequeue, item = min(wrong, key=lambda pair: pair[0].end)
     message = (
-        f"{describe(dequeue)}, although {format_value(item.enqueue.argument)} "
-        f"{describe_as_past(item.enqueue, 'enqueued')}"
+        f"{describe_operation_and_response(dequeue)}, although {format_value(item.enqueue.argument)} "
+        f"{describe_operation_in_past_tense(item.enqueue, 'enqueued')}"
     )
     if dequeue.result is None:
         message += ", and the queue was never empty meanwhile"

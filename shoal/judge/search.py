@@ -19,7 +19,7 @@ that the model accepts; so a place with all answered operations proves the histo
 is pruned only in favour of another that can be completed whenever the pruned place can; so an empty stack
 proves that no linearization exists. Both need ``Model.step`` to be a pure function, and the functions in
 ``Model.reads`` to leave the state unchanged. The problem is NP-complete, so the search has limits on steps
-and memory. At a limit it raises TooManySteps, which says nothing about the history.
+and memory. At a limit it raises SearchLimitExceeded, which says nothing about the history.
 """
 
 from __future__ import annotations
@@ -59,11 +59,11 @@ _BEGIN = attrgetter("begin")
 _ATOMS = frozenset({int, float, bool, str, bytes, type(None)})
 
 
-class TooManySteps(Exception):
+class SearchLimitExceeded(Exception):
     """Raised when the search for a linearization reaches its step limit without a result."""
 
 
-class TooMuchMemory(TooManySteps):
+class SearchMemoryLimitExceeded(SearchLimitExceeded):
     """The search has reached its memory limit, BYTES_MAX."""
 
 
@@ -110,7 +110,7 @@ class LinearizationSearch:
         """Some order explains all responses that arrived before this time."""
 
     def has_linearization(self, pause_at: float = math.inf) -> bool | None:
-        """Return whether a linearization exists from the model's initial state. Raises TooManySteps.
+        """Return whether a linearization exists from the model's initial state. Raises SearchLimitExceeded.
 
         Returns None after about ``pause_at`` steps in all. The next call then resumes the search.
         """
@@ -125,7 +125,7 @@ class LinearizationSearch:
         """Yield each state in which the model can end up after a valid linearization of the operations.
 
         The model may start in any of ``states``. Nothing is yielded if the operations are not linearizable.
-        Raises TooManySteps.
+        Raises SearchLimitExceeded.
         """
         found: set[Hashable] = set()
         for state, _ in self.final_states_with_used_operations((state, 0) for state in states):
@@ -139,7 +139,7 @@ class LinearizationSearch:
         """Yield each possible final state of the model, with the unanswered operations used to reach it.
 
         Each result is a pair (state, bit mask). Bit N is set if the Nth unanswered operation, in order of
-        start time, took effect. Raises TooManySteps.
+        start time, took effect. Raises SearchLimitExceeded.
 
         To check a history in parts, pass these pairs as ``starts`` to the search of the next part. This
         search's list of unanswered operations must be a prefix of the next search's list.
@@ -160,7 +160,7 @@ class LinearizationSearch:
         """Search until all answered operations are linearized, and return whether that succeeded.
 
         On success, the final search state stays on top of the stack. The search pauses, returning False, once
-        it has taken ``pause_at`` steps. Raises TooManySteps.
+        it has taken ``pause_at`` steps. Raises SearchLimitExceeded.
         """
         stack, last = self._stack, len(self._answered)
         while stack and self.steps <= pause_at:
@@ -172,7 +172,7 @@ class LinearizationSearch:
     def _push_successors(self, position: _Position, state: Hashable, taken: int) -> None:
         """Push each way to extend a partial linearization onto the search stack, the most promising last.
 
-        Raises TooManySteps.
+        Raises SearchLimitExceeded.
         """
         reads, writes, begun = self._windows.get(position) or self._compute_next_candidates(position)
         step, fitting = self._model.step, 0
@@ -190,7 +190,7 @@ class LinearizationSearch:
                 if (after := step(state, operation)) is not IMPOSSIBLE:
                     self._push_if_new(following, after, taken)
         if self.steps > self._steps_max:
-            raise TooManySteps
+            raise SearchLimitExceeded
 
     def _try_unanswered_operations(
         self, position: _Position, state: Hashable, taken: int, begun: int
@@ -221,7 +221,7 @@ class LinearizationSearch:
         """Push a partial linearization onto the search stack, unless it is redundant.
 
         ``taken`` is a bit mask of the unanswered operations that it uses. It is redundant if the same
-        position and state were already reached with a subset of these. Raises TooMuchMemory.
+        position and state were already reached with a subset of these. Raises SearchMemoryLimitExceeded.
         """
         key = position, state
         if before := self._tried.get(key, ()):
@@ -233,7 +233,7 @@ class LinearizationSearch:
         self._stack.append((position, state, taken))
         self.size += PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _estimate_size(state)
         if self.size > BYTES_MAX:
-            raise TooMuchMemory
+            raise SearchMemoryLimitExceeded
 
     def _compute_next_candidates(self, position: _Position) -> _Window:
         """Find and cache the operations that can be linearized next.
@@ -280,10 +280,10 @@ def _skip_linearized_prefix(position: _Position) -> _Position:
 def _equivalence_masks(operations: Sequence[Operation], model: Model) -> list[int]:
     """Return, for each operation, a bit mask of the operations with the same function and argument.
 
-    If the model distinguishes clients, the client must match too. Raises TooMuchMemory.
+    If the model distinguishes clients, the client must match too. Raises SearchMemoryLimitExceeded.
     """
     if len(operations) ** 2 // 16 > BYTES_MAX:
-        raise TooMuchMemory
+        raise SearchMemoryLimitExceeded
     kinds = [
         (operation.function, operation.argument, operation.client if model.knows_clients else "")
         for operation in operations

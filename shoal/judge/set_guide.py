@@ -7,7 +7,7 @@ from collections.abc import Collection, Hashable, Iterator, Sequence
 from functools import lru_cache
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.witness import Move, SearchHeuristic
+from shoal.judge.witness import LinearizationHeuristic, Move
 
 CACHED_READS_MAX = 256
 
@@ -22,7 +22,7 @@ def elements_seen_by(read: Operation) -> Collection[Hashable]:
     return read.result or ()
 
 
-class SetSearchHeuristic(SearchHeuristic):
+class SetSearchHeuristic(LinearizationHeuristic):
     """Proposes which set operations the heuristic search should linearize next.
 
     Each proposal, called a move, is either the pending write that ends first, or a read together with the
@@ -52,14 +52,14 @@ class SetSearchHeuristic(SearchHeuristic):
                 self._reads_of.setdefault(self._elements[index], []).append(index)
         self._answer = lru_cache(CACHED_READS_MAX)(self._read_result_as_bit_mask)
 
-    def matching_reads(self, state: State, window: Sequence[int]) -> list[int]:
+    def reads_matching_state(self, state: State, window: Sequence[int]) -> list[int]:
         return [
             index
             for index in window
             if not self._is_write[index] and not self._differing_elements(state[0], index)
         ]
 
-    def propose_moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
+    def propose_next_operations(self, state: State, window: Sequence[int]) -> Iterator[Move]:
         """Yield each group of operations that could be linearized next, with the resulting state.
 
         If the pending write that ends first would contradict a read, that read is proposed before the write.
@@ -68,7 +68,7 @@ class SetSearchHeuristic(SearchHeuristic):
         ways = [
             way
             for read in self._candidate_reads(window)
-            if not (way := self._writes_for_read(state, read, writes))[2]
+            if not (way := self._choose_writes_to_explain_read(state, read, writes))[2]
         ]
         ways.sort(key=lambda way: len(way[1]))
         later = []
@@ -82,13 +82,13 @@ class SetSearchHeuristic(SearchHeuristic):
         for read, chosen in later:
             yield from self._moves_with_overwritten_writes(state, (read,), chosen, writes)
 
-    def moves_using_unanswered_writes(
+    def propose_next_with_unanswered_writes(
         self, state: State, window: Sequence[int], now: float
     ) -> Iterator[Move]:
         writes = [index for index in window if self._is_write[index]]
         begun = (1 << bisect_right(self._unanswered, now, key=lambda write: write.begin)) - 1
         for read in self._candidate_reads(window):
-            _, chosen, rest = self._writes_for_read(state, read, writes)
+            _, chosen, rest = self._choose_writes_to_explain_read(state, read, writes)
             (members, used), flipped = state, []
             while rest:
                 self.charge_step_budget()
@@ -116,7 +116,9 @@ class SetSearchHeuristic(SearchHeuristic):
             if self._elements[index] < 0 or (index == window[0] and not self._is_write[index])
         ]
 
-    def _writes_for_read(self, state: State, read: int, writes: Sequence[int]) -> tuple[int, list[int], int]:
+    def _choose_writes_to_explain_read(
+        self, state: State, read: int, writes: Sequence[int]
+    ) -> tuple[int, list[int], int]:
         """Choose the writes that bring the set closer to a read's result.
 
         Return the read, the chosen writes, and a bit mask of the elements that still differ.

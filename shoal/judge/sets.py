@@ -22,7 +22,11 @@ from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import accumulate
 
-from shoal.judge.explanations import describe, describe_as_past, format_value
+from shoal.judge.explanations import (
+    describe_operation_and_response,
+    describe_operation_in_past_tense,
+    format_value,
+)
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Set
 from shoal.judge.set_guide import SetSearchHeuristic, elements_seen_by
@@ -42,7 +46,10 @@ def check_set(model: Set, operations: Sequence[Operation]) -> list[Finding] | No
         what = "no set" if malformed.function == "read" else "neither True nor False"
         return [
             Finding(
-                "impossible answer", f"{describe(malformed)}, which is {what}", malformed.end, (malformed,)
+                "impossible answer",
+                f"{describe_operation_and_response(malformed)}, which is {what}",
+                malformed.end,
+                (malformed,),
             )
         ]
     missing, returned = history.find_conflicts()
@@ -209,7 +216,7 @@ class _SetHistory:
             yield Finding("lost write", message, read.end, (add, read))
         if stale := {element: pair for element, pair in missing.items() if element not in lost}:
             element, (proof, read) = _earliest_conflict(stale)
-            although = describe_as_past(proof, "added" if proof.function == "add" else "read")
+            although = describe_operation_in_past_tense(proof, "added" if proof.function == "add" else "read")
             message = (
                 f"{_describe_read(read, element, 'without')}, "
                 f"although it {although}{_format_count(len(stale))}"
@@ -279,7 +286,9 @@ def _record_conflicts(
 def _report_reappeared_elements(returned: Conflicts) -> Iterator[Finding]:
     if returned:
         element, (proof, read) = _earliest_conflict(returned)
-        although = describe_as_past(proof, "removed" if proof.function == "remove" else "found absent")
+        although = describe_operation_in_past_tense(
+            proof, "removed" if proof.function == "remove" else "found absent"
+        )
         message = (
             f"{_describe_read(read, element, 'with')}, although it {although}{_format_count(len(returned))}"
         )
@@ -315,7 +324,7 @@ def _out_of_order_finding(latest: Operation, first: Operation) -> Finding:
 def _describe_read(read: Operation, element: Hashable, word: str) -> str:
     """Describe a read as "with" or "without" an element, omitting the rest of its result."""
     if read.function == "contains":
-        return describe(read)
+        return describe_operation_and_response(read)
     key = "" if read.key == "" else f" for key {read.key}"
     who = f"{read.server} answered" if read.server else f"{read.client} read"
     return f"{who} a set {word} {format_value(element)}{key} at {read.end:.2f} s"

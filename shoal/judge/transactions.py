@@ -38,9 +38,8 @@ class _Read:
         """Return the start of a finding's message, such as "c1 read 4 for key 2 at 1.50 s"."""
         asked = self.transaction
         shown = "nothing" if value is None else value
-        return (
-            f"{asked.client} read {shown} for key {self.key} at {asked.end:.2f} s{_format_from_server(asked)}"
-        )
+        server_suffix = _format_server_suffix(asked)
+        return f"{asked.client} read {shown} for key {self.key} at {asked.end:.2f} s{server_suffix}"
 
 
 Writes = dict[tuple[Hashable, Hashable], _Write]
@@ -236,12 +235,12 @@ def _find_malformed_answers(operations: Iterable[Operation]) -> Iterator[Finding
             )
             yield _make_finding(
                 "malformed answer",
-                f"{what}{_format_from_server(operation)}: the steps are not the same",
+                f"{what}{_format_server_suffix(operation)}: the steps are not the same",
                 operation,
             )
 
 
-def _format_from_server(operation: Operation) -> str:
+def _format_server_suffix(operation: Operation) -> str:
     return f" from {operation.server}" if operation.server else ""
 
 

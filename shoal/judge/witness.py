@@ -24,7 +24,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.search import TooManySteps
+from shoal.judge.search import SearchLimitExceeded
 
 STEPS_PER_OPERATION = 100
 """The step budget that the search gains for each operation it gets past."""
@@ -42,7 +42,7 @@ Move = tuple[Sequence[int], Hashable]
 """The indexes of the answered operations that take effect, and the resulting state."""
 
 
-class SearchHeuristic(ABC):
+class LinearizationHeuristic(ABC):
     """The base class of the heuristics that tell the linearization search which operations to try next.
 
     Operations are identified by their index in ``answered``. The methods take a ``window``: the operations
@@ -59,24 +59,26 @@ class SearchHeuristic(ABC):
         self.steps_max = STEPS_SAVED_MAX
 
     def charge_step_budget(self, steps: int = 1) -> None:
-        """Count ``steps`` against the search's step limit. Raises TooManySteps beyond that limit."""
+        """Count ``steps`` against the search's step limit. Raises SearchLimitExceeded beyond that limit."""
         self.steps += steps
         if self.steps > self.steps_max:
-            raise TooManySteps
+            raise SearchLimitExceeded
 
     @abstractmethod
-    def matching_reads(self, state: Any, window: Sequence[int]) -> list[int]:
+    def reads_matching_state(self, state: Any, window: Sequence[int]) -> list[int]:
         """Return the reads whose results match ``state``, among the pending operations in ``window``."""
 
     @abstractmethod
-    def propose_moves(self, state: Any, window: Sequence[int]) -> Iterator[Move]:
+    def propose_next_operations(self, state: Any, window: Sequence[int]) -> Iterator[Move]:
         """Yield (operations to linearize next, resulting state), the most promising choice first.
 
         Only the answered operations in ``window`` are used.
         """
 
     @abstractmethod
-    def moves_using_unanswered_writes(self, state: Any, window: Sequence[int], now: float) -> Iterator[Move]:
+    def propose_next_with_unanswered_writes(
+        self, state: Any, window: Sequence[int], now: float
+    ) -> Iterator[Move]:
         """Yield ways to extend the linearization by assuming that some unanswered writes took effect.
 
         Each is a pair of the operations to linearize next and the resulting state. Only writes that had begun
@@ -91,7 +93,7 @@ class _PartialLinearization(NamedTuple):
     state: Hashable
 
 
-def heuristic_finds_linearization(guide: SearchHeuristic) -> bool:
+def heuristic_finds_linearization(guide: LinearizationHeuristic) -> bool:
     """Try to prove a history linearizable with a fast heuristic search, and return whether that worked.
 
     ``guide`` holds the operations, and suggests which to try next. False proves nothing, because the search
@@ -99,7 +101,7 @@ def heuristic_finds_linearization(guide: SearchHeuristic) -> bool:
     """
     for price in PRICES:
         guide.steps_max = guide.steps + STEPS_SAVED_MAX
-        with contextlib.suppress(TooManySteps):
+        with contextlib.suppress(SearchLimitExceeded):
             if _HeuristicLinearizationSearch(guide, price).run():
                 return True
     return False
@@ -108,7 +110,7 @@ def heuristic_finds_linearization(guide: SearchHeuristic) -> bool:
 class _HeuristicLinearizationSearch:
     """A best-first search for a linearization, which prefers long prefixes with few unanswered operations."""
 
-    def __init__(self, guide: SearchHeuristic, price: int) -> None:
+    def __init__(self, guide: LinearizationHeuristic, price: int) -> None:
         self._guide = guide
         self._ends = [operation.end for operation in guide.answered]
         self._by_begin = sorted(range(len(self._ends)), key=lambda index: guide.answered[index].begin)
@@ -149,7 +151,7 @@ class _HeuristicLinearizationSearch:
                 insort(window, self._by_begin[begun])
                 begun += 1
             self._update_budget(begun, len(window))
-            if not (done := self._guide.matching_reads(state, window)):
+            if not (done := self._guide.reads_matching_state(state, window)):
                 return _PartialLinearization(begun, tuple(window), state)
 
     def _update_budget(self, begun: int, width: int) -> None:
@@ -176,10 +178,11 @@ class _HeuristicLinearizationSearch:
             self._heap = heapq.nsmallest(PLACES_MAX // 8, self._heap)
             self._seen = {entry[3] for entry in self._heap}
         rank = self._price * guesses - (begun - len(window))
-        guessed = self._guide.moves_using_unanswered_writes(state, window, self._ends[window[0]])
+        guessed = self._guide.propose_next_with_unanswered_writes(state, window, self._ends[window[0]])
         heapq.heappush(self._heap, (rank + self._price, next(self._ages), guesses + 1, place, guessed))
         heapq.heappush(
-            self._heap, (rank, next(self._ages), guesses, place, self._guide.propose_moves(state, window))
+            self._heap,
+            (rank, next(self._ages), guesses, place, self._guide.propose_next_operations(state, window)),
         )
         return False
 

@@ -61,7 +61,7 @@ def command_as_root(
     ``bundle``, which the caller must remove. With ``detach``, crun exits once the command has started. Raises
     OSError if crun is missing.
     """
-    _write_bundle(bundle, _command_on_machine_root(command, user=0, group=0), maps, environment)
+    _write_bundle(bundle, _wrap_command_to_use_real_rootfs(command, user=0, group=0), maps, environment)
     return _crun_command(bundle, ["--detach"] if detach else [])
 
 
@@ -75,7 +75,9 @@ def command_as_user(
     """
     user, group = os.geteuid(), os.getegid()
     maps = namespaces.own_id_maps((0, 0)) if user else namespaces.identity_id_maps()
-    _write_bundle(bundle, _command_on_machine_root(command, user=user, group=group), maps, environment)
+    _write_bundle(
+        bundle, _wrap_command_to_use_real_rootfs(command, user=user, group=group), maps, environment
+    )
     return _crun_command(bundle, [f"--preserve-fds={max(0, last_fd - 2)}"])
 
 
@@ -119,7 +121,7 @@ def _crun_command(bundle: Path, options: Sequence[str]) -> list[str]:
     ]
 
 
-def _command_on_machine_root(command: Sequence[str], *, user: int, group: int) -> list[str]:
+def _wrap_command_to_use_real_rootfs(command: Sequence[str], *, user: int, group: int) -> list[str]:
     """Return a command line that leaves crun's root directory for the machine's, then runs ``command``."""
     root = str(Path(__file__).parents[2])  # the folder that holds the package shoal
     return [sys.executable, "-S", "-E", "-P", "-c", _INSIDE, root, str(user), str(group), *command]

@@ -28,12 +28,12 @@ class BlockedSyncCall(NamedTuple):
     """The argument of syncfs; -1 for sync."""
 
 
-def hold_sync_calls() -> int:
+def intercept_sync_syscalls() -> int:
     """Install a seccomp filter that blocks the sync calls of this thread and its future children.
 
     Return the listener descriptor, on which the supervisor receives the calls. Raises OSError.
     """
-    program = seccomp.notification_filter(_CALLS)
+    program = seccomp.build_user_notification_filter(_CALLS)
     try:
         return syscalls.add_seccomp_listener(program, _NEW_LISTENER | _WAIT_KILLABLE)
     except OSError as error:

@@ -1,8 +1,8 @@
 """Puts a program into a jail: it sees its container's files, no other process, and no network.
 
-A parent process calls `unshare` and `prepare_template` once, to mount the machine's files that all jails
-share. For each program it calls `fork`. The child, PID 1 of a new PID namespace, then calls `enter` to get
-its own root directory, host name, unprivileged user and rlimits.
+A parent process calls `unshare` and `prepare_mounts_shared_by_jails` once, to mount the machine's files that
+all jails share. For each program it calls `fork`. The child, PID 1 of a new PID namespace, then calls `enter`
+to get its own root directory, host name, unprivileged user and rlimits.
 
 The child runs as the owner of its root directory, mapped to root in its own user namespace. Sources:
 namespaces(7), user_namespaces(7), pivot_root(2); crun and runc do the same for containers.
@@ -101,7 +101,7 @@ def unshare() -> None:
     the process must exit.
     """
     if os.geteuid() == 0:
-        if namespaces.try_in_child(_become_nobody, _fork):
+        if namespaces.try_in_forked_child(_become_nobody, _fork):
             raise OSError(errno.EPERM, "root cannot become another user here", namespaces.IDS_STEP)
         with suppress(PermissionError):
             namespaces.unshare(OWN_NAMESPACES)
@@ -113,7 +113,7 @@ def unshare() -> None:
     namespaces.unshare(OWN_NAMESPACES)
 
 
-def prepare_template(directory: str, paths: Iterable[str]) -> JailTemplate:
+def prepare_mounts_shared_by_jails(directory: str, paths: Iterable[str]) -> JailTemplate:
     """Set up the mounts that all jails share, in the empty ``directory``. Raises OSError.
 
     Call `unshare` first, so that the mounts stay private. Jailed programs can read the system folders and
@@ -209,7 +209,7 @@ def _probe_forbidden_features(template: JailTemplate) -> dict[str, str]:
         namespaces.enter_new_user_namespace(namespaces.own_id_maps((0, 0)), proc)
 
     tried = {
-        name: namespaces.try_in_child(action, lambda: fork(template))
+        name: namespaces.try_in_forked_child(action, lambda: fork(template))
         for name, action in (("proc", mount_proc), ("users", nest_user_namespace))
     }
     return {name: os.strerror(code) for name, code in tried.items() if code}

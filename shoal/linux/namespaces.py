@@ -37,7 +37,7 @@ _CONTAINER = (
 
 
 @contextmanager
-def label_errors(name: str) -> Iterator[None]:
+def label_os_errors_with_step(name: str) -> Iterator[None]:
     """Label any OSError raised in the ``with`` block with ``name``, the name of the step that failed.
 
     The label is stored in the error's ``filename`` attribute.
@@ -50,7 +50,7 @@ def label_errors(name: str) -> Iterator[None]:
 
 def unshare(kinds: int) -> None:
     """Move this process into new namespaces other than a user namespace. Raises OSError."""
-    with label_errors(OTHERS_STEP):
+    with label_os_errors_with_step(OTHERS_STEP):
         syscalls.unshare(kinds)
 
 
@@ -79,7 +79,7 @@ def enter_new_user_namespace(maps: IdMaps, proc: int | None = None) -> None:
     ``proc`` is a file descriptor of /proc, for a process that has changed its root directory.
     """
     if all(len(lines) == 1 and lines[0][2] == 1 for lines in maps.values()):
-        with label_errors(USER_STEP):
+        with label_os_errors_with_step(USER_STEP):
             syscalls.unshare(syscalls.CLONE_NEWUSER)
             _write_id_maps("/proc/self" if proc is None else "self", maps, proc)
         return
@@ -103,7 +103,7 @@ def enter_new_user_namespace(maps: IdMaps, proc: int | None = None) -> None:
     os.close(ready)
     os.close(done)
     try:
-        with label_errors(USER_STEP):
+        with label_os_errors_with_step(USER_STEP):
             syscalls.unshare(syscalls.CLONE_NEWUSER)
         os.write(go, b"1")
         reply = os.read(answer, 4096).decode()
@@ -120,13 +120,13 @@ def join_user_namespace(namespace: int) -> None:
 
     The namespace must belong to the current user. Raises OSError.
     """
-    with label_errors(USER_STEP):
+    with label_os_errors_with_step(USER_STEP):
         syscalls.setns(namespace, syscalls.CLONE_NEWUSER)
 
 
 def become_root() -> None:
     """Become root of the current user namespace, dropping supplementary groups if allowed. Raises OSError."""
-    with label_errors(OTHERS_STEP):
+    with label_os_errors_with_step(OTHERS_STEP):
         os.setresgid(0, 0, 0)
         if read_proc_file("/proc/self/setgroups") == "allow":
             os.setgroups([])
@@ -178,7 +178,7 @@ def read_proc_file(path: str) -> str:
     return ""
 
 
-def try_in_child(action: Callable[[], None], fork: Callable[[], int] = os.fork) -> int:
+def try_in_forked_child(action: Callable[[], None], fork: Callable[[], int] = os.fork) -> int:
     """Run ``action`` in a forked child. Return 0 on success, or the errno of the OSError that it raised.
 
     Use this to test steps that a process cannot undo, such as entering a user namespace.
@@ -196,7 +196,7 @@ def try_in_child(action: Callable[[], None], fork: Callable[[], int] = os.fork) 
         os._exit(number)
 
 
-def why_forbidden(error: str, crun_error: str, settings: str = "/proc/sys") -> str:
+def why_user_namespaces_are_forbidden(error: str, crun_error: str, settings: str = "/proc/sys") -> str:
     """Return a message that explains why this machine forbids user namespaces, and how to allow them.
 
     Shoal has tried to create a namespace twice: directly, which failed with ``error``, and through crun,

@@ -8,7 +8,7 @@ import os
 BLOCK_BYTES = 4096
 
 
-def bytes_that_fit(fd: int, offset: int, length: int) -> int:
+def bytes_writable_without_allocating(fd: int, offset: int, length: int) -> int:
     """Return how many of ``length`` bytes can be written at ``offset`` without allocating new disk blocks.
 
     For a sparse file this is an estimate, because tmpfs does not reveal where preallocated blocks are:

@@ -69,7 +69,7 @@ def forbid_user_namespaces() -> None:
     )
 
 
-def notification_filter(calls: Mapping[int, Sequence[int]]) -> bytes:
+def build_user_notification_filter(calls: Mapping[int, Sequence[int]]) -> bytes:
     """Return a seccomp BPF program that hands some system calls to a supervisor, and allows all others.
 
     ``calls`` maps each architecture (an AUDIT_ARCH value) to the numbers of the calls to hand over.

@@ -54,7 +54,7 @@ for _name in ("mount", "umount2", "pivot_root", "sethostname", "prctl", "capset"
     getattr(_libc, _name)  # looked up once here, and not again in each fork
 
 
-def _check_result(result: int, *names: str) -> int:
+def _check_syscall_result(result: int, *names: str) -> int:
     if result < 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), *names)
@@ -71,7 +71,7 @@ def unshare(kinds: int) -> None:
     """
     while (result := _libc.unshare(kinds)) < 0 and ctypes.get_errno() == errno.EINTR:
         pass  # a signal can interrupt it under a seccomp supervisor
-    _check_result(result)
+    _check_syscall_result(result)
 
 
 def setns(namespace: int, kind: int) -> None:
@@ -79,13 +79,13 @@ def setns(namespace: int, kind: int) -> None:
 
     A PID namespace applies only to children that are forked afterwards, not to this process.
     """
-    _check_result(_libc.setns(namespace, kind))
+    _check_syscall_result(_libc.setns(namespace, kind))
 
 
 def sethostname(name: str) -> None:
     """Set the host name of this UTS namespace."""
     data = name.encode()
-    _check_result(_libc.sethostname(data, ctypes.c_size_t(len(data))))
+    _check_syscall_result(_libc.sethostname(data, ctypes.c_size_t(len(data))))
 
 
 # --- mounts and files ---------------------------------------------------------------------------------------
@@ -94,12 +94,12 @@ def sethostname(name: str) -> None:
 def mount(source: str, target: str, kind: str = "", flags: int = 0, options: str = "") -> None:
     """Mount a file system, bind a file or folder, or change a mount (mount(2))."""
     texts = (os.fsencode(source), os.fsencode(target), kind.encode())
-    _check_result(_libc.mount(*texts, ctypes.c_ulong(flags), os.fsencode(options)), target)
+    _check_syscall_result(_libc.mount(*texts, ctypes.c_ulong(flags), os.fsencode(options)), target)
 
 
 def unmount(target: str) -> None:
     """Lazily unmount ``target`` and all its submounts (umount2(2) with MNT_DETACH)."""
-    _check_result(_libc.umount2(os.fsencode(target), _MNT_DETACH), target)
+    _check_syscall_result(_libc.umount2(os.fsencode(target), _MNT_DETACH), target)
 
 
 def unmount_if_mounted(target: str) -> None:
@@ -114,19 +114,21 @@ def unmount_if_mounted(target: str) -> None:
 def stop_thread(thread: int) -> None:
     """Send SIGSTOP to a thread, so that its process stops before that thread runs again (tkill(2))."""
     with contextlib.suppress(ProcessLookupError):
-        _check_result(_libc.syscall(_TKILL, thread, _SIGSTOP), "tkill")
+        _check_syscall_result(_libc.syscall(_TKILL, thread, _SIGSTOP), "tkill")
 
 
 def open_tree(source: str) -> int:
     """Return a detached bind mount of a path and all mounts below it (open_tree(2), Linux 5.2)."""
     flags = ctypes.c_uint(_OPEN_TREE_CLONE | os.O_CLOEXEC | _AT_RECURSIVE)
-    return _check_result(_libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(source), flags), source)
+    return _check_syscall_result(_libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(source), flags), source)
 
 
 def move_mount(tree: int, target: str) -> None:
     """Attach a mount that `open_tree` has returned (move_mount(2))."""
     flags = ctypes.c_uint(_MOVE_MOUNT_F_EMPTY_PATH | _MOVE_MOUNT_T_SYMLINKS)
-    _check_result(_libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, os.fsencode(target), flags), target)
+    _check_syscall_result(
+        _libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, os.fsencode(target), flags), target
+    )
 
 
 def make_read_only(mounted: int) -> None:
@@ -136,7 +138,7 @@ def make_read_only(mounted: int) -> None:
     """
     attributes = struct.pack("=QQQQ", _MOUNT_ATTR_RDONLY, 0, 0, 0)
     flags, size = _AT_EMPTY_PATH | _AT_RECURSIVE, ctypes.c_size_t(len(attributes))
-    _check_result(_libc.syscall(_MOUNT_SETATTR, mounted, b"", flags, attributes, size))
+    _check_syscall_result(_libc.syscall(_MOUNT_SETATTR, mounted, b"", flags, attributes, size))
 
 
 def pivot_root_here() -> None:
@@ -144,7 +146,7 @@ def pivot_root_here() -> None:
 
     The old root stays mounted on top of the new root until the caller unmounts it (pivot_root(2), NOTES).
     """
-    _check_result(_libc.pivot_root(b".", b"."))
+    _check_syscall_result(_libc.pivot_root(b".", b"."))
 
 
 def open_in_root(root: int, path: str, flags: int = os.O_RDONLY) -> int:
@@ -163,27 +165,27 @@ def open_beneath(root: int, path: str, flags: int, *, follows_links: bool = True
 
 def _open_at(root: int, path: str, flags: int, resolve: int) -> int:
     how = struct.pack("=QQQ", flags | os.O_CLOEXEC, 0, resolve)
-    return _check_result(
+    return _check_syscall_result(
         _libc.syscall(_OPENAT2, root, os.fsencode(path), how, ctypes.c_size_t(len(how))), path
     )
 
 
 def rename(directory: int, name: bytes, new_directory: int, new_name: bytes, flags: int) -> None:
     """Rename an entry of an open directory (renameat2(2))."""
-    _check_result(_libc.syscall(_RENAMEAT2, directory, name, new_directory, new_name, flags))
+    _check_syscall_result(_libc.syscall(_RENAMEAT2, directory, name, new_directory, new_name, flags))
 
 
 def fallocate(file: int, mode: int, offset: int, length: int) -> None:
     """Allocate, zero or free a part of a file (fallocate(2))."""
-    _check_result(_libc.fallocate(file, mode, ctypes.c_int64(offset), ctypes.c_int64(length)))
+    _check_syscall_result(_libc.fallocate(file, mode, ctypes.c_int64(offset), ctypes.c_int64(length)))
 
 
 def memfd_create(name: str) -> int:
     """Create an anonymous in-memory file that can be sealed, and return its descriptor (memfd_create(2))."""
-    return _check_result(_libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC | _MFD_ALLOW_SEALING))
+    return _check_syscall_result(_libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC | _MFD_ALLOW_SEALING))
 
 
-def seal(memfd: int) -> None:
+def seal_memfd(memfd: int) -> None:
     """Seal a memfd against all further changes (fcntl(2), F_ADD_SEALS)."""
     fcntl.fcntl(memfd, _F_ADD_SEALS, _ALL_SEALS)
 
@@ -193,22 +195,22 @@ def seal(memfd: int) -> None:
 
 def pidfd_open(process: int) -> int:
     """Return a pidfd for a process. It becomes readable when the process exits (pidfd_open(2))."""
-    return _check_result(_libc.syscall(_PIDFD_OPEN, process, 0))
+    return _check_syscall_result(_libc.syscall(_PIDFD_OPEN, process, 0))
 
 
 def pidfd_send_signal(pidfd: int, signal: int) -> None:
     """Send a signal to the process of a pidfd (pidfd_send_signal(2))."""
-    _check_result(_libc.syscall(_PIDFD_SEND_SIGNAL, pidfd, signal, None, 0))
+    _check_syscall_result(_libc.syscall(_PIDFD_SEND_SIGNAL, pidfd, signal, None, 0))
 
 
 def prlimit(process: int, kind: int, most: int) -> None:
     """Set the soft and the hard limit of a resource for another process (prlimit(2))."""
-    _check_result(_libc.prlimit64(process, kind, struct.pack("=QQ", most, most), None))
+    _check_syscall_result(_libc.prlimit64(process, kind, struct.pack("=QQ", most, most), None))
 
 
 def _prctl(option: int, value: int) -> None:
     zero = ctypes.c_ulong(0)
-    _check_result(_libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero))
+    _check_syscall_result(_libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero))
 
 
 def set_dumpable() -> None:
@@ -216,7 +218,7 @@ def set_dumpable() -> None:
     _prctl(_PR_SET_DUMPABLE, 1)
 
 
-def end_with_parent() -> None:
+def set_parent_death_signal() -> None:
     """Have this process killed when the thread that started it ends (prctl(2), PR_SET_PDEATHSIG)."""
     _prctl(_PR_SET_PDEATHSIG, _SIGKILL)
 
@@ -228,7 +230,7 @@ def disable_aslr() -> bool:
 
 def current_processor() -> int:
     """Return the number of the processor that runs this thread (sched_getcpu(3))."""
-    return _check_result(_libc.sched_getcpu())
+    return _check_syscall_result(_libc.sched_getcpu())
 
 
 def set_no_new_privs() -> None:
@@ -240,7 +242,7 @@ def set_seccomp_filter(program: bytes) -> None:
     """Install a BPF program as the seccomp filter of this process (seccomp(2))."""
     kept = ctypes.create_string_buffer(program)
     described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))
-    _check_result(_libc.prctl(_PR_SET_SECCOMP, ctypes.c_ulong(_SECCOMP_MODE_FILTER), described))
+    _check_syscall_result(_libc.prctl(_PR_SET_SECCOMP, ctypes.c_ulong(_SECCOMP_MODE_FILTER), described))
 
 
 def add_seccomp_listener(program: bytes, flags: int) -> int:
@@ -250,7 +252,7 @@ def add_seccomp_listener(program: bytes, flags: int) -> int:
     """
     kept = ctypes.create_string_buffer(program)
     described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))
-    return _check_result(_libc.syscall(_SECCOMP, _SECCOMP_SET_MODE_FILTER, flags, described))
+    return _check_syscall_result(_libc.syscall(_SECCOMP, _SECCOMP_SET_MODE_FILTER, flags, described))
 
 
 def drop_capabilities() -> None:
@@ -258,7 +260,7 @@ def drop_capabilities() -> None:
     # Else each exec by root would try to regain them, and reset the personality. Others have none to lose.
     with contextlib.suppress(PermissionError):
         _prctl(_PR_SET_SECUREBITS, _SECBIT_NOROOT)
-    _check_result(_libc.capset(struct.pack("=Ii", _LINUX_CAPABILITY_VERSION_3, 0), bytes(24)))
+    _check_syscall_result(_libc.capset(struct.pack("=Ii", _LINUX_CAPABILITY_VERSION_3, 0), bytes(24)))
 
 
 def join_session_keyring() -> None:
@@ -267,14 +269,14 @@ def join_session_keyring() -> None:
     The process thereby gives up the keys of the user's session, such as those for encrypted directories.
     """
     try:
-        _check_result(_libc.syscall(_KEYCTL, _KEYCTL_JOIN_SESSION_KEYRING, None))
+        _check_syscall_result(_libc.syscall(_KEYCTL, _KEYCTL_JOIN_SESSION_KEYRING, None))
     except OSError as error:
         # Docker's seccomp profile refuses keyctl, and some kernels lack it. Then no child can use keys.
         if error.errno not in (errno.EPERM, errno.ENOSYS):
             raise
 
 
-def keep_freed_memory() -> None:
+def make_malloc_keep_freed_memory() -> None:
     """Let malloc keep up to 16 MiB of freed memory for reuse.
 
     By default, glibc returns freed memory beyond 128 KiB to the kernel. Queues of large frames constantly

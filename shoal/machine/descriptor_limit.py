@@ -8,7 +8,7 @@ FILES_MAX = 65_536
 """File descriptors that a process of Shoal may have open, if the hard limit allows it."""
 
 
-def raise_limit() -> None:
+def raise_open_file_limit() -> None:
     """Raise the soft RLIMIT_NOFILE to FILES_MAX, capped by the hard limit. Never lower it.
 
     The usual 1,024 is too few: each program, jail and published connection takes file descriptors.

@@ -43,7 +43,7 @@ listeners: list[Callable[[str], None]] = []
 """Callbacks that receive the ``what`` of a Deadline when it expires, unless ``what`` is empty."""
 
 
-def factor() -> float:
+def timeout_scale_factor() -> float:
     """Return the value of SHOAL_TIMEOUT_FACTOR, or 1 if it is unset or invalid."""
     return _parse_factor(os.environ.get(VARIABLE) or "1")
 
@@ -85,7 +85,10 @@ class LoadAdjustedClock:
         before, counted = self._reading
         real = self._real()
         if real - self._sampled_at >= STEP_S:
-            self._slowdown, self._sampled_at = max(1.0, self._load() / LOAD_MAX) * factor(), real
+            self._slowdown, self._sampled_at = (
+                max(1.0, self._load() / LOAD_MAX) * timeout_scale_factor(),
+                real,
+            )
         counted += min(real - before, GAP_S) / self._slowdown
         self._reading = real, counted
         return counted

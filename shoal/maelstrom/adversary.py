@@ -51,7 +51,7 @@ LASTING_KINDS = {
 
 
 @dataclass(frozen=True, slots=True)
-class FaultTriggerAction:
+class FaultTriggeringNodeAction:
     """The action that triggers a crash, pause or partition: a node has sent a message or saved a file."""
 
     node: str
@@ -59,7 +59,7 @@ class FaultTriggerAction:
     """The node's action, as words that complete "right after NODE ..."."""
 
 
-class MessageReservoir:
+class MessageReservoirSampler:
     """Keeps a uniform sample of each type of message on each link (Vitter's reservoir sampling)."""
 
     def __init__(self, rng: random.Random) -> None:
@@ -79,7 +79,7 @@ class MessageReservoir:
         elif (place := self._rng.randrange(self._counts[key])) < SAMPLE_SIZE:
             sample[place] = message
 
-    def in_random_order(self) -> list[tuple[Message, str]]:
+    def shuffled_samples(self) -> list[tuple[Message, str]]:
         """Return all kept messages with their senders, in a random order."""
         kept = [(message, key[0]) for key, sample in self._samples.items() for message in sample]
         return self._rng.sample(kept, len(kept))
@@ -108,7 +108,7 @@ class Adversary:
         """The nodes that "crash-point" has killed. Clients avoid them, because requests would only wait."""
         self.disturbs: Callable[[str], None] = lambda kind: None
         """Called with the kind of fault for each message that it delays, loses or copies."""
-        self.old_messages = MessageReservoir(self._rng("old messages"))
+        self.old_messages = MessageReservoirSampler(self._rng("old messages"))
         """The messages to redeliver after the faults. Only runs with lulls allow such late duplicates."""
         self._retrying: set[str] = set()
         self._rngs = {kind: self._rng(kind) for kind in self._kinds}
@@ -120,7 +120,7 @@ class Adversary:
         self._before_saves: set[tuple[str, str]] = set()
         self._last: dict[str, tuple[float, tuple[str, str]]] = {}
         """By node: the time and the signature of its last point."""
-        self._waiting: dict[str, tuple[asyncio.Future[FaultTriggerAction | None], float]] = {}
+        self._waiting: dict[str, tuple[asyncio.Future[FaultTriggeringNodeAction | None], float]] = {}
         """By kind of fault: the future that awaits a strike, and the time when the strike is overdue."""
 
     def clock_offset_s(self, node: str) -> float:
@@ -128,7 +128,7 @@ class Adversary:
         return self._rng(f"clock/{node}").uniform(0, OFFSET_S_MAX) if "clock-skew" in self._kinds else 0.0
 
     @property
-    def has_retries(self) -> bool:
+    def are_client_retries_enabled(self) -> bool:
         """Whether clients repeat their requests."""
         return "retry" in self._kinds
 
@@ -143,7 +143,7 @@ class Adversary:
         Clients resend requests only if the "retry" fault is enabled; otherwise the interval is infinite. With
         that fault, this call has a side effect: the client's messages may be lost or duplicated from now on.
         """
-        if not self.has_retries:
+        if not self.are_client_retries_enabled:
             return timeout_s, math.inf
         self._retrying.add(client)
         rng = self._rngs.get("hold")
@@ -194,13 +194,13 @@ class Adversary:
         late_s = self._rngs[kind].uniform(0, min(LATE_S_MAX, max(0.0, self.left_s - first.delay_s)))
         return first, DeliveryDelay(first.delay_s + late_s, self.schedule)
 
-    async def wait_for_fault_trigger(self, kind: str, late_s: float) -> FaultTriggerAction | None:
+    async def wait_for_fault_trigger(self, kind: str, late_s: float) -> FaultTriggeringNodeAction | None:
         """Wait for a moment to inject a fault of type ``kind``: right after a node sends or saves something.
 
         Return the node's action, or None if the time for faults runs out first. The action is picked at
         random, favouring rare actions. After ``late_s`` seconds of waiting, common actions become likely too.
         """
-        struck: asyncio.Future[FaultTriggerAction | None] = asyncio.get_running_loop().create_future()
+        struck: asyncio.Future[FaultTriggeringNodeAction | None] = asyncio.get_running_loop().create_future()
         self._waiting[kind] = struck, self.schedule.now() + late_s
 
         def give_up() -> None:
@@ -238,7 +238,7 @@ class Adversary:
             if is_overdue:
                 probability = max(probability, 0.1)
             if not struck.done() and self._rngs[kind].random() < probability:
-                struck.set_result(FaultTriggerAction(node, what))
+                struck.set_result(FaultTriggeringNodeAction(node, what))
                 if kind != "partition-point":
                     self.down.add(node)
                 return kind != "crash-point"

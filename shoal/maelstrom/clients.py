@@ -32,7 +32,7 @@ LAST_REQUESTS_MAX = 1_000
 
 
 @dataclass(slots=True, eq=False)
-class ClientSlot:
+class NodeClientAssignment:
     """Pairs a node with the client that currently sends it requests.
 
     The client is replaced whenever the outcome of a request is unknown, as after a timeout.
@@ -58,9 +58,9 @@ class ClientPool:
 
     def __post_init__(self) -> None:
         self._count = 0
-        self._free: list[ClientSlot] = []
+        self._free: list[NodeClientAssignment] = []
         self._freed = asyncio.Event()
-        self._seats: list[ClientSlot] = []
+        self._seats: list[NodeClientAssignment] = []
         self._nodes: tuple[str, ...] = ()
         self.error_codes: dict[int, int | None] = {}
         """The code of each definite error, by the index of its request in the history."""
@@ -75,12 +75,15 @@ class ClientPool:
 
         If client retries are enabled, its timeouts run on the same pausable clock as the faults.
         """
-        return self.new_client(clock=self._adversary.schedule if self._adversary.has_retries else None)
+        return self.new_client(
+            clock=self._adversary.schedule if self._adversary.are_client_retries_enabled else None
+        )
 
     def create_clients(self, nodes: tuple[str, ...], concurrency: int) -> None:
         """Create ``concurrency`` clients, and assign them to the nodes round-robin."""
         self._seats = [
-            ClientSlot(nodes[at % len(nodes)], self._new_workload_client()) for at in range(concurrency)
+            NodeClientAssignment(nodes[at % len(nodes)], self._new_workload_client())
+            for at in range(concurrency)
         ]
         self._free, self._nodes = list(self._seats), nodes
 
@@ -112,7 +115,7 @@ class ClientPool:
         Return the names of the nodes that did not answer.
         """
         workload.begin_final_reads()
-        seats = [ClientSlot(node, self.new_client()) for node in self._nodes]
+        seats = [NodeClientAssignment(node, self.new_client()) for node in self._nodes]
         answered = await asyncio.gather(*(self._send_final_requests_from(workload, seat) for seat in seats))
         return sorted(seat.node for seat, is_answered in zip(seats, answered, strict=True) if not is_answered)
 
@@ -123,7 +126,7 @@ class ClientPool:
         because it may be caused by a leader election.
         """
         for node in self._nodes:
-            seat = ClientSlot(node, self.new_client())
+            seat = NodeClientAssignment(node, self.new_client())
             failures: dict[str, list[Operation]] = {}
             for number in range(NEW_REQUESTS_MAX):
                 if number >= NEW_REQUESTS and not failures:
@@ -141,7 +144,7 @@ class ClientPool:
                     return stuck[0]
         return []
 
-    async def _send_final_requests_from(self, workload: Workload, seat: ClientSlot) -> bool:
+    async def _send_final_requests_from(self, workload: Workload, seat: NodeClientAssignment) -> bool:
         full_tries = 0
         for _ in range(LAST_TRIES):
             for _ in range(LAST_REQUESTS_MAX):
@@ -160,14 +163,16 @@ class ClientPool:
         )
         return True
 
-    async def _send_next_request(self, workload: Workload, seat: ClientSlot) -> None:
+    async def _send_next_request(self, workload: Workload, seat: NodeClientAssignment) -> None:
         try:
             await self._send_with_follow_ups(workload, seat, workload.next_request(seat.client.name))
         finally:
             self._free.append(seat)
             self._freed.set()
 
-    async def _send_with_follow_ups(self, workload: Workload, seat: ClientSlot, request: Request) -> bool:
+    async def _send_with_follow_ups(
+        self, workload: Workload, seat: NodeClientAssignment, request: Request
+    ) -> bool:
         """Send a request and its follow-up requests. Return whether all of them were answered."""
         following: Request | None = request
         while following is not None:
@@ -178,7 +183,9 @@ class ClientPool:
             following = workload.follow_up_request(name, following, value)
         return True
 
-    async def _send_and_record_request(self, seat: ClientSlot, request: Request) -> tuple[bool, Any]:
+    async def _send_and_record_request(
+        self, seat: NodeClientAssignment, request: Request
+    ) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
         timeout_s, resend_s = self._adversary.client_timeouts(seat.client.name, request.timeout_s)
         index = len(self._history)
@@ -210,7 +217,7 @@ class ClientPool:
         call.succeed(value)
         return True, value
 
-    def _replace_client(self, seat: ClientSlot, call: Call) -> None:
+    def _replace_client(self, seat: NodeClientAssignment, call: Call) -> None:
         call.give_up()
         seat.client.close()
         seat.client = self._new_workload_client()

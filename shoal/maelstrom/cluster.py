@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from shoal.maelstrom.client import Client
 from shoal.maelstrom.messages import Body
 from shoal.maelstrom.node import Node
-from shoal.maelstrom.programs.launcher import StartSpec
+from shoal.maelstrom.programs.launcher import ProgramStartSpec
 
 
 class Cluster:
@@ -18,7 +18,7 @@ class Cluster:
         self,
         nodes: Sequence[Node],
         new_client: Callable[[], Client],
-        start_of: Callable[[str, int], StartSpec],
+        start_of: Callable[[str, int], ProgramStartSpec],
     ) -> None:
         """Set up the cluster without starting its nodes.
 

@@ -14,8 +14,8 @@ from shoal.maelstrom.evidence import (
     SET_UP,
     EventRelevanceRanker,
     RunEvent,
+    event_time_s,
     pair_requests_with_responses,
-    time_of,
 )
 from shoal.maelstrom.messages import ERRORS, is_client
 from shoal.maelstrom.questions import WRONG
@@ -88,7 +88,7 @@ class RunSequenceDiagram:
             *sorted([*self._messages, *logs], key=lambda entry: entry.number),
         ]
         lines = self._group_into_lines(
-            self._sort_by_time([event for event in items if time_of(event) <= end])
+            self._sort_by_time([event for event in items if event_time_s(event) <= end])
         )
         shown = set(range(len(lines))[-LINES_SHOWN:])
         order = [*reversed(range(len(lines)))]
@@ -197,7 +197,7 @@ class RunSequenceDiagram:
                 and not is_client(event.target)
                 and not event.copies
             ):
-                key = (event.at, event.source, event.type, event.content, self._remark_on_message(event))
+                key = (event.at, event.source, event.type, event.content, self._annotation_for_message(event))
             target = event.text if isinstance(event, FaultEvent) else event.target
             if key not in open_lines or target in open_lines[key][1]:
                 open_lines[key] = [], set()
@@ -211,7 +211,7 @@ class RunSequenceDiagram:
             text = "; ".join(change.text for change in items).replace(":; ", ": ")
             return DiagramLine(items[0].at_s, text, is_shown=is_shown)
         first, *others = (event for event in items if isinstance(event, TranscriptEntry))
-        text, remarks = _truncate(first.text, LONG_CHARACTERS), [self._remark_on_message(first)]
+        text, remarks = _truncate(first.text, LONG_CHARACTERS), [self._annotation_for_message(first)]
         if client := next(filter(is_client, (first.source, first.target)), ""):
             text = f"{client}: {text}"
         if lost := [
@@ -249,13 +249,13 @@ class RunSequenceDiagram:
             if message.arrived_at is not None:
                 arrivals.setdefault(message.target, []).append(message.arrived_at)
 
-        def is_reaction(message: TranscriptEntry) -> bool:
+        def was_sent_just_after_receiving(message: TranscriptEntry) -> bool:
             times = arrivals.get(message.source, [])
             return bisect.bisect_left(times, message.at - REACTION_S) < bisect.bisect_right(times, message.at)
 
         for first, *later in self._group_identical_messages(end):
             has_one_id = first.msg_id is not None and all(again.msg_id == first.msg_id for again in later)
-            if later and (has_one_id or not any(map(is_reaction, later))):
+            if later and (has_one_id or not any(map(was_sent_just_after_receiving, later))):
                 yield [first, *later]
 
     def _group_identical_messages(self, end: float) -> Iterator[list[TranscriptEntry]]:
@@ -294,7 +294,7 @@ class RunSequenceDiagram:
         count, names = next(iter(targets.items()))
         return f"sent {count}" if len(names) == len(lost) else f"sent to {', '.join(names)} {count}"
 
-    def _remark_on_message(self, message: TranscriptEntry) -> str:
+    def _annotation_for_message(self, message: TranscriptEntry) -> str:
         if message.copies is not None:
             return f"a copy of the message of {message.copies.at:.2f} s"
         remarks = []

@@ -19,7 +19,7 @@ NONE_DRAWN = "raise --time-limit; a partition also needs two nodes"
 
 
 @dataclass(slots=True)
-class _Fault:
+class _FaultEffectCounts:
     what: str
     idle: str = NO_MESSAGE
     matched: int = 0
@@ -36,13 +36,13 @@ class FaultEffectTracker:
         self._do_nodes_talk = False
         self._used: set[str] = set()
         """The nodes that have got a message since their setup, and so have something to forget."""
-        self._faults: list[_Fault] = []
-        self._by_kind: dict[str, _Fault] = {}
-        self._cuts: dict[str, tuple[frozenset[Link], set[str], _Fault]] = {}
-        self._dead: dict[str, _Fault] = {}
-        self._restarted: dict[str, _Fault] = {}
+        self._faults: list[_FaultEffectCounts] = []
+        self._by_kind: dict[str, _FaultEffectCounts] = {}
+        self._cuts: dict[str, tuple[frozenset[Link], set[str], _FaultEffectCounts]] = {}
+        self._dead: dict[str, _FaultEffectCounts] = {}
+        self._restarted: dict[str, _FaultEffectCounts] = {}
 
-    async def track_steps(
+    async def track_fault_steps(
         self, kind: str, drawn: AsyncIterable[steps.DrawnStep]
     ) -> AsyncIterator[steps.DrawnStep]:
         """Yield the random fault steps in ``drawn`` unchanged, while tracking which faults are active.
@@ -63,7 +63,7 @@ class FaultEffectTracker:
         if kind in self._by_kind:
             self._by_kind[kind].matched += 1
 
-    def count_message(self, fate: MessageFate, link: Link) -> None:
+    def count_message_if_affected(self, fate: MessageFate, link: Link) -> None:
         """Count a message on ``link`` toward each active fault that affects it.
 
         The network calls this when a message is lost, duplicated or about to be delivered.
@@ -85,7 +85,7 @@ class FaultEffectTracker:
             self._used.add(destination)
 
     @property
-    def needs_more_requests(self) -> bool:
+    def needs_requests_to_test_faults(self) -> bool:
         """Whether the clients should send extra requests so that the run tests at least one fault.
 
         This is the case if no fault has affected anything yet, but a crashed node has been restarted.
@@ -94,20 +94,23 @@ class FaultEffectTracker:
 
     def verdict(self) -> Verdict:
         """Return an undecided verdict if no fault has had an effect, and otherwise a passed one."""
-        return check_random_faults_had_effect(self._faults_with_counts(), "--nemesis", NONE_DRAWN)
+        return check_random_faults_had_effect(self._effect_counts_per_fault(), "--nemesis", NONE_DRAWN)
 
     def __str__(self) -> str:
-        touching = sum(fault.matched > 0 for fault in self._faults_with_counts())
+        touching = sum(fault.matched > 0 for fault in self._effect_counts_per_fault())
         return f"{len(self._faults):,}, of which {touching:,} touched something"
 
-    def _faults_with_counts(self) -> list[_Fault]:
+    def _effect_counts_per_fault(self) -> list[_FaultEffectCounts]:
         if self._do_nodes_talk:
             return self._faults
         # To need no other node is a right way to survive a partition, as with unique ids.
-        return [_Fault(fault.what, fault.idle, fault.matched + fault.requests) for fault in self._faults]
+        return [
+            _FaultEffectCounts(fault.what, fault.idle, fault.matched + fault.requests)
+            for fault in self._faults
+        ]
 
-    def _add_fault(self, what: str, idle: str = NO_MESSAGE) -> _Fault:
-        self._faults.append(_Fault(what, idle))
+    def _add_fault(self, what: str, idle: str = NO_MESSAGE) -> _FaultEffectCounts:
+        self._faults.append(_FaultEffectCounts(what, idle))
         return self._faults[-1]
 
     def _record_step(self, kind: str, step: steps.DrawnStep) -> None:

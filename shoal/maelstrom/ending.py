@@ -26,7 +26,7 @@ NEMESIS = "nemesis"
 
 
 @dataclass(eq=False, repr=False)
-class FinalPhase:
+class EndOfRunChecker:
     """The phase of a Maelstrom run after its faults: final reads, a check of recovery, and the verdict.
 
     ``_history`` has the workload's requests, and ``_scripted`` has the requests of a lab's scripted steps.
@@ -68,9 +68,7 @@ class FinalPhase:
         unanswered = (Finding(SILENT, f"{node} does not answer the last reads", 0.0) for node in silent)
         return replace(judgement, findings=(*judgement.findings, *unanswered))
 
-    async def judge_with_progress_check(
-        self, disturb: Callable[[], Awaitable[bool]]
-    ) -> VerdictWithStatistics:
+    async def check_recovery_and_judge(self, disturb: Callable[[], Awaitable[bool]]) -> VerdictWithStatistics:
         """Check that the nodes have recovered: they return all acknowledged writes, and accept new requests.
 
         If they have, the callback ``disturb`` may inject more faults while the clients are idle. If it

@@ -56,7 +56,7 @@ class RequestWithResponses:
         return any(response.type != "error" for response in self.responses)
 
 
-def time_of(item: RunEvent) -> float:
+def event_time_s(item: RunEvent) -> float:
     """Return the time of a transcript entry or a fault, in seconds."""
     return item.at if isinstance(item, TranscriptEntry) else item.at_s
 
@@ -110,14 +110,14 @@ class EventRelevanceRanker:
         self._exchanges = exchanges
         own = {entry for exchange in exchanges for entry in (exchange.request, *exchange.responses)}
         self._between = [message for message in messages if message not in own]
-        self._named = self._exchanges_in_finding(settings)
+        self._named = self._requests_cited_by_finding(settings)
         self.named = [
             entry for exchange in self._named for entry in exchange.transcript_entries
-        ] or self._messages_in_finding()
+        ] or self._messages_cited_by_finding()
         """The entries that the finding is about."""
-        self.end = max([finding.at, *map(time_of, self.named)]) if finding.at else math.inf
+        self.end = max([finding.at, *map(event_time_s, self.named)]) if finding.at else math.inf
         """The time after which nothing can have caused the finding."""
-        self._related = self._related_exchanges()
+        self._related = self._other_requests_on_same_keys()
         self._changing = [
             exchange
             for exchange in (*self._named, *self._related[:2])
@@ -127,7 +127,7 @@ class EventRelevanceRanker:
             *self.named,
             *(entry for exchange in self._changing for entry in exchange.transcript_entries),
         ]
-        self._anchors = sorted(map(time_of, anchors))
+        self._anchors = sorted(map(event_time_s, anchors))
         if not self._anchors:
             self._anchors = [finding.at or messages[-1].at] if messages else [0.0]
 
@@ -153,7 +153,7 @@ class EventRelevanceRanker:
                 [
                     [message]
                     for message in _interleave_by_type(
-                        self.sort_by_distance_to_finding(_without_repeats(between)), passed_on
+                        self.sort_by_distance_to_finding(_without_repeated_messages(between)), passed_on
                     )
                 ],
             ),
@@ -164,19 +164,21 @@ class EventRelevanceRanker:
 
         Events that happened after the finding are omitted.
         """
-        return sorted((event for event in items if time_of(event) <= self.end), key=self.distance_to_finding)
+        return sorted(
+            (event for event in items if event_time_s(event) <= self.end), key=self.distance_to_finding
+        )
 
     def distance_to_finding(self, item: RunEvent) -> float:
         """Return the seconds between an event and the nearest message that the finding is about.
 
         An event between two such messages is more likely to matter, so its distance is scaled down.
         """
-        at = time_of(item)
+        at = event_time_s(item)
         place = bisect.bisect(self._anchors, at)
         seconds = min(abs(at - anchor) for anchor in self._anchors[max(0, place - 1) : place + 1])
         return seconds * (BETWEEN_WEIGHT if 0 < place < len(self._anchors) else 1)
 
-    def _exchanges_in_finding(self, settings: Settings) -> list[RequestWithResponses]:
+    def _requests_cited_by_finding(self, settings: Settings) -> list[RequestWithResponses]:
         finding, found = self._finding, []
         for operation in finding.operations[-NAMED_MAX:]:
             tries = [
@@ -199,7 +201,7 @@ class EventRelevanceRanker:
                     -1:
                 ]
             if isinstance(step, steps.Ask) and step.unique and found:
-                found += _exchanges_with_same_value(asked, found[0], step.unique)[:1]
+                found += _requests_returning_same_value(asked, found[0], step.unique)[:1]
         elif found and finding.kind == "lost message":
             found += [exchange for exchange in self._exchanges if _poll_reaches_offset(exchange, found[0])][
                 :1
@@ -212,7 +214,7 @@ class EventRelevanceRanker:
             found += [exchange for exchange in last_requests if exchange.request.type in self._words]
         return sorted(dict.fromkeys(found), key=lambda exchange: exchange.request.number)
 
-    def _messages_in_finding(self) -> list[TranscriptEntry]:
+    def _messages_cited_by_finding(self) -> list[TranscriptEntry]:
         """Return the node-to-node messages that the finding's text refers to, at most one per sender.
 
         A message matches if the text mentions its sender, its type, and some of its fields with their values.
@@ -227,7 +229,7 @@ class EventRelevanceRanker:
                     found[message.source] = message
         return [*found.values()]
 
-    def _related_exchanges(self) -> list[RequestWithResponses]:
+    def _other_requests_on_same_keys(self) -> list[RequestWithResponses]:
         """Return other client requests on the keys that the finding is about, without duplicates.
 
         Confirmed writes come first.
@@ -251,8 +253,12 @@ class EventRelevanceRanker:
             return []  # the elements of a set are independent
         times = [entry.at for entry in self.named] or [self._finding.at]
         others.sort(key=lambda exchange: min(abs(exchange.request.at - at) for at in times))
-        distinct = {_types_and_contents(exchange): exchange for exchange in reversed([*self._named, *others])}
-        others = [exchange for exchange in others if distinct[_types_and_contents(exchange)] is exchange]
+        distinct = {
+            _message_types_and_contents(exchange): exchange for exchange in reversed([*self._named, *others])
+        }
+        others = [
+            exchange for exchange in others if distinct[_message_types_and_contents(exchange)] is exchange
+        ]
         return sorted(
             others, key=lambda exchange: (exchange.request.type in QUERIES, not exchange.is_confirmed)
         )
@@ -304,7 +310,7 @@ def _is_retry(later: RequestWithResponses, first: RequestWithResponses) -> bool:
 def _is_same_request(exchange: RequestWithResponses, other: RequestWithResponses) -> bool:
     return (
         exchange.request.target == other.request.target
-        and _types_and_contents(exchange)[0] == _types_and_contents(other)[0]
+        and _message_types_and_contents(exchange)[0] == _message_types_and_contents(other)[0]
     )
 
 
@@ -319,7 +325,7 @@ def _poll_reaches_offset(poll: RequestWithResponses, send: RequestWithResponses)
         return False
 
 
-def _exchanges_with_same_value(
+def _requests_returning_same_value(
     asked: Sequence[RequestWithResponses], other: RequestWithResponses, name: str
 ) -> list[RequestWithResponses]:
     def returned_value(exchange: RequestWithResponses) -> list[Any]:
@@ -332,7 +338,7 @@ def _exchanges_with_same_value(
     ]
 
 
-def _types_and_contents(exchange: RequestWithResponses) -> tuple[Any, ...]:
+def _message_types_and_contents(exchange: RequestWithResponses) -> tuple[Any, ...]:
     return tuple((entry.type, entry.content) for entry in exchange.transcript_entries)
 
 
@@ -378,7 +384,7 @@ def _contains_request_values(value: Any, fields: Body, values: set[str], depth: 
     )
 
 
-def _without_repeats(messages: Iterable[TranscriptEntry]) -> Iterator[TranscriptEntry]:
+def _without_repeated_messages(messages: Iterable[TranscriptEntry]) -> Iterator[TranscriptEntry]:
     """Filter out repetitive messages, such as heartbeats.
 
     A message is skipped if it repeats the previous message with the same sender, receiver and type.

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from typing import Literal, get_args
 
 from shoal.maelstrom import steps
-from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, FaultTriggerAction
+from shoal.maelstrom.adversary import LASTING_KINDS, POINT_KINDS, Adversary, FaultTriggeringNodeAction
 from shoal.maelstrom.lulls import log_uniform_up_to, random_pause_duration_s
 from shoal.maelstrom.network import Link
 from shoal.node.chaos.faults import peers_cut_off_from
-from shoal.scenario.schema.partition_shapes import unreachable_in_ring
+from shoal.scenario.schema.partition_shapes import unreachable_peers_in_ring
 from shoal.scenario.schema.values import Seconds
 
 Kind = Literal[
@@ -65,7 +65,7 @@ class FaultStepGenerator:
         if kind in LASTING_KINDS:
             yield steps.Note(text=LASTING_KINDS[kind])
         if kind == "lull":
-            for step in self._random_schedule_pauses():
+            for step in self._random_quiet_period_steps():
                 yield step
         must_fit = self._fits_first
         while kind in TIMED_KINDS and self._now() < self._until_s:
@@ -96,7 +96,7 @@ class FaultStepGenerator:
         yield steps.Wait(lasts=Seconds(log_uniform_up_to(self._rng, BRIEF_S, rest_s / 2)))
         yield steps.Start(nodes=victims)
 
-    def _random_schedule_pauses(self) -> Iterator[steps.DrawnStep]:
+    def _random_quiet_period_steps(self) -> Iterator[steps.DrawnStep]:
         """Yield steps that suspend the clients and the fault schedule at random times, while nodes run on.
 
         Most of these lulls start just after a node has crashed, frozen or been cut off, to make that outage
@@ -115,7 +115,7 @@ class FaultStepGenerator:
                 yield steps.Lull(lasts=Seconds(random_pause_duration_s(self._rng)))
 
     def _targeted_fault_steps(
-        self, kind: str, strike: FaultTriggerAction, *, must_restart: bool
+        self, kind: str, strike: FaultTriggeringNodeAction, *, must_restart: bool
     ) -> Iterator[steps.DrawnStep]:
         """Yield the steps that inject and heal a crash, pause or partition triggered by a node's action.
 
@@ -197,7 +197,7 @@ class FaultStepGenerator:
         """Choose a symmetric partition. Return the links to cut, and a description."""
         shape = self._rng.choice(("one", "halves", "ring"))
         if shape == "ring" and len(names) >= 5:
-            unreached = unreachable_in_ring(names)
+            unreached = unreachable_peers_in_ring(names)
             text = "each node reaches a different majority"
         else:
             size = 1 if shape == "one" else len(names) // 2

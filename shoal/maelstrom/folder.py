@@ -32,7 +32,7 @@ def write_run_folder(
     elsewhere.
     """
     result, kind = played.result, WORKLOADS.get(settings.workload, Workload)
-    model, terms = kind.model if kind.model in NAMES else "", kind.judge_options(settings.options)
+    model, terms = kind.model if kind.model in NAMES else "", kind.make_judge_options(settings.options)
     workload: dict[str, Any] = {
         "name": settings.workload,
         "model": model,

@@ -67,7 +67,7 @@ class MessageDelayPolicy:
 
         The delay never exceeds ``left_s``, the time until all faults end.
         """
-        destination, message_type = message.dest, _message_signature(message)
+        destination, message_type = message.dest, _message_type_and_field_names(message)
         rng, burst = self._rng, self._add_to_burst(source, destination, message_type, now)
         traps = ("from", source, message_type), ("to", destination, message_type)
         trap_probability = TRAP_AT_BROADCAST if burst.audience else TRAP_AT_OTHERS
@@ -127,7 +127,7 @@ class MessageDelayPolicy:
         return others[: minority + 1 if is_narrow else minority]
 
 
-def _message_signature(message: Message) -> str:
+def _message_type_and_field_names(message: Message) -> str:
     """Return a message's type and field names as one string.
 
     The field names distinguish protocol phases that use the same message type.

@@ -17,7 +17,7 @@ import random
 from collections.abc import Callable
 
 from shoal.node.interfaces import Clock, Timer
-from shoal.simulator.loop import VirtualLoop
+from shoal.simulator.loop import VirtualTimeLoop
 
 SHORTEST_S, LONG_S, LONGEST_S = 0.01, 10.0, 1200.0
 TIMERS_IN_LULL, TIMERS_IN_RUN = 3000, 4500
@@ -102,7 +102,7 @@ class PausableClock:
         """
         began, self._stopped_at = self._inner.now(), self.now()
         loop = asyncio.get_running_loop()
-        if isinstance(loop, VirtualLoop):
+        if isinstance(loop, VirtualTimeLoop):
             first_timer, allowed = loop.timers_set, min(TIMERS_IN_LULL, self._timers_left)
             passed_s = frozen_s = 0.0
             while passed_s < seconds and frozen_s < FROZEN_S_MAX and loop.timers_set - first_timer < allowed:

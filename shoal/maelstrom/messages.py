@@ -36,7 +36,7 @@ def parse(line: bytes) -> Message:
     try:
         return _decode(line)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise MalformedMessage(f"{quote_line(line)} is not a message: {error}") from None
+        raise MalformedMessage(f"{quote_line_for_error(line)} is not a message: {error}") from None
 
 
 def encode_message(message: Message) -> bytes:
@@ -44,7 +44,7 @@ def encode_message(message: Message) -> bytes:
     return _encode(message) + b"\n"
 
 
-def quote_line(line: bytes) -> str:
+def quote_line_for_error(line: bytes) -> str:
     """Return a line, truncated and quoted for an error message."""
     text = line[: SHOWN_CHARACTERS * 4].decode(errors="backslashreplace")
     return f'"{text[:SHOWN_CHARACTERS]}{"..." if len(text) > SHOWN_CHARACTERS else ""}"'

@@ -158,7 +158,7 @@ class Network:
             await self._clock.sleep(SHORTEST_S)
             self._deliver_message(message, source)
 
-    def is_known_name(self, name: str) -> bool:
+    def is_known_participant(self, name: str) -> bool:
         """Return whether ``name`` belongs to a node, service or client, even if it has left the network."""
         return name in self._receivers or name in self.nodes or is_client(name)
 

@@ -21,11 +21,11 @@ from shoal.maelstrom.messages import (
     encode_message,
     is_client,
     parse,
-    quote_line,
+    quote_line_for_error,
 )
 from shoal.maelstrom.network import Network
-from shoal.maelstrom.programs.launcher import Launcher, Program, StartSpec
-from shoal.simulator.loop import VirtualLoop
+from shoal.maelstrom.programs.launcher import NodeProgramLauncher, ProgramStartSpec, RunningNodeProgram
+from shoal.simulator.loop import VirtualTimeLoop
 
 SET_UP_S_MAX = 10.0
 """How long a program has to answer ``init``, and the preparation of a workload."""
@@ -51,13 +51,13 @@ class Node:
 
     name: str
     _network: Network
-    _launcher: Launcher
+    _launcher: NodeProgramLauncher
     _failed: Callable[[str], None]
     _log: Callable[[str, bytes], None]
     _survives_action: Callable[[str, str, str], bool]
 
     def __post_init__(self) -> None:
-        self._program: Program | None = None
+        self._program: RunningNodeProgram | None = None
         self._errors: deque[str] = deque(maxlen=ERROR_LINES)
         self._error_rest = b""
         self._is_over = False
@@ -70,7 +70,7 @@ class Node:
         self._held: list[Message] | None = []
         """Messages that are buffered until this node answers ``init``; then None."""
 
-    async def start(self, start: StartSpec) -> None:
+    async def start(self, start: ProgramStartSpec) -> None:
         """Start the program. Raises StartError."""
         self._held, self._is_doomed, self.messages_left = [], False, math.inf
         self._program = await self._launcher.start(start, self)
@@ -78,7 +78,9 @@ class Node:
 
     async def set_up(self, client: Client, body: Body) -> Body:
         """Send a setup request, such as ``init``, and return the response. Raises ProgramFailure."""
-        limit_s = SET_UP_S_MAX if isinstance(asyncio.get_running_loop(), VirtualLoop) else REAL_SET_UP_S_MAX
+        limit_s = (
+            SET_UP_S_MAX if isinstance(asyncio.get_running_loop(), VirtualTimeLoop) else REAL_SET_UP_S_MAX
+        )
         try:
             return await client.call_node(self.name, body, limit_s)
         except RequestTimeout:
@@ -125,10 +127,10 @@ class Node:
     def _receive_message(self, message: Message) -> None:
         # Services are heard at once: a program may ask them before it answers init.
         can_wait = message.src in self._network.nodes or is_client(message.src)
-        if self._held is not None and can_wait and _type_of(message) != "init":
+        if self._held is not None and can_wait and _message_type(message) != "init":
             self._held.append(message)
         elif self._program is not None:
-            self._received = _type_of(message)
+            self._received = _message_type(message)
             self._program.write_stdin(encode_message(message))
 
     # -- OutputHandler (programs/launcher.py) ------------------------------------------------------
@@ -144,21 +146,22 @@ class Node:
                 f"messages: {error}"
             )
         for name in (message.src, message.dest):
-            if not self._network.is_known_name(name):
+            if not self._network.is_known_participant(name):
                 return self._report_failure(
-                    f'{self.name} sends a message with the unknown name "{name}": {quote_line(line)}'
+                    f'{self.name} sends a message with the unknown name "{name}": '
+                    f"{quote_line_for_error(line)}"
                 )
         self._network.send(message, self.name)
         self.messages_left -= 1
         self._is_doomed = self.messages_left <= 0
-        return self._report_action_to_adversary(f"has sent {_type_of(message)}")
+        return self._ask_adversary_whether_to_crash(f"has sent {_message_type(message)}")
 
-    def may_continue(self, moment: str) -> bool:
+    def should_survive_crash_point(self, moment: str) -> bool:
         if moment == "write":
-            self._report_action_to_adversary(SAVED)
+            self._ask_adversary_whether_to_crash(SAVED)
         return not self._is_doomed
 
-    def _report_action_to_adversary(self, what: str) -> None:
+    def _ask_adversary_whether_to_crash(self, what: str) -> None:
         if self._held is None and not self._is_doomed:
             self._is_doomed = not self._survives_action(self.name, self._received, what)
 
@@ -182,5 +185,5 @@ def _decode_stderr_line(line: bytes) -> str:
     return line.decode(errors="backslashreplace")[:ERROR_LINE_CHARACTERS]
 
 
-def _type_of(message: Message) -> str:
+def _message_type(message: Message) -> str:
     return str(message.body.get("type"))[:SHOWN_CHARACTERS]

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from shoal.maelstrom.programs.choose import ProgramInvocation
-from shoal.maelstrom.programs.jails import NodeJails
+from shoal.maelstrom.programs.jails import NodeJailManager
 from shoal.maelstrom.programs.launcher import execute_without_jail
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
@@ -24,16 +24,16 @@ from shoal.maelstrom.result import (
     VIRTUAL,
     Result,
 )
-from shoal.maelstrom.run import QUIET, ExecutionEnvironment, MaelstromRun, RunObserver
+from shoal.maelstrom.run import QUIET, ExecutionEnvironment, MaelstromRun, MaelstromRunCallbacks
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.node.edge.clock import SystemClock
 from shoal.node.interfaces import Timer
 from shoal.search.runs import confirm_by_replay
-from shoal.simulator.loop import VirtualClock, VirtualLoop
+from shoal.simulator.loop import VirtualClock, VirtualTimeLoop
 from shoal.simulator.loop import run as run_on_virtual_time
 
 
-class ClockFromZero(SystemClock):
+class ElapsedTimeClock(SystemClock):
     """The system clock, shifted so that now() starts at 0."""
 
     def __init__(self) -> None:
@@ -46,14 +46,16 @@ class ClockFromZero(SystemClock):
         return super().call_at(when + self._start, callback)
 
 
-def play(settings: Settings, choice: ProgramInvocation, seed: int, watch: RunObserver = QUIET) -> Result:
+def play(
+    settings: Settings, choice: ProgramInvocation, seed: int, watch: MaelstromRunCallbacks = QUIET
+) -> Result:
     """Play one Maelstrom run, on virtual time if possible, and return its result.
 
     Raises StartError if the program cannot start, and Failed if the server that forks the processes fails.
     """
-    if is_real_time(settings, choice):
-        return asyncio.run(_launch_and_play(settings, choice, seed, watch))
-    return run_on_virtual_time(_launch_and_play(settings, choice, seed, watch))
+    if must_run_in_real_time(settings, choice):
+        return asyncio.run(_launch_programs_and_run_test(settings, choice, seed, watch))
+    return run_on_virtual_time(_launch_programs_and_run_test(settings, choice, seed, watch))
 
 
 def check_failure_reproduces(settings: Settings, choice: ProgramInvocation, result: Result) -> Result:
@@ -61,10 +63,12 @@ def check_failure_reproduces(settings: Settings, choice: ProgramInvocation, resu
 
     Return ``result``, annotated with the first difference between the two runs if there is any.
     """
-    return confirm_by_replay(result, partial(play, settings, choice, result.seed, RunObserver(run_log=True)))
+    return confirm_by_replay(
+        result, partial(play, settings, choice, result.seed, MaelstromRunCallbacks(run_log=True))
+    )
 
 
-def is_real_time(settings: Settings, choice: ProgramInvocation) -> bool:
+def must_run_in_real_time(settings: Settings, choice: ProgramInvocation) -> bool:
     """Return whether a run must use real time instead of virtual time.
 
     It must if the user asked for that, if it runs in containers, or if the program cannot run on virtual
@@ -73,13 +77,13 @@ def is_real_time(settings: Settings, choice: ProgramInvocation) -> bool:
     return settings.is_real_time or bool(settings.cluster) or not choice.language
 
 
-async def _launch_and_play(
-    settings: Settings, choice: ProgramInvocation, seed: int, watch: RunObserver
+async def _launch_programs_and_run_test(
+    settings: Settings, choice: ProgramInvocation, seed: int, watch: MaelstromRunCallbacks
 ) -> Result:
     async with AsyncExitStack() as opened:
         jails = None
-        if settings.jail or (choice.language == "python" and not is_real_time(settings, choice)):
-            jails = opened.enter_context(closing(NodeJails(choice, settings.jail)))
+        if settings.jail or (choice.language == "python" and not must_run_in_real_time(settings, choice)):
+            jails = opened.enter_context(closing(NodeJailManager(choice, settings.jail)))
             root = jails.root
         else:
             root = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="shoal-maelstrom-")))
@@ -91,13 +95,15 @@ async def _launch_and_play(
             containers = open_container_launcher(settings.cluster, settings.options.nodes, choice, root)
             launcher = await opened.enter_async_context(containers)
             place = ExecutionEnvironment(
-                ClockFromZero(), launcher, launcher.command, IN_CONTAINERS, launcher.faults
+                ElapsedTimeClock(), launcher, launcher.command, IN_CONTAINERS, launcher.faults
             )
             result = await MaelstromRun(settings, seed, place, watch).play_and_judge(root)
-            return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
-        result = await MaelstromRun(settings, seed, _local_environment(choice, jails), watch).play_and_judge(
-            root
-        )
+            return msgspec.structs.replace(
+                result, verdict=result.verdict + launcher.testbed.collect_new_node_crashes()
+            )
+        result = await MaelstromRun(
+            settings, seed, _local_execution_environment(choice, jails), watch
+        ).play_and_judge(root)
         if choice.why_real:
             return msgspec.structs.replace(
                 result, figures={**result.figures, "why real time": choice.why_real}
@@ -105,13 +111,15 @@ async def _launch_and_play(
         return result
 
 
-def _local_environment(choice: ProgramInvocation, jails: NodeJails | None) -> ExecutionEnvironment:
+def _local_execution_environment(
+    choice: ProgramInvocation, jails: NodeJailManager | None
+) -> ExecutionEnvironment:
     """Choose the launcher and clock for programs that run as local processes."""
     loop = asyncio.get_running_loop()
     execute = execute_without_jail if jails is None else jails.start_jailed_process
-    if not isinstance(loop, VirtualLoop):
+    if not isinstance(loop, VirtualTimeLoop):
         return ExecutionEnvironment(
-            ClockFromZero(), RealTimeLauncher(execute), choice.real_time_command, REAL
+            ElapsedTimeClock(), RealTimeLauncher(execute), choice.real_time_command, REAL
         )
     clock = VirtualClock(loop)
     if choice.language == "python":

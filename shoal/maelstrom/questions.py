@@ -39,7 +39,7 @@ class UnexpectedAnswer(Exception):
         self.finding = finding
 
 
-class RequestStepRunner:
+class ScriptedRequestRunner:
     """Sends the requests of a lab script's `ask` and `find` steps, and checks the nodes' responses.
 
     A wrong or missing response raises UnexpectedAnswer. ``new_client`` creates a client with the given name,
@@ -56,7 +56,7 @@ class RequestStepRunner:
         self._unique_values: dict[str, str] = {}
         """For each value of a `unique` field: which node returned it, and when."""
 
-    async def run_ask_step(self, step: steps.Ask, nodes: Sequence[str]) -> None:
+    async def send_and_check_requests(self, step: steps.Ask, nodes: Sequence[str]) -> None:
         """Send an `ask` step's request to the nodes, and check their responses. Raises UnexpectedAnswer.
 
         The step can repeat the request a number of `times` or `for` a duration, and retry failures `within` a
@@ -84,7 +84,7 @@ class RequestStepRunner:
         if problem is not None and problem.kind == WRONG:
             raise UnexpectedAnswer(problem)
 
-    async def run_find_step(self, step: steps.Find, nodes: Sequence[str]) -> str:
+    async def find_node_with_expected_response(self, step: steps.Find, nodes: Sequence[str]) -> str:
         """Poll the nodes until exactly one gives the step's expected response, and return that node's name.
 
         If the step sets `any`, several nodes may match, and the first is returned. Raises UnexpectedAnswer on

@@ -50,7 +50,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     has_requests: bool = True
     """Whether the nodes were set up, and a client or the script has sent them a request."""
     operations: tuple[Operation, ...] = ()
-    """The history of the workload's clients, if ``RunObserver.history`` asks for it."""
+    """The history of the workload's clients, if ``MaelstromRunCallbacks.history`` asks for it."""
 
     @property
     def passed(self) -> bool:

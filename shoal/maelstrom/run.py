@@ -21,13 +21,13 @@ from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.clients import SMALLER, ClientPool
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.effects import FaultEffectTracker
-from shoal.maelstrom.ending import FinalPhase
+from shoal.maelstrom.ending import EndOfRunChecker
 from shoal.maelstrom.faults import FaultStepGenerator
 from shoal.maelstrom.lulls import PausableClock
 from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import LinkFaultInjector, Network, messages_per_second_limit
 from shoal.maelstrom.node import Node, ProgramFailure
-from shoal.maelstrom.programs.launcher import Launcher, StartSpec
+from shoal.maelstrom.programs.launcher import NodeProgramLauncher, ProgramStartSpec
 from shoal.maelstrom.questions import ANSWER_S, DELAYED_ANSWER_S, UnexpectedAnswer
 from shoal.maelstrom.result import (
     NEARLY_VIRTUAL,
@@ -38,7 +38,7 @@ from shoal.maelstrom.result import (
     numeric_run_statistics,
     run_log_of,
 )
-from shoal.maelstrom.script import StepExecutor
+from shoal.maelstrom.script import MaelstromStepExecutor
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
 from shoal.maelstrom.steps import Halt, Repeat
@@ -50,7 +50,7 @@ from shoal.node.tasks import TaskScope
 
 
 @dataclass(frozen=True, slots=True)
-class RunObserver:
+class MaelstromRunCallbacks:
     """Callbacks and options for observing a run."""
 
     errors: Callable[[str, bytes], None] = lambda node, text: None
@@ -65,7 +65,7 @@ class RunObserver:
     """Called first, with the clock that gives findings and faults their times."""
 
 
-QUIET = RunObserver()
+QUIET = MaelstromRunCallbacks()
 BROKEN: MaelstromKind = "broken program"
 """The kind of finding for a program that exits, exceeds a limit or violates the protocol."""
 FLOOD: MaelstromKind = "flood"
@@ -76,7 +76,7 @@ class ExecutionEnvironment:
     """The execution environment of a run's programs: their launcher and their clock."""
 
     clock: Clock
-    launcher: Launcher
+    launcher: NodeProgramLauncher
     command: tuple[str, ...]
     """The command that starts the program with this launcher."""
     clock_kind: str
@@ -89,7 +89,7 @@ class MaelstromRun:
     """One run of a workload. All its random choices derive from the seed."""
 
     def __init__(
-        self, settings: Settings, seed: int, place: ExecutionEnvironment, watch: RunObserver
+        self, settings: Settings, seed: int, place: ExecutionEnvironment, watch: MaelstromRunCallbacks
     ) -> None:
         self._settings = settings
         self._seed = seed
@@ -135,7 +135,7 @@ class MaelstromRun:
             if settings.requests
             else WORKLOADS[settings.workload](*arguments)
         )
-        self._ending = FinalPhase(
+        self._ending = EndOfRunChecker(
             settings, self._workload, self._clients, clock, self._history, self._scripted, self._changes
         )
         self._nodes = [
@@ -207,7 +207,7 @@ class MaelstromRun:
             await cluster.start()
             self._clients.create_clients(settings.options.nodes, settings.options.concurrency)
             if settings.faults:
-                self._network.meets = self._effects.count_message
+                self._network.meets = self._effects.count_message_if_affected
                 self._adversary.disturbs = self._effects.count_affected_message
             until = self._clock.now() + settings.time_limit_s
             self._adversary.until_s = until if settings.time_limit_s else math.inf
@@ -226,24 +226,24 @@ class MaelstromRun:
                 self._clients.send_requests(workload, settings.rate, until, self._scope),
                 *(
                     nemesis.apply_random_faults(
-                        self._effects.track_steps(kind, faults.generate_steps(kind)), self._schedule
+                        self._effects.track_fault_steps(kind, faults.generate_steps(kind)), self._schedule
                     )
                     for kind in settings.faults
                 ),
                 script.play_script(settings.script),
             )
             await asyncio.gather(
-                *(self._scope.start(self._await_or_abort_run(part), "part") for part in parts)
+                *(self._scope.start(self._await_task_aborting_on_failure(part), "part") for part in parts)
             )
             if self._failure.done():
                 return VerdictWithStatistics()
             if settings.recovery_s:
-                return await self._ending.judge_with_progress_check(
+                return await self._ending.check_recovery_and_judge(
                     partial(self._inject_faults_while_clients_idle, nemesis, faults)
                 )
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
                 return await self._ending.judge_after_recovery_wait(REST_S)
-            if settings.must_be_touched and self._effects.needs_more_requests:
+            if settings.must_be_touched and self._effects.needs_requests_to_test_faults:
                 # Its clients have spent the rest of the time waiting for the dead node.
                 until = self._schedule.now() + settings.time_limit_s / 2
                 await self._clients.send_requests(workload, settings.rate, until, self._scope)
@@ -252,8 +252,8 @@ class MaelstromRun:
             return VerdictWithStatistics()
         return self._ending.judge_history()
 
-    def _new_step_executor(self, cluster: Cluster) -> StepExecutor:
-        return StepExecutor(
+    def _new_step_executor(self, cluster: Cluster) -> MaelstromStepExecutor:
+        return MaelstromStepExecutor(
             self._network,
             self._place.wires or self._network,
             cluster,
@@ -265,21 +265,21 @@ class MaelstromRun:
         )
 
     async def _inject_faults_while_clients_idle(
-        self, nemesis: StepExecutor, faults: FaultStepGenerator
+        self, nemesis: MaelstromStepExecutor, faults: FaultStepGenerator
     ) -> bool:
         """While clients are idle, crash nodes and redeliver old messages. Return whether either was done."""
         has_crashes = not {"crash", "crash-point"}.isdisjoint(self._settings.faults)
         if has_crashes:
             await nemesis.apply_random_faults(faults.crash_while_clients_idle(REST_S), self._schedule)
-        if old_messages := self._adversary.old_messages.in_random_order():
+        if old_messages := self._adversary.old_messages.shuffled_samples():
             self._changes.append(FaultEvent(self._clock.now(), "some old messages arrive once more"))
             await self._network.deliver_duplicates(old_messages)
         return has_crashes or bool(old_messages)
 
-    def _make_start_spec(self, root: Path, node: str, number: int) -> StartSpec:
+    def _make_start_spec(self, root: Path, node: str, number: int) -> ProgramStartSpec:
         halts = any(isinstance(step, Halt) for step in self._settings.script)
         (root / node).mkdir(parents=True, exist_ok=True)
-        return StartSpec(
+        return ProgramStartSpec(
             self._place.command,
             node,
             root / node,
@@ -288,7 +288,7 @@ class MaelstromRun:
             is_stepped=halts or "crash-point" in self._settings.faults,
         )
 
-    async def _await_or_abort_run(self, part: Awaitable[None]) -> None:
+    async def _await_task_aborting_on_failure(self, part: Awaitable[None]) -> None:
         """Await one of the run's concurrent tasks: the clients, one kind of fault, or the script.
 
         If a node's program fails or gives an unexpected response, abort the whole run with a finding.

@@ -14,7 +14,7 @@ from shoal.maelstrom.client import Client
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.lulls import PausableClock
 from shoal.maelstrom.network import Link, LinkFaultInjector, Network
-from shoal.maelstrom.questions import RequestStepRunner, UnexpectedAnswer
+from shoal.maelstrom.questions import ScriptedRequestRunner, UnexpectedAnswer
 from shoal.maelstrom.result import ChangeKind, FaultEvent
 from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
@@ -34,7 +34,7 @@ def step_of_finding(script: Sequence[steps.AnyStep], finding: Finding) -> steps.
 
 
 @dataclass(eq=False, repr=False)
-class StepExecutor:
+class MaelstromStepExecutor:
     """Executes the steps of a lab's script, or of random faults, on the nodes and network of a run.
 
     It appends each fault to the log ``_changes``. ``_new_client`` creates a client with the given name, or
@@ -52,7 +52,7 @@ class StepExecutor:
     _request_timeout_s: float
 
     def __post_init__(self) -> None:
-        self._questions = RequestStepRunner(
+        self._questions = ScriptedRequestRunner(
             self._clock, self._new_client, self._history, self._request_timeout_s
         )
         self._names = {name: [name] for name in self._cluster.names}
@@ -75,7 +75,7 @@ class StepExecutor:
                     if isinstance(step, steps.Question) and step.or_end:
                         self._record_fault_event(f"the script ends before its case: {unexpected}", "note")
                         break
-                    self._errors.append(_attribute_to_step(number, unexpected))
+                    self._errors.append(_error_with_step_number(number, unexpected))
                 if self._errors:
                     break
         finally:
@@ -115,7 +115,7 @@ class StepExecutor:
                         self._send_background_request(number, step, node), step_name(number)
                     )
             case steps.Ask():
-                await self._questions.run_ask_step(
+                await self._questions.send_and_check_requests(
                     self._resolve_sender(step), self._resolve_nodes(step.nodes)
                 )
             case steps.Find():
@@ -158,11 +158,11 @@ class StepExecutor:
         try:
             await self._questions.send_background_request(step, node)
         except UnexpectedAnswer as unexpected:
-            raise _attribute_to_step(number, unexpected) from None
+            raise _error_with_step_number(number, unexpected) from None
 
     async def _find_node_and_assign_alias(self, step: steps.Find) -> None:
         asked = self._resolve_nodes(step.nodes)
-        found = await self._questions.run_find_step(step, asked)
+        found = await self._questions.find_node_with_expected_response(step, asked)
         self._names[step.name] = [found]
         self._names[f"not-{step.name}"] = [node for node in self._cluster.names if node != found]
         rest, groups = [node for node in asked if node != found], len(step.others)
@@ -245,7 +245,7 @@ class StepExecutor:
         self._changes.append(FaultEvent(self._clock.now(), text, kind, node))
 
 
-def _attribute_to_step(number: int, unexpected: UnexpectedAnswer) -> UnexpectedAnswer:
+def _error_with_step_number(number: int, unexpected: UnexpectedAnswer) -> UnexpectedAnswer:
     found = unexpected.finding
     return UnexpectedAnswer(
         replace(found, sentence=f"at {found.at:.2f} s, {found.sentence}", subject=step_name(number))

@@ -36,7 +36,7 @@ class StoredValue:
 Pairs = Mapping[Hashable, StoredValue]
 
 
-def evaluate_request(pairs: Pairs, request: Body, time: int = 0) -> tuple[StoredValue | None, Body]:
+def evaluate_key_value_request(pairs: Pairs, request: Body, time: int = 0) -> tuple[StoredValue | None, Body]:
     """Evaluate a read, write or compare-and-set on the key-value ``pairs``, without changing them.
 
     Return the new value to store (or None), and the body of the response.
@@ -66,7 +66,7 @@ class LinearizableStore:
         self._pairs: dict[Hashable, StoredValue] = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        new, answer = evaluate_request(self._pairs, request)
+        new, answer = evaluate_key_value_request(self._pairs, request)
         if new is not None:
             self._pairs[canonical_json(request["key"])] = new
         return answer
@@ -86,10 +86,10 @@ class SequentialStore:
     def answer(self, client: str, request: Body) -> Body:
         oldest = self._newest - len(self._states) + 1
         number = self._rng.randint(max(oldest, self._seen.get(client, 0)), self._newest)
-        new, answer = evaluate_request(self._states[number - oldest], request)
+        new, answer = evaluate_key_value_request(self._states[number - oldest], request)
         if new is not None:
             newest = self._states[-1]
-            new, answer = evaluate_request(newest, request)
+            new, answer = evaluate_key_value_request(newest, request)
             if new is not None:
                 self._states.append({**newest, canonical_json(request["key"]): new})
                 self._newest += 1
@@ -110,7 +110,7 @@ class LastWriteWinsStore:
     def answer(self, client: str, request: Body) -> Body:
         self._merge_replica(self._rng.randrange(REPLICAS), self._rng.randrange(REPLICAS))
         asked = self._rng.randrange(REPLICAS)
-        new, answer = evaluate_request(self._replicas[asked], request, self._times[asked])
+        new, answer = evaluate_key_value_request(self._replicas[asked], request, self._times[asked])
         if new is not None:
             self._replicas[asked][canonical_json(request["key"])] = new
             self._times[asked] += 1
@@ -151,10 +151,10 @@ def start_services(network: Network, rng: random.Random) -> None:
         "lin-tso": TimestampOracle(),
     }
     for name, service in services.items():
-        network.register_receiver(name, _make_receiver(network, name, service))
+        network.register_receiver(name, _make_service_message_handler(network, name, service))
 
 
-def _make_receiver(network: Network, name: str, service: Service) -> Callable[[Message], None]:
+def _make_service_message_handler(network: Network, name: str, service: Service) -> Callable[[Message], None]:
     def receive(message: Message) -> None:
         answer = service.answer(message.src, message.body)
         if "msg_id" in message.body:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.steps import AnyStep
-from shoal.maelstrom.workloads.own import RequestGenerators, Rule
+from shoal.maelstrom.workloads.own import CustomRequestFunctions, Rule
 from shoal.maelstrom.workloads.workload import Options
 
 NODES_MAX = 100
@@ -52,7 +52,7 @@ class Settings:
     """The live cluster in whose containers the programs run; "" for local processes."""
     script: tuple[AnyStep, ...] = ()
     """Steps that run concurrently with the workload."""
-    requests: RequestGenerators | None = None
+    requests: CustomRequestFunctions | None = None
     """If set, clients send these in place of the workload's requests."""
     rule: Rule | None = None
     """An additional check of the history, which gets the faults and the workload's and script's requests."""

@@ -14,7 +14,7 @@ from functools import partial
 
 from shoal.judge.verdict import Finding
 from shoal.maelstrom.result import IN_CONTAINERS, REAL, Result
-from shoal.maelstrom.run import BROKEN, FLOOD, RunObserver
+from shoal.maelstrom.run import BROKEN, FLOOD, MaelstromRunCallbacks
 from shoal.maelstrom.settings import Settings
 from shoal.maelstrom.transcript import RecordedRun
 from shoal.scenario.results.fault_effects import counted
@@ -31,7 +31,7 @@ FIXED: dict[str, str] = {
 }
 """The kinds of finding that are not shrunk, each with the reason."""
 
-Play = Callable[[Settings, int, RunObserver], Result]
+Play = Callable[[Settings, int, MaelstromRunCallbacks], Result]
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ def shrink(
     """
     if reason := _describe_why_unshrinkable(settings, first.result):
         return ShrinkResult(settings, first, {}, f"Nothing is shrunk, because {reason}.")
-    shrinker = _Shrinker(settings, first, play, seeds, progress)
+    shrinker = _FailingRunShrinker(settings, first, play, seeds, progress)
     shrinker.shrink_failing_case(settings)
     progress("")
     runs = counted(shrinker.runs, "run")
@@ -67,11 +67,11 @@ def shrink(
     changed = {
         name: value for name, value in _as_command_line_options(smaller).items() if value != before[name]
     }
-    sizes = f"from {_describe_size(settings, first.result)} to {_describe_size(smaller, best.result)}"
+    sizes = f"from {_describe_run_size(settings, first.result)} to {_describe_run_size(smaller, best.result)}"
     return ShrinkResult(smaller, best, changed, f"Shrunk in {runs}, {sizes}.")
 
 
-class _Shrinker(BaseShrinker[Settings, RecordedRun]):
+class _FailingRunShrinker(BaseShrinker[Settings, RecordedRun]):
     def __init__(
         self,
         settings: Settings,
@@ -88,7 +88,12 @@ class _Shrinker(BaseShrinker[Settings, RecordedRun]):
     def _shrink_passes(self) -> Sequence[Callable[[Settings], Settings]]:
         return [
             partial(self._first_failing_candidate, smaller)
-            for smaller in (_with_shorter_time, _with_fewer_fault_kinds, _with_lower_rate, _with_rarer_faults)
+            for smaller in (
+                _with_shorter_time,
+                _with_fewer_fault_kinds,
+                _with_lower_request_rate,
+                _with_rarer_faults,
+            )
         ]
 
     def _first_failing_candidate(
@@ -97,13 +102,15 @@ class _Shrinker(BaseShrinker[Settings, RecordedRun]):
         return next(filter(self._still_fails, candidates(settings, self._failure)), settings)
 
     def _play_candidate(self, candidate: Settings) -> Generator[RecordedRun, None, None]:
-        so_far = _describe_size(self.settings, self.best.result)
+        so_far = _describe_run_size(self.settings, self.best.result)
         for seed in dict.fromkeys((self.best.result.seed, *self._seeds)):
             self._progress(f"shrinking: run {self.runs + 1} of at most {RUNS_MAX}; so far {so_far}")
             yield RecordedRun.play_and_record(partial(self._play, candidate, seed))
 
-    def _failure_of(self, candidate: Settings, outcome: RecordedRun) -> Finding | None:
-        is_smaller = _size_key(candidate, outcome.result) < _size_key(self.settings, self.best.result)
+    def _reproduced_finding(self, candidate: Settings, outcome: RecordedRun) -> Finding | None:
+        is_smaller = _run_size_sort_key(candidate, outcome.result) < _run_size_sort_key(
+            self.settings, self.best.result
+        )
         return outcome.result.earliest_finding if is_smaller else None
 
     def _accept_candidate(self, candidate: Settings, outcome: RecordedRun) -> None:
@@ -142,7 +149,7 @@ def _with_fewer_fault_kinds(settings: Settings, finding: Finding) -> Iterator[Se
     return (replace(settings, faults=some) for some in ((), *alone, *without) if len(some) < len(kinds))
 
 
-def _with_lower_rate(settings: Settings, finding: Finding) -> Iterator[Settings]:
+def _with_lower_request_rate(settings: Settings, finding: Finding) -> Iterator[Settings]:
     rates = (round(settings.rate / part, 1) for part in (4, 2))
     return (replace(settings, rate=rate) for rate in rates if rate >= RATE_MIN)
 
@@ -152,11 +159,11 @@ def _with_rarer_faults(settings: Settings, finding: Finding) -> Iterator[Setting
         yield replace(settings, fault_interval_s=2 * settings.fault_interval_s)
 
 
-def _size_key(settings: Settings, result: Result) -> tuple[float, ...]:
+def _run_size_sort_key(settings: Settings, result: Result) -> tuple[float, ...]:
     return settings.time_limit_s, len(settings.faults), settings.rate, len(result.faults)
 
 
-def _describe_size(settings: Settings, result: Result) -> str:
+def _describe_run_size(settings: Settings, result: Result) -> str:
     requests = f"{counted(len(result.operations), 'request')} in {settings.time_limit_s:g} s"
     return f"{requests} with {counted(len(result.faults), 'fault event')}" if result.faults else requests
 

@@ -12,9 +12,9 @@ import msgspec
 
 from shoal.maelstrom.messages import Body, Message, is_client
 from shoal.maelstrom.result import Result
-from shoal.maelstrom.run import QUIET, RunObserver
+from shoal.maelstrom.run import QUIET, MaelstromRunCallbacks
 from shoal.node.interfaces import Clock
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 
 BYTES_MAX = 48 << 20
 """The memory for each of: the clients' messages, the other messages, the log lines. The oldest go first."""
@@ -57,14 +57,14 @@ class TranscriptEntry:
     def text(self) -> str:
         """The log line, or the message as in ``write key=1 value=2``. Control characters are escaped."""
         if not self.target:
-            return escape_controls(self.content.decode(errors="backslashreplace"))
+            return escape_control_characters(self.content.decode(errors="backslashreplace"))
         words = (
             f"{key}={json.dumps(value, separators=(',', ':'))}" for key, value in self.payload_fields.items()
         )
-        return escape_controls(" ".join([self.type, *words]).replace("\n", "\\n"))
+        return escape_control_characters(" ".join([self.type, *words]).replace("\n", "\\n"))
 
 
-class EntryBuffer:
+class TranscriptEntryBuffer:
     """A buffer of transcript entries that drops the oldest when it exceeds BYTES_MAX."""
 
     def __init__(self) -> None:
@@ -93,13 +93,17 @@ class Transcript:
     """A recording of the messages sent during a Maelstrom run, and of the nodes' log lines."""
 
     def __init__(self) -> None:
-        self.of_clients, self.of_nodes, self.logs = EntryBuffer(), EntryBuffer(), EntryBuffer()
+        self.of_clients, self.of_nodes, self.logs = (
+            TranscriptEntryBuffer(),
+            TranscriptEntryBuffer(),
+            TranscriptEntryBuffer(),
+        )
         self._now: Callable[[], float] = lambda: 0.0
         self._count = 0
         self._open: dict[str, TranscriptEntry] = {}
         """For each node, its log line that has no newline yet."""
 
-    def make_recording_observer(self, other: RunObserver = QUIET) -> RunObserver:
+    def make_recording_observer(self, other: MaelstromRunCallbacks = QUIET) -> MaelstromRunCallbacks:
         """Return callbacks that fill this transcript, and also call those of ``other``."""
 
         def on_stderr(node: str, text: bytes) -> None:
@@ -114,11 +118,11 @@ class Transcript:
             if other.messages is not None:
                 other.messages(event, message)
 
-        def on_begin(clock: Clock) -> None:
+        def on_run_start(clock: Clock) -> None:
             self._now = clock.now
             other.begins(clock)
 
-        return replace(other, errors=on_stderr, messages=on_message, begins=on_begin, history=True)
+        return replace(other, errors=on_stderr, messages=on_message, begins=on_run_start, history=True)
 
     def messages_in_time_order(self) -> list[TranscriptEntry]:
         """Return all messages, in the order of time."""
@@ -175,7 +179,7 @@ class RecordedRun:
 
     @classmethod
     def play_and_record(
-        cls, play: Callable[[RunObserver], Result], watch: RunObserver = QUIET
+        cls, play: Callable[[MaelstromRunCallbacks], Result], watch: MaelstromRunCallbacks = QUIET
     ) -> RecordedRun:
         """Run a Maelstrom test by calling ``play``, and return its result with its messages and logs.
 

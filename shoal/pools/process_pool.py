@@ -112,7 +112,7 @@ def _multiprocessing_start_method() -> str:
 
 def _initialize_worker(free: SimpleQueue[int]) -> None:
     """Initialize a pool worker: make it exit with its parent, and pin it to a CPU from the queue ``free``."""
-    end_with_parent()
+    exit_when_parent_exits()
     for number in (signal.SIGTERM, signal.SIGHUP):
         if callable(signal.getsignal(number)):  # the parent's handler; the pool ends its workers by SIGTERM
             signal.signal(number, signal.SIG_DFL)
@@ -120,7 +120,7 @@ def _initialize_worker(free: SimpleQueue[int]) -> None:
     os.sched_setaffinity(0, {free.get()})
 
 
-def at_exit(callback: Callable[[], None]) -> None:
+def register_exit_callback(callback: Callable[[], None]) -> None:
     """Register ``callback`` to run when this process exits. Unlike atexit, this works in forked workers."""
     Finalize(None, callback, exitpriority=0)
 
@@ -141,7 +141,7 @@ def exclude_cwd_from_child_imports() -> Iterator[None]:
                 del os.environ[SAFE_PATH]
 
 
-def end_with_parent() -> None:
+def exit_when_parent_exits() -> None:
     """Make this multiprocessing child exit when its parent exits, even if the parent is killed."""
     os.environ.pop(SAFE_PATH, None)  # users' programs do import the files beside them
     parent = multiprocessing.parent_process()

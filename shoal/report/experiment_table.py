@@ -13,7 +13,7 @@ NAMES_WIDTH = 60
 HEADINGS = "TARGET", "FAULT", "RESULT", "RECOVERY", "FAILED TESTS"
 
 
-def result_lines(result: TryCommandResult) -> Iterator[str]:
+def try_report_lines(result: TryCommandResult) -> Iterator[str]:
     """Yield the lines of the text report that `shoal try` prints at its end."""
     shown: set[tuple[str, ...]] = set()
     for row in result.rows:

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from shoal.node.model.visible import escape_controls
+from shoal.node.model.visible import escape_control_characters
 from shoal.report.summary import format_timed_event, summary
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
@@ -49,7 +49,7 @@ def write_run_folder(
     for line in printed.lines:
         logs.setdefault(line.who, []).append(format_timed_event(line.at, line.what))
     for name, lines in logs.items():
-        lines.extend(f"shoal: {gap}" for gap in printed.gaps_of([name]))
+        lines.extend(f"shoal: {gap}" for gap in printed.log_gaps_of([name]))
     write_logs(folder, logs)
 
 
@@ -76,4 +76,4 @@ def write_logs(folder: Path, logs: Mapping[str, Iterable[str]]) -> None:
 def write_lines(file: Path, lines: Iterable[str]) -> None:
     """Write a text file. Control characters are escaped, so that it is safe to print."""
     with file.open("w", encoding="utf-8", errors="replace") as opened:
-        opened.writelines(f"{escape_controls(line)}\n" for line in lines)
+        opened.writelines(f"{escape_control_characters(line)}\n" for line in lines)

@@ -16,7 +16,7 @@ STATIC = "default-src 'none'; style-src 'unsafe-inline'"
 """The Content-Security-Policy of a page that runs no script and loads nothing."""
 
 
-class Markup(str):
+class SafeHtml(str):
     """A string of HTML or SVG that is safe to insert into a page without further escaping."""
 
     __slots__ = ()
@@ -25,7 +25,7 @@ class Markup(str):
 Content: TypeAlias = "str | int | float | Iterable[Content] | None"
 
 
-def tag(name: str, /, *content: Content, **attributes: str | float | None) -> Markup:
+def tag(name: str, /, *content: Content, **attributes: str | float | None) -> SafeHtml:
     """Build an HTML or SVG element.
 
     In attribute names, write ``cls`` for "class" and "_" for "-". Attributes that are None are omitted.
@@ -37,19 +37,19 @@ def tag(name: str, /, *content: Content, **attributes: str | float | None) -> Ma
     )
     inner = join(content)
     if name in VOID and not inner:
-        return Markup(f"<{name}{shown}/>")
-    return Markup(f"<{name}{shown}>{inner}</{name}>")
+        return SafeHtml(f"<{name}{shown}/>")
+    return SafeHtml(f"<{name}{shown}>{inner}</{name}>")
 
 
-def join(content: Content) -> Markup:
-    """Concatenate nested content into Markup, escaping all plain text."""
+def join(content: Content) -> SafeHtml:
+    """Concatenate nested content into SafeHtml, escaping all plain text."""
     if content is None:
-        return Markup("")
-    if isinstance(content, Markup):
+        return SafeHtml("")
+    if isinstance(content, SafeHtml):
         return content
     if isinstance(content, (str, int, float)):
-        return Markup(escape(_format_value(content)))
-    return Markup("".join(join(piece) for piece in content))
+        return SafeHtml(escape(_format_value(content)))
+    return SafeHtml("".join(join(piece) for piece in content))
 
 
 def _format_value(value: str | float) -> str:
@@ -67,20 +67,20 @@ def document(title: str, *body: Content, head: Content = None, style: str = "", 
         tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
         head,
         tag("title", title),
-        tag("style", Markup(style or Path(__file__).with_name("style.css").read_text())),
+        tag("style", SafeHtml(style or Path(__file__).with_name("style.css").read_text())),
     )
     return f"<!doctype html>\n{tag('html', tag('head', whole_head), tag('body', body), lang='en')}\n"
 
 
-def section(title: str, *content: Content) -> Markup:
+def section(title: str, *content: Content) -> SafeHtml:
     """Build an HTML <section> with ``title`` as its heading."""
     return tag("section", tag("h2", title), content)
 
 
-def table(heads: tuple[str, ...], rows: list[list[Content]], numbers: tuple[int, ...] = ()) -> Markup:
+def table(heads: tuple[str, ...], rows: list[list[Content]], numbers: tuple[int, ...] = ()) -> SafeHtml:
     """Build an HTML table with the headings ``heads``. ``numbers`` lists the indexes of numeric columns."""
 
-    def cell(name: str, place: int, content: Content) -> Markup:
+    def cell(name: str, place: int, content: Content) -> SafeHtml:
         return tag(name, content, cls="number" if place in numbers else None)
 
     return tag(

@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from shoal.report.markup import Content, Markup, document, section, table, tag
+from shoal.report.markup import Content, SafeHtml, document, section, table, tag
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.result import Result, SwarmRecoveryMeasurement
 from shoal.scenario.schema.model import Scenario
@@ -87,7 +87,7 @@ def times_as_json(all_measured: Sequence[RecoveryTimes]) -> list[dict[str, objec
     ]
 
 
-def table_rows(all_measured: Sequence[RecoveryTimes]) -> list[tuple[str, ...]]:
+def recovery_time_table_rows(all_measured: Sequence[RecoveryTimes]) -> list[tuple[str, ...]]:
     """Format recovery times as table rows. Each fault is named only in its first row.
 
     The columns are: fault, what recovered, minimum, median, p90, maximum, and seeds that never recovered.
@@ -131,7 +131,7 @@ def html_page(scenario: Scenario, results: Sequence[Result], again: str) -> str:
     ]
     shown: list[list[Content]] = [
         [*cells, tag("span", never, cls="soft" if never == "0" else "bad")]
-        for *cells, never in table_rows(all_times)
+        for *cells, never in recovery_time_table_rows(all_times)
     ]
     pictures = [
         section(times.what, plot_distribution([m for m in all_times if m.what == times.what]))
@@ -145,10 +145,10 @@ def html_page(scenario: Scenario, results: Sequence[Result], again: str) -> str:
 # -- the picture ----------------------------------------------------------------------------------
 
 
-def plot_distribution(measures: Sequence[RecoveryTimes]) -> Markup:
+def plot_distribution(measures: Sequence[RecoveryTimes]) -> SafeHtml:
     """Plot the cumulative distribution of recovery times as SVG, with one curve for each of ``measures``."""
     longest = max((times.seconds[-1] for times in measures if times.seconds), default=0.0)
-    end_s = _round_up(max(longest, 0.05))
+    end_s = _round_up_axis_limit(max(longest, 0.05))
     curves = [_draw_step_curve(times, end_s, style) for times, style in zip(measures, STYLES, strict=False)]
     box = f"0 0 {WIDTH:g} {HEIGHT + BELOW:g}"
     return tag(
@@ -168,7 +168,7 @@ def _y_coordinate(fraction: float) -> float:
     return 12 + (HEIGHT - 24) * (1 - fraction)
 
 
-def _draw_axes(end_s: float) -> Iterator[Markup]:
+def _draw_axes(end_s: float) -> Iterator[SafeHtml]:
     for percent in (0, 50, 90, 100):
         y = _y_coordinate(percent / 100)
         yield tag("line", x1=LEFT, x2=WIDTH - RIGHT, y1=y, y2=y, cls="grid")
@@ -180,7 +180,7 @@ def _draw_axes(end_s: float) -> Iterator[Markup]:
         yield tag("text", f"{at:.3g} s", x=x, y=HEIGHT + 6, text_anchor="middle", cls="soft small")
 
 
-def _draw_step_curve(times: RecoveryTimes, end_s: float, style: tuple[str, str]) -> Markup:
+def _draw_step_curve(times: RecoveryTimes, end_s: float, style: tuple[str, str]) -> SafeHtml:
     color, dashes = style
     total = len(times.seconds) + times.never
     points = [f"M{_x_coordinate(0, end_s):.1f},{_y_coordinate(0):.1f}"]
@@ -202,6 +202,6 @@ def _draw_step_curve(times: RecoveryTimes, end_s: float, style: tuple[str, str])
     )
 
 
-def _round_up(value: float) -> float:
+def _round_up_axis_limit(value: float) -> float:
     power = 10.0 ** math.floor(math.log10(value))
     return next(step * power for step in (1, 2, 4, 8, 10) if step * power >= value)

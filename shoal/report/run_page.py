@@ -11,11 +11,11 @@ from shoal.report import messages
 from shoal.report.summary import summary, undecided_reasons
 from shoal.report.system import duplicated_writes, system_report_data
 from shoal.report.traffic_table import HEADS, traffic_table_rows
-from shoal.scenario.faults.fork import removable_fault_deadlines
+from shoal.scenario.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
 FAULTS_MAX = 200
@@ -27,13 +27,13 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
     ``again`` is the command that repeats the run. ``origin`` is the timestamp in the cluster's recorded
     events that corresponds to second 0 of the scenario.
     """
-    forks = removable_fault_deadlines(scenario) if result.world == "simulated" else {}
+    forks = latest_fault_removal_times(scenario) if result.world == "simulated" else {}
     verdict = Verdict(result.verdict.findings[:FAILURES_MAX], result.undecided[:FAILURES_MAX])
     shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict, workloads=())
     return {
         "title": scenario.title,
         "origin": origin,
-        "is_fork": isinstance(scenario, ScenarioVariant) and scenario.is_fork,
+        "is_fork": isinstance(scenario, ScenarioWithChangedFaults) and scenario.is_fork,
         "run": {
             "about": scenario.about.strip(),
             "again": again,
@@ -54,7 +54,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             ],
             "lanes": _timeline_lanes(scenario, result),
             "forks": [
-                {"step": number + 1, "what": describe(scenario.timeline[number]), "until": until}
+                {"step": number + 1, "what": describe_step(scenario.timeline[number]), "until": until}
                 for number, until in forks.items()
             ],
         },

@@ -6,13 +6,13 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from shoal.judge.isolation.plain_names import plain_name
+from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.report.traffic_table import table_lines
-from shoal.scenario.checks.started import tests_user_programs
+from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
@@ -192,7 +192,8 @@ def workload_lines(workload: WorkloadResult, *, is_alone: bool) -> Iterator[str]
     for text, times in Counter(aborted).most_common(1):
         yield f"{workload.name}: {times:,} failed with: {text}"
     for anomaly in workload.anomalies:
-        yield f"{plain_name(anomaly.name)}{'' if anomaly.is_forbidden else ', allowed'}: {anomaly.sentence}"
+        allowed_suffix = "" if anomaly.is_forbidden else ", allowed"
+        yield f"{readable_anomaly_name(anomaly.name)}{allowed_suffix}: {anomaly.sentence}"
         for number, (who, steps) in enumerate(anomaly.transactions, 1):
             yield f"  T{number} = {'; '.join(steps)} ({who})"
 
@@ -219,7 +220,7 @@ def _swarm_health_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     If the scenario tests the user's programs, only the swarm's problems are reported. A line about its
     success could be mistaken for a statement about those programs.
     """
-    is_subject = not tests_user_programs(scenario)
+    is_subject = not has_user_programs_under_test(scenario)
     for recovered in result.recoveries:
         after = f"Shoal's swarm, after: {recovered.what}"
         if recovered.after_s is None:

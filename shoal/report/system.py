@@ -15,11 +15,11 @@ import msgspec
 from shoal.judge import Finding, Operation
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.isolation.anomalies import describe_client_and_time, describe_transaction_steps
-from shoal.judge.isolation.plain_names import plain_name
+from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.observers.leaders import LEADERS
 from shoal.scenario.results.result import Result
-from shoal.scenario.results.traffic_figures import latency_text, share_text
+from shoal.scenario.results.traffic_figures import format_latency, format_percentage
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
 
@@ -44,12 +44,12 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
         return None
     aimed = {role.partition("=")[2] for step in result.steps for role in step.aimed}
     plots = [plot for workload in result.workloads for plot in _workload_plots(workload, result)]
-    has_unjudged_errors = result.passed and _has_request_errors_without_limit(scenario, result)
+    has_unjudged_errors = result.passed and _has_errors_but_no_error_budget(scenario, result)
     advice = (
         ["Requests may fail during a fault, unless `may_lose` limits them."] if has_unjudged_errors else []
     )
     return {
-        "sentence": _headline(result),
+        "sentence": _report_headline(result),
         "has_unjudged_errors": has_unjudged_errors,
         "faults": [*_fault_time_spans(result)],
         "plots": [*plots, *_traffic_plots(scenario, result)],
@@ -59,7 +59,7 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
             *(note for workload in result.workloads for note in _workload_notes(workload, result)),
         ],
         "anomalies": [
-            {**msgspec.to_builtins(anomaly), "words": plain_name(anomaly.name)}
+            {**msgspec.to_builtins(anomaly), "words": readable_anomaly_name(anomaly.name)}
             for workload in result.workloads
             for anomaly in workload.anomalies
         ],
@@ -67,7 +67,7 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
     }
 
 
-def _headline(result: Result) -> str:
+def _report_headline(result: Result) -> str:
     """Return the sentence at the top of a run's HTML report.
 
     For a failed run, it describes the failure. For other runs with `traffic` entries, it starts with the
@@ -81,12 +81,11 @@ def _headline(result: Result) -> str:
     worst = max(result.traffic, key=lambda traffic: traffic.total.error_rate)
     total, which = worst.total, f" of {worst.name}" if result.traffic[1:] else ""
     errors = f"{total.failed:,} of {total.requests:,} requests{which} failed"
-    return (
-        f"{errors} ({share_text(total.failed, total.requests)}), p95 {latency_text(total.p95_s)}; {sentence}"
-    )
+    error_rate = format_percentage(total.failed, total.requests)
+    return f"{errors} ({error_rate}), p95 {format_latency(total.p95_s)}; {sentence}"
 
 
-def _has_request_errors_without_limit(scenario: model.Scenario, result: Result) -> bool:
+def _has_errors_but_no_error_budget(scenario: model.Scenario, result: Result) -> bool:
     return any(
         traffic.total.failed and scenario.traffic[traffic.traffic].may_lose is None
         for traffic in result.traffic
@@ -156,7 +155,7 @@ def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[s
         who for anomaly in workload.anomalies if anomaly.is_forbidden for who, _ in anomaly.transactions
     }
 
-    def points_of(operation: OperationResult) -> Iterator[Point]:
+    def plot_points_for_operation(operation: OperationResult) -> Iterator[Point]:
         key = operation.client, round(operation.began, 6)
         is_example = bool(examples) and describe_client_and_time(operation.to_judge_operation()) in examples
         point = _operation_as_plot_point(operation, is_example or (key in wrong and key not in doubled))
@@ -173,7 +172,7 @@ def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[s
             "title": f"{kind.capitalize()}s{name}",
             "noun": kind,
             "is_minor": all(operation.phase != "run" for operation in operations),
-            "points": [point for operation in operations for point in points_of(operation)],
+            "points": [point for operation in operations for point in plot_points_for_operation(operation)],
             "silences": [
                 (outage.began, outage.ended, outage.is_slow)
                 for outage in workload.outages

@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from shoal.scenario.results.traffic_figures import RequestStatistics, TrafficResult, latency_text, share_text
+from shoal.scenario.results.traffic_figures import (
+    RequestStatistics,
+    TrafficResult,
+    format_latency,
+    format_percentage,
+)
 
 HEADS = ("requests", "errors", "p50", "p95", "p99")
 FAULTS_SHOWN = 5
@@ -39,8 +44,8 @@ def traffic_table_rows(traffic: TrafficResult, faults_max: int) -> Iterator[Traf
 def _build_row(fault: str, phase: str, figures: RequestStatistics | None) -> TrafficRow:
     if figures is None:
         return TrafficRow(fault, phase, ("0", "-", "-", "-", "-"), has_errors=False)
-    latencies = map(latency_text, (figures.p50_s, figures.p95_s, figures.p99_s))
-    cells = f"{figures.requests:,}", share_text(figures.failed, figures.requests), *latencies
+    latencies = map(format_latency, (figures.p50_s, figures.p95_s, figures.p99_s))
+    cells = f"{figures.requests:,}", format_percentage(figures.failed, figures.requests), *latencies
     return TrafficRow(fault, phase, cells, has_errors=figures.failed > 0)
 
 

@@ -13,7 +13,7 @@ from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, St
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.logs import LogLine
-from shoal.scripting.session import Refused, Session
+from shoal.scripting.session import Refused, ScriptSession
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -28,7 +28,7 @@ class CrashStep(RestartStep, tag="crash", frozen=True, kw_only=True):
 class Container:
     """A container that ``Swarm.run`` has started."""
 
-    def __init__(self, session: Session, name: str, host: str) -> None:
+    def __init__(self, session: ScriptSession, name: str, host: str) -> None:
         self._session = session
         self.name = name
         self.host = host
@@ -47,7 +47,7 @@ class Container:
         its output is truncated: a simulation accepts 16 MiB at once.
         """
         session = self._session
-        session.run.script.mark_containers_tested()
+        session.run.script.mark_script_tests_containers()
         session.note(f"docker exec {self.name} {shlex.join(command)}")
         began = session.testbed.now()
         outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
@@ -62,7 +62,7 @@ class Container:
         Right after a ``run``, this first waits briefly for the other hosts to learn of the new container.
         Returns False if this container is not running. Raises Refused if ping is missing or not permitted.
         """
-        self._session.run.script.mark_containers_tested()
+        self._session.run.script.mark_script_tests_containers()
         if self._session.testbed.now() < self._session.known_at:
             self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
         outcome = self._session.wait_for(self._session.docker.ping(self.name, to, timeout_s))
@@ -102,11 +102,11 @@ class Container:
         return str(self._state()["Status"])
 
     def _state(self) -> dict[str, Any]:
-        self._session.run.script.mark_containers_tested()
+        self._session.run.script.mark_script_tests_containers()
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
         if state["Status"] not in ("running", "paused"):
-            self._session.run.script.mark_exit_seen(self.name)
+            self._session.run.script.mark_container_exit_seen(self.name)
         return state
 
     # -- its life ---------------------------------------------------------------------------------

@@ -38,7 +38,7 @@ class ScriptLogReader:
         Raises Undecided if some of the output was lost.
         """
         printed = self._read()
-        if gaps := printed.gaps_of([container] if container else ()):
+        if gaps := printed.log_gaps_of([container] if container else ()):
             raise Undecided("\n".join(map(str, gaps)))
         return log_lines(printed.lines, container)
 

@@ -25,11 +25,11 @@ from shoal.scenario.compose.replicas import expand_replicas_in_step, replicas_of
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds, with_absolute_folders
-from shoal.scenario.play.background import is_background
-from shoal.scenario.play.run import Run, execute_simultaneously
+from shoal.scenario.play.background import is_background_step
+from shoal.scenario.play.run import Run, execute_steps_simultaneously
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.roles import roles_of, step_role_problems
@@ -37,11 +37,11 @@ from shoal.scenario.schema.targets import are_simultaneous, has_several_targets,
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import step_problems
 from shoal.scenario.validation.needs import EngineFeature, simulator_problems, unmet_engine_requirements
-from shoal.scenario.validation.problems import expectation_problems, nodes_of
+from shoal.scenario.validation.problems import expectation_problems, nodes_named_in_step
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 from shoal.scenario.worlds.transcript import ContainerOutput
 from shoal.scripting.logs import LogLine, ScriptLogReader, log_lines
-from shoal.simulator.kernel.runtime import require_jails
+from shoal.simulator.kernel.runtime import require_jail_support
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -65,7 +65,7 @@ class Refused(Exception):
     """A host refused a request, or a step could not be done. The text says why."""
 
 
-class Session:
+class ScriptSession:
     """Connects a script's blocking calls to the asynchronous run that executes them as scenario steps.
 
     ``actions`` is a log of the script's most recent actions, for failure reports.
@@ -146,7 +146,7 @@ class Session:
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
     def _output(self) -> ContainerOutput:
-        self.run.script.mark_containers_tested()
+        self.run.script.mark_script_tests_containers()
         return self.wait_for(self.testbed.read_container_output(others=True))
 
     def merged_log(self) -> list[LogLine]:
@@ -172,16 +172,16 @@ class Session:
         """
         steps = expand_replicas_in_step(_build_step(action, options), replicas_of(self.docker.containers))
         step = steps[0]
-        if model.is_local(step):
+        if model.is_local_exec_step(step):
             raise ValueError("exec: local is for scenario files; a script can use subprocess.run")
-        reject_invalid_call(action, (reason for _, reason in step_problems(step)))
+        raise_first_validation_error(action, (reason for _, reason in step_problems(step)))
         if has_several_targets(step):
             rng = random.Random(f"{self.run.seed}/targets/{next(self._calls)}")
             return self._play_multi_target_steps(split_by_target(step, self.testbed.node_names(), rng))
         if role_problem := next(step_role_problems(step, self.run.watches.specs), None):
             raise ValueError(role_problem)
         if isinstance(step, model.ExpectStep):
-            reject_invalid_call(action, (reason for _, reason in expectation_problems(step)))
+            raise_first_validation_error(action, (reason for _, reason in expectation_problems(step)))
         return "".join(self.play(step, is_listed=not isinstance(step, model.WaitStep)) for step in steps)
 
     def play(self, step: AnyStep, *, is_listed: bool = True) -> str:
@@ -198,18 +198,18 @@ class Session:
 
         async def execute(number: int, step: AnyStep) -> StepResult:
             await run.execute_step(number, step)
-            return run.script.take_step_result(number)
+            return run.script.get_step_result_and_clear_failure(number)
 
         step = _resolve_roles(self, step, next(self._calls)) if roles_of(step) else step
         try:
             step = self._validate_step(step)
-            if is_background(step):
+            if is_background_step(step):
                 self.wait_for(run.background.start(next(self._steps), step))
                 return ""
             if name := _container_started_by(step):
                 self.logs.record_container_start(name)
             if isinstance(step, model.RunStep):
-                run.script.forget_seen_exit(step.name)
+                run.script.forget_seen_container_exit(step.name)
             done = self.wait_for(execute(next(self._steps if is_listed else self._calls), step))
         except (Unsupported, NodeError) as error:
             raise Refused(str(error)) from None
@@ -231,8 +231,8 @@ class Session:
         checked = [self._validate_step(_resolve_roles(self, step, next(self._calls))) for step in steps]
 
         async def execute() -> list[StepResult]:
-            done = await execute_simultaneously(self.run, {next(self._steps): step for step in checked})
-            return [self.run.script.take_step_result(result.number) for result in done]
+            done = await execute_steps_simultaneously(self.run, {next(self._steps): step for step in checked})
+            return [self.run.script.get_step_result_and_clear_failure(result.number) for result in done]
 
         for result in self.wait_for(execute()):
             if result.problem:
@@ -255,7 +255,7 @@ class Session:
 
     def _validate_step(self, step: AnyStep) -> AnyStep:
         """Validate a step against the current state, and return it with absolute folder paths."""
-        check_hosts([name for _, name in nodes_of(step)], self.testbed.node_names())
+        check_hosts_exist([name for _, name in nodes_named_in_step(step)], self.testbed.node_names())
         alone = model.Scenario(title="", timeline=(step,))
         if self.testbed.world == "simulated":
             _check_simulator_supports_step(self, alone)
@@ -263,7 +263,7 @@ class Session:
             if not Path(program.files).is_dir():
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
             if self.testbed.world == "simulated" and is_python(program):
-                require_jails(self.run.scenario.settings.get("python") or sys.executable)
+                require_jail_support(self.run.scenario.settings.get("python") or sys.executable)
         if (
             isinstance(step, model.KillStep | model.PauseStep | model.RestartStep)
             and step.node
@@ -274,7 +274,7 @@ class Session:
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
-        check_hosts([host], self.testbed.node_names())
+        check_hosts_exist([host], self.testbed.node_names())
         if method.upper() not in ("GET", "HEAD"):
             if not STORAGE.search(path):
                 self.run.script.record_api_request(f"{method.upper()} {path}")
@@ -293,11 +293,11 @@ class Session:
         with suppress(TimeoutError):
             async with asyncio.timeout(SPREAD_S):
                 for host in tuple(self.docker.living):
-                    while not await self.docker.knows_network(host, network):
+                    while not await self.docker.is_network_visible_on_node(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
 
 
-def reject_invalid_call(call: str, reasons: Iterable[str]) -> None:
+def raise_first_validation_error(call: str, reasons: Iterable[str]) -> None:
     """Raise ValueError with the first of the validation errors ``reasons``, if there are any.
 
     The message begins with ``call``, the name of the method or action that the script used.
@@ -306,7 +306,7 @@ def reject_invalid_call(call: str, reasons: Iterable[str]) -> None:
         raise ValueError(f"{call}: {reason}")
 
 
-def _check_simulator_supports_step(session: Session, alone: model.Scenario) -> None:
+def _check_simulator_supports_step(session: ScriptSession, alone: model.Scenario) -> None:
     """Raise Refused if the simulator does not support the single step of the scenario ``alone``.
 
     Warn if the simulator will run a stub program instead of the step's real image.
@@ -323,10 +323,10 @@ def _check_simulator_supports_step(session: Session, alone: model.Scenario) -> N
             raise session.as_undecided_if_environment_at_fault(Refused(missing))
         if need.feature in (EngineFeature.IMAGE, EngineFeature.VERSION):
             session.note(need.reason)
-            warn_of_stub(f"{need.reason}: for the real image instead of a stub, {instead}")
+            warn_of_stub_program(f"{need.reason}: for the real image instead of a stub, {instead}")
 
 
-def warn_of_stub(text: str) -> None:
+def warn_of_stub_program(text: str) -> None:
     """Warn that the simulator uses a stub in place of a real program.
 
     A script may intend that, so the warning never becomes an exception, even with `-W error`.
@@ -335,13 +335,15 @@ def warn_of_stub(text: str) -> None:
         warnings.warn(text, stacklevel=1)
 
 
-def _resolve_roles(session: Session, step: AnyStep, number: int) -> AnyStep:
+def _resolve_roles(session: ScriptSession, step: AnyStep, number: int) -> AnyStep:
     """Return the step with each role, such as "role=master", replaced by the name of its current holder.
 
     Raises Undecided if a role cannot be resolved.
     """
     if (aimed := session.wait_for(session.run.resolve_roles(number, step), ignores_crashes=True)) is None:
-        raise Undecided(f"{describe(step)} was {session.run.script.take_step_result(number).said}")
+        raise Undecided(
+            f"{describe_step(step)} was {session.run.script.get_step_result_and_clear_failure(number).said}"
+        )
     return aimed
 
 
@@ -357,7 +359,7 @@ def check_no_running_event_loop() -> None:
     )
 
 
-def check_hosts(names: Sequence[str], hosts: Sequence[str]) -> None:
+def check_hosts_exist(names: Sequence[str], hosts: Sequence[str]) -> None:
     """Raise ValueError if one of the names is not the name of a host."""
     for name in names:
         if name not in hosts:

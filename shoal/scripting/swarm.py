@@ -13,23 +13,23 @@ from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
-from shoal.scripting.session import PROPAGATION_S, Session
+from shoal.scripting.session import PROPAGATION_S, ScriptSession
 from shoal.scripting.story import format_failure_log
-from shoal.scripting.systems import SystemTestMethods
+from shoal.scripting.systems import ComposeAndTrafficMixin
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
 Value = TypeVar("Value")
 
 
-class Swarm(SystemTestMethods):
+class Swarm(ComposeAndTrafficMixin):
     """A swarm of emulated Docker hosts: networks, containers and faults. See ``simulated`` and ``live``."""
 
-    def __init__(self, session: Session, seed: int) -> None:
+    def __init__(self, session: ScriptSession, seed: int) -> None:
         super().__init__(session, seed)
         self.random = random.Random(f"{seed}/test")
         """An rng for your script. It depends only on the seed, so a run can be repeated."""
-        session.run.script.track_rng(self.random)
+        session.run.script.track_rng_use(self.random)
 
     def __repr__(self) -> str:
         return f"<Swarm of {len(self.hosts)} {self._session.testbed.world} hosts, seed {self.seed}>"

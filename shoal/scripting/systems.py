@@ -6,10 +6,10 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from shoal.cluster.testbed.compose import ComposeOutput, ComposeProjectRunner, read_model
+from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.compose.replicas import expand_replica_names, replicas_of
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
@@ -21,9 +21,9 @@ from shoal.scripting.container import Container
 from shoal.scripting.session import (
     PROPAGATION_S,
     Refused,
-    Session,
+    ScriptSession,
     build_partial_scenario,
-    reject_invalid_call,
+    raise_first_validation_error,
 )
 from shoal.scripting.workload import Workload
 
@@ -33,10 +33,10 @@ __tracebackhide__ = True
 File = str | os.PathLike[str]
 
 
-class SystemTestMethods:
+class ComposeAndTrafficMixin:
     """The base class of Swarm, with its methods for Compose projects, watches, traffic and rules."""
 
-    def __init__(self, session: Session, seed: int) -> None:
+    def __init__(self, session: ScriptSession, seed: int) -> None:
         self._session = session
         self.seed = seed
 
@@ -54,19 +54,21 @@ class SystemTestMethods:
             raise Refused("a Compose project has real programs: use shoal.live(), or pytest --shoal-live")
         if testbed.project:
             raise Refused("this swarm has a Compose project already: join the two with `include`")
-        reject_invalid_call(
+        raise_first_validation_error(
             "compose", (f'it has no option "{key}"' for key in options if key not in ("place", "data"))
         )
         files = os.fspath(file) if isinstance(file, str | os.PathLike) else [os.fspath(path) for path in file]
         scenario = build_partial_scenario(
             "compose", {"compose": files, "nodes": len(testbed.node_names()), **options}
         )
-        output = ComposeOutput(None)
+        output = ComposeProgressLogger(None)
         try:
-            project = Project.from_compose_model(
+            project = DeployableComposeProject.from_compose_model(
                 read_model(scenario.compose_files, output.warn_once), scenario
             )
-            reject_invalid_call("compose", (reason for _, reason in project.find_scenario_errors(scenario)))
+            raise_first_validation_error(
+                "compose", (reason for _, reason in project.find_scenario_errors(scenario))
+            )
             running = ComposeProjectRunner(project, testbed, session.note, output.warn_once)
         except Unsupported as error:
             raise Refused(str(error)) from None
@@ -74,7 +76,7 @@ class SystemTestMethods:
             output.warn_once(note)
         testbed.undo_first.append(running.compose_down)
         before = set(session.docker.containers)
-        scenario = project.add_networks_and_client(scenario)
+        scenario = project.add_networks_and_client_container(scenario)
         try:
             session.wait_for(set_up(scenario, testbed, session.docker, running.build_and_start_services))
         except StepFailed as error:
@@ -100,7 +102,7 @@ class SystemTestMethods:
         session = self._session
         fields = {"containers": self._container_names(containers), "command": command, **options}
         part = build_partial_scenario("watch", {"watch": {name: fields}})
-        reject_invalid_call("watch", (reason for _, reason in watch_problems(part.watch[name])))
+        raise_first_validation_error("watch", (reason for _, reason in watch_problems(part.watch[name])))
         if name in session.run.watches.specs:
             raise ValueError(f'there is a watch "{name}" already')
         session.wait_for(session.run.add_partial_scenario(part))
@@ -119,7 +121,7 @@ class SystemTestMethods:
         The arguments are the keys of a `judge` entry in a scenario file. Raises ValueError.
         """
         part = build_partial_scenario("judge", {"judge": [rule]})
-        reject_invalid_call("judge", rule_problems(part.judge[0]))
+        raise_first_validation_error("judge", rule_problems(part.judge[0]))
         self._session.wait_for(self._session.run.add_partial_scenario(part))
 
     def find(self, role: str, timeout_s: float = 0.0) -> Container:
@@ -128,7 +130,7 @@ class SystemTestMethods:
         Raises Undecided if none has it, or several do, and ValueError if there is no such watch.
         """
         session = self._session
-        reject_invalid_call("find", role_problems(role, session.run.watches.specs))
+        raise_first_validation_error("find", role_problems(role, session.run.watches.specs))
         try:
             name = session.wait_for(session.run.watches.find_role_holder(role, timeout_s))
         except RoleNotResolved as error:
@@ -152,7 +154,9 @@ class SystemTestMethods:
     def _start_traffic(self, call: str, fields: dict[str, Any]) -> None:
         run, part = self._session.run, build_partial_scenario(call, {"traffic": [fields]})
         (spec,) = part.traffic
-        reject_invalid_call(call, (reason for _, reason in (*traffic_problems(spec), *limits.problems(spec))))
+        raise_first_validation_error(
+            call, (reason for _, reason in (*traffic_problems(spec), *limits.problems(spec)))
+        )
         if spec.client_count + run.traffic.client_count() > CLIENTS_MAX:
             raise ValueError(f"all workloads together have at most {CLIENTS_MAX} clients")
         self._session.note(f"start the {call} {spec.name}")

@@ -13,8 +13,8 @@ from shoal.judge.verdict import Verdict
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.clients import Workload as Clients
-from shoal.scripting.session import Session
+from shoal.scenario.workload.clients import WorkloadRunner as Clients
+from shoal.scripting.session import ScriptSession
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -22,7 +22,7 @@ EVIDENCE = ("lost", "doubled", "anomalies")
 """The fields of a result whose reading counts as noticing a failure, but only if they are not empty."""
 
 
-class _FailedResult(WorkloadResult, frozen=True, dict=True, weakref=True):
+class _FailedWorkloadResult(WorkloadResult, frozen=True, dict=True, weakref=True):
     """The result of a failed workload, which detects whether the user's script has looked at the failure.
 
     Reading ``verdict``, or a non-empty field such as ``lost``, calls the callback ``on_read``.
@@ -45,11 +45,11 @@ class Workload:
     The clients run only while the script is inside a blocking call, such as ``Swarm.sleep``.
     """
 
-    def __init__(self, session: Session, clients: Clients) -> None:
+    def __init__(self, session: ScriptSession, clients: Clients) -> None:
         self._session, self._clients = session, clients
         self._result: WorkloadResult | None = None
         self._to_raise = Verdict()
-        self._handed_out: Callable[[], _FailedResult | None] = lambda: None
+        self._handed_out: Callable[[], _FailedWorkloadResult | None] = lambda: None
         self._is_read = False
 
     def __repr__(self) -> str:
@@ -72,7 +72,7 @@ class Workload:
             return self._result
         failed = self._handed_out()
         if failed is None:
-            failed = _FailedResult(**structs.asdict(self._result))
+            failed = _FailedWorkloadResult(**structs.asdict(self._result))
             vars(failed)["on_read"] = self._mark_failure_as_seen
             self._handed_out = weakref.ref(failed)
         return failed

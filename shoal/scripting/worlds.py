@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.ownership import reserve_temporary_name
+from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -25,12 +25,17 @@ from shoal.scenario.checks.idle_faults import check_faults_had_effect
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import ALLOWANCES, Scenario
-from shoal.scripting.session import Session, build_partial_scenario, check_no_running_event_loop, warn_of_stub
+from shoal.scripting.session import (
+    ScriptSession,
+    build_partial_scenario,
+    check_no_running_event_loop,
+    warn_of_stub_program,
+)
 from shoal.scripting.swarm import Swarm
-from shoal.simulator.loop import VirtualLoop
-from shoal.simulator.play import check_run_repeats
+from shoal.simulator.loop import VirtualTimeLoop
+from shoal.simulator.play import check_failure_reproduces
 from shoal.simulator.play import play as play_simulated
-from shoal.simulator.testbed import open_world
+from shoal.simulator.testbed import open_simulation
 
 
 @contextmanager
@@ -71,10 +76,10 @@ def simulated(
     if nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
     scenario = _initial_scenario(settings or {}, recovery, checks)
-    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
-        world, testbed = runner.run(open_world(seed, nodes, swarm=formed, settings=settings))
+    with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
+        world, testbed = runner.run(open_simulation(seed, nodes, swarm=formed, settings=settings))
         try:
-            yield from _yield_swarm_then_check_verdict(Session(scenario, testbed, seed, runner))
+            yield from _yield_swarm_then_check_verdict(ScriptSession(scenario, testbed, seed, runner))
         finally:
             runner.run(world.end())
 
@@ -94,7 +99,10 @@ def live(
     "undecided".
     """
     check_no_running_event_loop()
-    scenario, started = _initial_scenario({}, recovery, checks), name or reserve_temporary_name("script")
+    scenario, started = (
+        _initial_scenario({}, recovery, checks),
+        name or reserve_temporary_cluster_name("script"),
+    )
     if not name:
         lifecycle.start(ClusterOptions(name=started, nodes=nodes, temporary=True, broker=""), lambda _: None)
 
@@ -106,7 +114,7 @@ def live(
             testbed = runner.run(enter())
             try:
                 yield from _yield_swarm_then_check_verdict(
-                    Session(scenario, testbed, seed, runner), testbed.crash_logs.unchecked
+                    ScriptSession(scenario, testbed, seed, runner), testbed.crash_logs.unchecked
                 )
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
@@ -131,7 +139,9 @@ def _initial_scenario(
     return replace(scenario, settings={name: str(value) for name, value in settings.items()})
 
 
-def _yield_swarm_then_check_verdict(session: Session, tolerated: Verdict | None = None) -> Iterator[Swarm]:
+def _yield_swarm_then_check_verdict(
+    session: ScriptSession, tolerated: Verdict | None = None
+) -> Iterator[Swarm]:
     """Yield the Swarm for a script's `with` block. Afterwards, raise unless the run's verdict passes.
 
     So that older scripts still run, two causes of an undecided verdict give only a warning: a fault that had
@@ -158,7 +168,7 @@ def _yield_swarm_then_check_verdict(session: Session, tolerated: Verdict | None 
         warnings.warn(text, stacklevel=1)
     if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
         for gap in session.testbed.limitation_messages():
-            warn_of_stub(gap)
+            warn_of_stub_program(gap)
             reasons += (gap,)
     Verdict(needed.findings, tuple(reason for reason in needed.undecided if reason not in reasons)).require()
 
@@ -180,7 +190,9 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)
     if choice.is_guest:
         with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
-            result = engine.confirm_result(read, engine.play_scenario(read, seed, None), has_pages=False)
+            result = engine.replay_to_confirm_failure(
+                read, engine.play_scenario(read, seed, None), has_pages=False
+            )
     else:
-        result = check_run_repeats(read, play_simulated(read, seed).result)
+        result = check_failure_reproduces(read, play_simulated(read, seed).result)
     return replace(result, engine_reason=str(choice))

@@ -71,7 +71,7 @@ class SeedSearch(Generic[RunT]):
         self._undecided_seeds: list[int] = []
         self._faults = self._faults_on_working = 0
 
-    def track_runs(self, runs: Generator[RunT, None, None]) -> Generator[RunT, None, None]:
+    def yield_runs_until_limit(self, runs: Generator[RunT, None, None]) -> Generator[RunT, None, None]:
         """Yield the results from ``runs`` and count them, until time is up or enough failures are found."""
         began = self._clock()
         with closing(runs):

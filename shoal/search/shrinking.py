@@ -63,7 +63,7 @@ class BaseShrinker(ABC, Generic[Case, Outcome]):
         """Play a simplified test case one or more times, and yield the outcome of each run."""
 
     @abstractmethod
-    def _failure_of(self, candidate: Case, outcome: Outcome) -> Finding | None:
+    def _reproduced_finding(self, candidate: Case, outcome: Outcome) -> Finding | None:
         """Return the first finding from a run of a simplified test case; None if the run has not failed."""
 
     @abstractmethod
@@ -92,7 +92,7 @@ class BaseShrinker(ABC, Generic[Case, Outcome]):
         with closing(self._play_candidate(candidate)) as outcomes:
             for outcome in outcomes:
                 self.runs += 1
-                failure = self._failure_of(candidate, outcome)
+                failure = self._reproduced_finding(candidate, outcome)
                 if failure is not None and signature(failure) == signature(self._failure):
                     self._failure = failure
                     self._accept_candidate(candidate, outcome)

@@ -31,7 +31,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.schema.rules import describe_rule
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.problems import problems
 from shoal.search.shrinking import BaseShrinker
 
@@ -78,7 +78,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
             self._round_fault_times,
         )
 
-    def _failure_of(self, candidate: Scenario, outcome: Result) -> Finding | None:
+    def _reproduced_finding(self, candidate: Scenario, outcome: Result) -> Finding | None:
         return next(iter(outcome.verdict.findings), None)
 
     def _accept_candidate(self, candidate: Scenario, outcome: Result) -> None:
@@ -118,7 +118,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         kill. So when the failure is an unmet expectation, the scenario is tried with no faults at all. If it
         still fails, or becomes invalid, its hand-written faults are protected.
         """
-        random = scenario.until if isinstance(scenario, ScenarioVariant) else {}
+        random = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         faults = self._shrinkable_faults(scenario)
         of_file = {scenario.timeline[number].id for number in faults} - random.keys()
         if not (of_file and self._is_unmet_expectation(scenario)):
@@ -165,9 +165,9 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
     def _remove_unneeded_entries(self, scenario: Scenario) -> Scenario:
         is_shoals = self._failure.kind == "invariant"
         for field in ("timeline", "traffic", "invariants", "watch", "services", "containers", "networks"):
-            parts = _field_entries(scenario, field)
+            parts = _scenario_field_as_dict(scenario, field)
             spare = [key for key, part in parts.items() if is_shoals or _is_unused(scenario, key, part)]
-            keeping = partial(_with_only_entries, scenario, field, spare)
+            keeping = partial(_filter_scenario_field, scenario, field, spare)
             scenario = keeping(_minimal_failing_subset(spare, keeping, self._still_fails))
         if scenario.services and not is_shoals:  # their tasks may need the hosts
             return scenario
@@ -179,7 +179,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
 
     def _shorten_faults(self, scenario: Scenario) -> Scenario:
         for number in self._shrinkable_faults(scenario):
-            if not (duration := model.duration_of(scenario.timeline[number])):
+            if not (duration := model.fault_duration_of(scenario.timeline[number])):
                 continue
             for halvings in range(1, 8):
                 lasts = duration / 2**halvings
@@ -232,19 +232,21 @@ def _minimal_failing_subset(
     return kept
 
 
-def _field_entries(scenario: Scenario, field: str) -> dict[Any, Any]:
+def _scenario_field_as_dict(scenario: Scenario, field: str) -> dict[Any, Any]:
     """Return the entries of a scenario's field as a dict, keyed by name or by position."""
     value = getattr(scenario, field)
     return value if isinstance(value, dict) else dict(enumerate(value))
 
 
-def _with_only_entries(scenario: Scenario, field: str, spare: list[Any], kept: list[Any]) -> Scenario:
+def _filter_scenario_field(scenario: Scenario, field: str, spare: list[Any], kept: list[Any]) -> Scenario:
     """Return a copy of the scenario with some entries removed from a field, such as "containers".
 
     ``spare`` has the keys of the removable entries. Of these, only the entries listed in ``kept`` remain.
     """
     parts = {
-        key: part for key, part in _field_entries(scenario, field).items() if key in kept or key not in spare
+        key: part
+        for key, part in _scenario_field_as_dict(scenario, field).items()
+        if key in kept or key not in spare
     }
     return replace(
         scenario, **{field: parts if isinstance(getattr(scenario, field), dict) else (*parts.values(),)}

@@ -55,8 +55,8 @@ class SimulatedDockerClient:
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
-        """Start a command as `docker exec -i` does. Raises EngineError."""
-        identity = engine_api.exec_id(
+        """Start a command as `docker exec -i` does. Raises EngineApiError."""
+        identity = engine_api.parse_exec_id(
             await self.request(node, *engine_api.interactive_exec_request(container, command))
         )
         if (agent := self._world.hosts[node].agent) is None:
@@ -74,7 +74,7 @@ class SimulatedDockerClient:
             mine.pop(task, None)
             connection.channel.mark_ended()
             if not task.cancelled() and (error := task.exception()) is not None:
-                self._report_bug(node, error)
+                self._report_node_exception(node, error)
 
         task, mine = (
             self._world.start_task_on_node(node, run_exec_session()),
@@ -106,7 +106,7 @@ class SimulatedDockerClient:
         headers = {"content-type": "application/json"} if content else {}
         agent = self._world.hosts[node].agent
         if agent is None:
-            raise engine_api.EngineError(f"{node} went down")  # between two requests of one command
+            raise engine_api.EngineApiError(f"{node} went down")  # between two requests of one command
         answer = await agent.app.handle_request(Request.from_request_target(method, path, headers, content))
         if isinstance(answer, Response):
             return answer.status, answer.body
@@ -141,11 +141,11 @@ class SimulatedDockerClient:
             return Outcome(-1, f"{node} went down")
         if not task.done():
             return Outcome(-1, f"{node} does not answer")
-        if isinstance(error := task.exception(), engine_api.EngineError):
+        if isinstance(error := task.exception(), engine_api.EngineApiError):
             return Outcome(-1, str(error), is_unsent=isinstance(error, engine_api.CommandNotStarted))
-        return task.result() if error is None else self._report_bug(node, error)
+        return task.result() if error is None else self._report_node_exception(node, error)
 
-    def _report_bug(self, node: str, error: BaseException) -> Outcome:
+    def _report_node_exception(self, node: str, error: BaseException) -> Outcome:
         """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""
         where = "".join(traceback.format_exception(error)[-3:])
         self._world.log.emit(node, "node.bug", {"task": "request", "error": repr(error), "where": where})

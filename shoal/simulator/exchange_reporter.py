@@ -10,10 +10,10 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from shoal.kvstore.errors import OutcomeUnknown, StoreError
-from shoal.kvstore.store import Batch, Store
+from shoal.kvstore.errors import StoreError, WriteOutcomeUnknown
+from shoal.kvstore.store import Store, WatchEventBatch
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
-from shoal.node.interfaces import Clock, ControlRpcHandler, ControlRpcTransport, Unreachable
+from shoal.node.interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeUnreachable
 from shoal.scenario.worlds.exchanges import NodeRequestRecord
 
 ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "compact": "to revision {}"}
@@ -21,7 +21,7 @@ ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "comp
 CANCELLED = "nobody waits for the answer any more"
 
 
-class RequestReporter:
+class NodeRequestTracer:
     """Calls ``report`` for every exchange (request and response) of one node."""
 
     def __init__(self, node: str, clock: Clock, report: Callable[[NodeRequestRecord], None]) -> None:
@@ -29,7 +29,9 @@ class RequestReporter:
         self.report = report
         self._clock = clock
 
-    async def await_and_report(self, to: str, verb: str, about: object, work: Awaitable[Answer]) -> Answer:
+    async def await_and_trace_request(
+        self, to: str, verb: str, about: object, work: Awaitable[Answer]
+    ) -> Answer:
         """Await the request ``work``, report it with its response or error, and return the response.
 
         In the report, ``to`` names the receiver, ``verb`` the operation, and ``about`` its argument. A
@@ -40,8 +42,8 @@ class RequestReporter:
         problem, unsure = "", False
         try:
             answer = await work
-        except (StoreError, Unreachable) as error:
-            problem, unsure = str(error), isinstance(error, OutcomeUnknown)
+        except (StoreError, NodeUnreachable) as error:
+            problem, unsure = str(error), isinstance(error, WriteOutcomeUnknown)
             raise
         except asyncio.CancelledError:
             problem, unsure = CANCELLED, True
@@ -52,10 +54,10 @@ class RequestReporter:
         return answer
 
 
-class ReportingStore(StoreWrapper):
+class TracingStore(StoreWrapper):
     """Wraps a node's key-value store, and reports each request and its response for the run's trace."""
 
-    def __init__(self, inner: Store, name: str, reporter: RequestReporter) -> None:
+    def __init__(self, inner: Store, name: str, reporter: NodeRequestTracer) -> None:
         super().__init__(inner)
         self.name = name
         self._reporter = reporter
@@ -65,30 +67,32 @@ class ReportingStore(StoreWrapper):
     ) -> Answer:
         verb = operation.__name__
         about = ABOUT[verb].format(argument) if verb in ABOUT else argument
-        return await self._reporter.await_and_report(self.name, verb, about, operation(argument))
+        return await self._reporter.await_and_trace_request(self.name, verb, about, operation(argument))
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
         async with AsyncExitStack() as stack:
             entering = stack.enter_async_context(self._inner.watch(prefix, revision))
-            batches = await self._reporter.await_and_report(
+            batches = await self._reporter.await_and_trace_request(
                 self.name, "watch", f"from revision {revision}", entering
             )
-            yield ReportingStoreWatch(batches, self.name, self._reporter)
+            yield TracingStoreWatch(batches, self.name, self._reporter)
 
 
-class ReportingStoreWatch:
+class TracingStoreWatch:
     """Wraps a watch on the store, and reports each batch of change events, or error, for the run's trace."""
 
-    def __init__(self, batches: AsyncIterator[Batch], store: str, reporter: RequestReporter) -> None:
+    def __init__(
+        self, batches: AsyncIterator[WatchEventBatch], store: str, reporter: NodeRequestTracer
+    ) -> None:
         self._batches = batches
         self._store = store
         self._reporter = reporter
 
-    def __aiter__(self) -> ReportingStoreWatch:
+    def __aiter__(self) -> TracingStoreWatch:
         return self
 
-    async def __anext__(self) -> Batch:
+    async def __anext__(self) -> WatchEventBatch:
         try:
             batch = await anext(self._batches)
         except StoreError as error:
@@ -100,11 +104,11 @@ class ReportingStoreWatch:
         return batch
 
 
-class ReportingControlClient:
+class TracingControlClient:
     """Wraps a node's client for control calls to other nodes, and reports each call for the run's trace."""
 
     def __init__(
-        self, inner: ControlRpcTransport, names: Mapping[str, str], reporter: RequestReporter
+        self, inner: ControlRpcTransport, names: Mapping[str, str], reporter: NodeRequestTracer
     ) -> None:
         self._inner = inner
         self._names = names
@@ -112,11 +116,11 @@ class ReportingControlClient:
 
     async def measure_round_trip(self, address: str, *, sender: str, timeout_s: float) -> float:
         call = self._inner.measure_round_trip(address, sender=sender, timeout_s=timeout_s)
-        return await self._reporter.await_and_report(self._node_name_at(address), "probe", "", call)
+        return await self._reporter.await_and_trace_request(self._node_name_at(address), "probe", "", call)
 
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
         call = self._inner.announce_revision(address, sender=sender, revision=revision, timeout_s=timeout_s)
-        return await self._reporter.await_and_report(
+        return await self._reporter.await_and_trace_request(
             self._node_name_at(address), "announce", f"revision {revision}", call
         )
 

@@ -25,7 +25,7 @@ from heapq import heappop, heappush
 from typing import Any, TypeVar, TypeVarTuple
 
 from shoal.node.interfaces import Timer
-from shoal.simulator.task_owner import TaskOwner, owner_of
+from shoal.simulator.task_owner import NodeTaskContext, node_task_context_of
 
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
@@ -60,7 +60,7 @@ class _NullSelector(selectors.BaseSelector):
         return self._registered
 
 
-class VirtualLoop(asyncio.SelectorEventLoop):
+class VirtualTimeLoop(asyncio.SelectorEventLoop):
     """An event loop on virtual time. ``time()`` starts at 0, and timers fire exactly at their deadline.
 
     It relies on two private names of asyncio: ``_ready``, the run queue, and ``_run_once``, one iteration.
@@ -70,7 +70,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 
     def __init__(self) -> None:
         self._virtual_now = 0.0
-        self._frozen: dict[TaskOwner, list[asyncio.Handle]] = {}
+        self._frozen: dict[NodeTaskContext, list[asyncio.Handle]] = {}
         self._timers: list[tuple[float, int, asyncio.TimerHandle]] = []
         """A heap. Timers for the same time are in the order in which they were set."""
         self.timers_set = 0
@@ -137,7 +137,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         context: Context | None = None,
     ) -> asyncio.Handle:
         """Schedule a callback. A frozen node's callback is held until the node is thawed."""
-        if self._frozen and (held := self._frozen.get(owner_of(context))) is not None:
+        if self._frozen and (held := self._frozen.get(node_task_context_of(context))) is not None:
             handle = asyncio.Handle(callback, args, self, context)
             held.append(handle)
             return handle
@@ -145,21 +145,21 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         self._ready.append(handle)
         return handle
 
-    def suspend_node_tasks(self, owner: TaskOwner) -> None:
+    def suspend_node_tasks(self, owner: NodeTaskContext) -> None:
         """Suspend all tasks of the simulated node ``owner``, by holding back their callbacks."""
         self._frozen.setdefault(owner, [])
 
-    def resume_node_tasks(self, owner: TaskOwner) -> None:
+    def resume_node_tasks(self, owner: NodeTaskContext) -> None:
         """Resume the tasks of the frozen node ``owner``, and schedule its held-back callbacks in order."""
         for handle in self._frozen.pop(owner, []):
             self.call_soon(_run_unless_cancelled, handle)
 
-    def is_frozen(self, owner: TaskOwner) -> bool:
+    def is_frozen(self, owner: NodeTaskContext) -> bool:
         """Return whether the tasks of the simulated node ``owner`` are suspended."""
         return owner in self._frozen
 
 
-class PausableVirtualLoop(VirtualLoop):
+class PausableVirtualTimeLoop(VirtualTimeLoop):
     """An event loop on virtual time that can be run up to a given time, and continued later.
 
     Before it pauses, it runs all callbacks that are due at the current virtual time.
@@ -198,7 +198,7 @@ def _run_unless_cancelled(handle: asyncio.Handle) -> None:
         handle._run()
 
 
-def _wake(future: asyncio.Future[None]) -> None:
+def _resolve_unless_cancelled(future: asyncio.Future[None]) -> None:
     if not future.cancelled():
         future.set_result(None)
 
@@ -207,12 +207,12 @@ def run(main: Coroutine[Any, Any, Result]) -> Result:
     """Run a coroutine to its end in a new loop on virtual time. Raises Deadlock."""
     results: list[Result] = []
 
-    async def keep_result() -> None:
+    async def await_and_store_result() -> None:
         results.append(await main)  # Runner would compute the repr of a large result twice, for SIGINT
 
     gc.collect(1)  # earlier worlds; during a run, collections are too rare to free them
-    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
-        runner.run(keep_result())
+    with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
+        runner.run(await_and_store_result())
     return results[0]
 
 
@@ -240,7 +240,7 @@ class VirtualClock:
         # What asyncio.sleep does, with four calls less: most of a large world's timers are set here.
         running = asyncio.get_running_loop()
         woken = running.create_future()
-        timer = running.call_at(running.time() + seconds, _wake, woken)
+        timer = running.call_at(running.time() + seconds, _resolve_unless_cancelled, woken)
         try:
             await woken
         except BaseException:
@@ -255,9 +255,9 @@ class VirtualClock:
 class NodeClock(VirtualClock):
     """The clock of a node. If a timer is due while the node is frozen, it fires when the node is thawed."""
 
-    _loop: VirtualLoop
+    _loop: VirtualTimeLoop
 
-    def __init__(self, loop: VirtualLoop, owner: TaskOwner) -> None:
+    def __init__(self, loop: VirtualTimeLoop, owner: NodeTaskContext) -> None:
         super().__init__(loop)
         self._owner = owner
 
@@ -271,7 +271,7 @@ class _NodeTimer:
     __slots__ = ("_callback", "_handle", "_loop", "_owner")
 
     def __init__(
-        self, loop: VirtualLoop, owner: TaskOwner, when: float, callback: Callable[[], None]
+        self, loop: VirtualTimeLoop, owner: NodeTaskContext, when: float, callback: Callable[[], None]
     ) -> None:
         self._loop = loop
         self._owner = owner

@@ -17,7 +17,7 @@ from shoal.node.model.address import format_ipv4
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
 from shoal.node.wire import ethernet, ipv4, tcp, udp
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 from shoal.report import messages as report
 from shoal.scenario.results.result import Message
 from shoal.simulator.world import World, WorldListener
@@ -77,7 +77,7 @@ class ContainerMessageRecorder(WorldListener):
                 return
             parse = udp.parse if packet.protocol == ipv4.PROTOCOL_UDP else tcp.parse
             inner = parse(packet.payload, packet.source, packet.destination)
-        except Malformed:
+        except MalformedPacket:
             return
         self._homes[format_ipv4(packet.source)] = source
         if inner.payload and inner.destination_port != NAME_SERVER_PORT:

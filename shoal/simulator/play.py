@@ -27,10 +27,10 @@ from shoal.scenario.worlds.exchanges import NodeRequestRecord, describe_request_
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.search.runs import confirm_by_replay
 from shoal.simulator import loop
-from shoal.simulator.kernel.runtime import require_jails
+from shoal.simulator.kernel.runtime import require_jail_support
 from shoal.simulator.messages import ContainerMessageRecorder
-from shoal.simulator.testbed import SimulatedTestbed, open_world
-from shoal.simulator.world import World, WorldListener, rng_for
+from shoal.simulator.testbed import SimulatedTestbed, open_simulation
+from shoal.simulator.world import World, WorldListener, rng_for_component
 
 UNSEEDED = frozenset({"at", "lasts", "id", "files"})
 """The fields of a step that are left out of the seed of its random delay."""
@@ -57,7 +57,7 @@ class _PlayOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class TracedResult:
+class ResultWithEventLog:
     """The result of a simulated run, with the event log of all nodes as text.
 
     If tracing was on, the log also lists every datagram, and every request to a store or another node.
@@ -75,7 +75,7 @@ def play(
     trace: bool = False,
     until: float = math.inf,
     at_end: AtEnd | None = None,
-) -> TracedResult:
+) -> ResultWithEventLog:
     """Play a scenario in the simulator, and return its result and event log.
 
     With ``until``, the run stops at that time, and the result includes the last messages between containers.
@@ -87,13 +87,13 @@ def play(
     return _play_on_new_loop(scenario, seed, _PlayOptions(emit, trace, until + ROUNDING_S, at_end))
 
 
-def _play_on_new_loop(scenario: Scenario, seed: int, options: _PlayOptions) -> TracedResult:
+def _play_on_new_loop(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultWithEventLog:
     """Generate a scenario's random faults from the seed, and play the scenario on a new event loop."""
-    check_playable(scenario)
+    check_simulator_can_play(scenario)
     return loop.run(_play(generate_scenario_for_seed(scenario, seed), seed, options))
 
 
-def check_playable(scenario: Scenario) -> None:
+def check_simulator_can_play(scenario: Scenario) -> None:
     """Raise Unsupported if the simulator cannot play a scenario.
 
     Raise Unavailable if the scenario has Python programs, and this machine cannot create jails for them.
@@ -102,7 +102,7 @@ def check_playable(scenario: Scenario) -> None:
         _, reason = unsupported
         raise Unsupported(reason)
     if any(is_python(program) for _, program in all_programs(scenario)):
-        require_jails(str(scenario.settings.get("python") or sys.executable))
+        require_jail_support(str(scenario.settings.get("python") or sys.executable))
 
 
 def play_with_observer(scenario: Scenario, seed: int, watch: Watch) -> Result:
@@ -114,7 +114,7 @@ def play_with_observer(scenario: Scenario, seed: int, watch: Watch) -> Result:
     return _play_on_new_loop(scenario, seed, _PlayOptions(watch=watch)).result
 
 
-def check_run_repeats(scenario: Scenario, result: Result) -> Result:
+def check_failure_reproduces(scenario: Scenario, result: Result) -> Result:
     """Replay a failed run, and return its result with the first difference, if any, in ``replay_differs``."""
     return confirm_by_replay(
         result, lambda: _play_on_new_loop(scenario, result.seed, _PlayOptions(is_replay=True)).result
@@ -138,7 +138,7 @@ class _TrafficTracer(WorldListener):
         world.listeners.append(self)
         world.transport.taps.append(self._log_datagram)
 
-    def on_exchange_ended(self, exchange: NodeRequestRecord) -> None:
+    def on_node_request_ended(self, exchange: NodeRequestRecord) -> None:
         self._log.emit(exchange.node, describe_request_and_response(exchange), {}, is_detail=True)
 
     def _log_datagram(self, channel: Channel, source: str, destination: str, datagram: bytes) -> None:
@@ -152,7 +152,7 @@ class _TrafficTracer(WorldListener):
         self._log.emit("transport", "sent", fields, is_detail=True)
 
 
-async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> TracedResult:
+async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultWithEventLog:
     messages: ContainerMessageRecorder | None = None
 
     def attach_listeners(world: World) -> None:
@@ -162,13 +162,15 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> TracedR
         if options.trace:
             _TrafficTracer(world)
 
-    world, testbed = await open_world(
+    world, testbed = await open_simulation(
         seed, scenario.nodes, settings=scenario.settings, before_start=attach_listeners
     )
     log = world.log.telemetry_for_node("scenario")
 
     def step_delay_s(step: AnyStep) -> float:
-        return round(rng_for(seed, f"late/{_step_rng_name(step)}").uniform(0.0, world.timing.steps_s), 6)
+        return round(
+            rng_for_component(seed, f"late/{_step_rng_name(step)}").uniform(0.0, world.timing.steps_s), 6
+        )
 
     def log_and_emit(at: float, what: str) -> None:
         log.emit("said", what=what)
@@ -193,7 +195,7 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> TracedR
     finally:
         await world.end()
     crashes = timeline.parties.attribute_blame(
-        world.log.crashes.take_new_crashes(start)
+        world.log.crashes.pop_new_crashes_as_verdict(start)
     )  # during the shutdown
     result = msgspec.structs.replace(
         result,
@@ -205,7 +207,7 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> TracedR
         # At equal times, program output sorts first: it is the cause, and the story's event the effect.
         run_log = sorted((*printed, *result.story), key=lambda line: line.at)
         result = msgspec.structs.replace(result, run_log=tuple(run_log))
-    return TracedResult(result, world.log.as_text())
+    return ResultWithEventLog(result, world.log.as_text())
 
 
 def _step_rng_name(step: AnyStep) -> str:

@@ -11,7 +11,7 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from shoal.kvstore.follow import Snapshot
-from shoal.kvstore.store import Batch
+from shoal.kvstore.store import WatchEventBatch
 from shoal.node.state.view import Changes, View
 
 KEYS_MAX = 600_000
@@ -29,7 +29,7 @@ class CachedViewUpdate:
     """
 
     before: View
-    update: Snapshot | Batch
+    update: Snapshot | WatchEventBatch
     after: View
     changes: Changes
 
@@ -42,7 +42,7 @@ class SharedViewCache:
         """(id of the old view, or 0 for an empty one; revision of the changes) -> result."""
         self._keys = 0
 
-    def apply_update(self, view: View, update: Snapshot | Batch) -> tuple[View, Changes]:
+    def apply_update(self, view: View, update: Snapshot | WatchEventBatch) -> tuple[View, Changes]:
         """Return (new view, changes) for applying a store update to ``view``, which is not modified.
 
         If another node has already applied the same update to the same view, its result is reused.

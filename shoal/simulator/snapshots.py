@@ -11,14 +11,14 @@ from dataclasses import replace
 from functools import lru_cache
 
 from shoal.node.agent import Agent
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.segment import Segment
 from shoal.node.model.address import format_ipv4, format_mac
 from shoal.node.model.network import ANY_IPV4
 from shoal.node.state import keys
 from shoal.scenario.invariants.records import (
     CombinedStoreRecords,
-    StoreRecords,
+    DecodedStoreCache,
     combine_stores,
     fault_snapshot,
     node_snapshot,
@@ -26,9 +26,9 @@ from shoal.scenario.invariants.records import (
 from shoal.scenario.invariants.snapshot import (
     SWARM,
     FaultSnapshot,
+    ForwardingTablesSnapshot,
     NodeSnapshot,
     SwarmSnapshot,
-    TablesSnapshot,
 )
 from shoal.simulator.world import RunningSimulatedNode, World
 
@@ -36,13 +36,13 @@ _mac = lru_cache(65_536)(format_mac)
 _ipv4 = lru_cache(65_536)(format_ipv4)
 
 
-class WorldStateReader:
+class SimulationSnapshotter:
     """Takes snapshots of the stores and nodes of one simulation, for checking the invariants."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._stores = {SWARM: world.store} | {name: host.own for name, host in world.hosts.items()}
-        self._records = {scope: StoreRecords(scope) for scope in self._stores}
+        self._records = {scope: DecodedStoreCache(scope) for scope in self._stores}
         self._all: CombinedStoreRecords | None = None
         self._tables: dict[tuple[str, str], CachedForwardingTables] = {}
         self._nodes: dict[str, tuple[object, NodeSnapshot]] = {}
@@ -108,7 +108,7 @@ class WorldStateReader:
             keys=agent.swarm_cache.view.revisions if agent.swarm_cache.is_present else None,
         )
 
-    def _segment_snapshots(self, name: str, agent: Agent) -> Iterator[TablesSnapshot]:
+    def _segment_snapshots(self, name: str, agent: Agent) -> Iterator[ForwardingTablesSnapshot]:
         for identity, segment in agent.switchboard.segments.items():
             place = name, identity
             known = self._tables.get(place)
@@ -123,7 +123,7 @@ class CachedForwardingTables:
     def __init__(self, segment: Segment) -> None:
         self._entries = _forwarding_entries_of(segment)
         local, remote, neighbors = self._entries
-        self.snapshot = TablesSnapshot(
+        self.snapshot = ForwardingTablesSnapshot(
             network=segment.name,
             vni=segment.vtep.vni if segment.vtep is not None else 0,
             local=tuple(_mac(mac) for mac in local),
@@ -188,6 +188,6 @@ def count_unaccounted_frames(run: RunningSimulatedNode) -> int:
     Each frame must be passed on, counted as dropped, or still delayed. So any result but 0 is a bug.
     """
     counters, faulty, wire = run.agent.counters, run.agent.underlay, run.underlay
-    lost = counters.total_dropped(Drop.UNDERLAY_FAULT)
+    lost = counters.total_dropped(DropReason.UNDERLAY_FAULT)
     gone = wire.sent + counters.received + lost + faulty.held
     return abs(counters.encapsulated + wire.arrived + faulty.copied - gone)

@@ -14,22 +14,25 @@ import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 
-from shoal.kvstore.live import Watch
-from shoal.kvstore.memory import MemoryStore
-from shoal.kvstore.store import Batch, CommitResult
+from shoal.kvstore.live import WatchEventQueue
+from shoal.kvstore.memory import InMemoryEtcdClient
+from shoal.kvstore.store import CommitResult, WatchEventBatch
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 from shoal.node.interfaces import Clock
 from shoal.simulator.latencies import Timing
 
 
 class DelayedStore(StoreWrapper):
-    """Wraps a MemoryStore and adds latency. If ``batch_s`` > 0, watch events are batched at that interval."""
+    """Wraps an InMemoryEtcdClient and adds latency.
 
-    _inner: MemoryStore
+    If ``batch_s`` > 0, watch events are batched at that interval.
+    """
+
+    _inner: InMemoryEtcdClient
 
     def __init__(
         self,
-        inner: MemoryStore,
+        inner: InMemoryEtcdClient,
         clock: Clock,
         rng: random.Random,
         timing: Timing,
@@ -54,7 +57,7 @@ class DelayedStore(StoreWrapper):
         return answer
 
     @asynccontextmanager
-    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
         await self._sleep_one_way_latency()
         async with self._inner.watch(prefix, revision) as batches:
             if self._batch_s:
@@ -62,7 +65,7 @@ class DelayedStore(StoreWrapper):
             else:
                 yield batches if self._timing.watch.floor_s == 0 else self._delay_events(batches)
 
-    async def _batch_events(self, batches: Watch) -> AsyncIterator[Batch]:
+    async def _batch_events(self, batches: WatchEventQueue) -> AsyncIterator[WatchEventBatch]:
         self._flush = flush = asyncio.Event()
         async for batch in batches:
             moment = (self._clock.now() // self._batch_s + 1) * self._batch_s
@@ -70,9 +73,9 @@ class DelayedStore(StoreWrapper):
             await flush.wait()
             timer.cancel()
             flush.clear()
-            yield merge_batches([batch, *batches.take_queued_batches()])
+            yield merge_watch_event_batches([batch, *batches.take_queued_batches()])
 
-    async def _delay_events(self, batches: AsyncIterator[Batch]) -> AsyncIterator[Batch]:
+    async def _delay_events(self, batches: AsyncIterator[WatchEventBatch]) -> AsyncIterator[WatchEventBatch]:
         here = -1.0
         async for batch in batches:
             if self._clock.now() > here:
@@ -84,8 +87,8 @@ class DelayedStore(StoreWrapper):
         await self._clock.sleep(self._timing.store.draw_delay(self._rng) / 2)
 
 
-def merge_batches(batches: Sequence[Batch]) -> Batch:
+def merge_watch_event_batches(batches: Sequence[WatchEventBatch]) -> WatchEventBatch:
     """Merge batches of store watch events into one batch, with the last revision and all events in order."""
     if len(batches) == 1:
         return batches[0]
-    return Batch(batches[-1].revision, tuple(event for batch in batches for event in batch.events))
+    return WatchEventBatch(batches[-1].revision, tuple(event for batch in batches for event in batch.events))

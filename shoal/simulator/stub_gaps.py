@@ -51,7 +51,7 @@ NOT_IN_BUSYBOX = ("apt", "apt-get", "curl", "dash", "dig", "host", "iperf3", "pe
 """The commands of IN_SMALL_IMAGES that both the built-in and the original BUSYBOX_IMAGES lack."""
 
 
-class MissingStubFeatures:
+class MissingStubFeatureTracker:
     """Collects the commands and options that containers have used, and that no stub program supports."""
 
     def __init__(self) -> None:
@@ -64,7 +64,7 @@ class MissingStubFeatures:
         ``usage`` is the unsupported option, or "" if there is no stub for ``program`` at all. Nothing is
         recorded if the program would also be missing from the real Docker image.
         """
-        image, name = catalogue.image_of(container).name, program.rpartition("/")[2]
+        image, name = catalogue.image_of_container(container).name, program.rpartition("/")[2]
         is_absent = image in BUSYBOX_IMAGES and name in NOT_IN_BUSYBOX
         if usage:
             gap = f"the simulator's stub of {program[:NAME_MAX]} does not know {usage[:NAME_MAX]}"
@@ -72,14 +72,14 @@ class MissingStubFeatures:
             gap = f"the simulator has no stub of {program[:NAME_MAX]}"
         else:
             return
-        self.record_reason(f"{gap}, which {container.name} has used")
+        self.record_missing_feature(f"{gap}, which {container.name} has used")
 
-    def record_reason(self, gap: str) -> None:
+    def record_missing_feature(self, gap: str) -> None:
         """Record ``gap``, a description of an unsupported feature, as a reason why the run is undecided."""
         if len(self.reasons) < REASONS_MAX:
             self.reasons[f"{gap}: {REMEDY}"] = None
 
-    def take_unreported_gaps(self) -> Verdict:
+    def pop_missing_features_as_verdict(self) -> Verdict:
         """Return a verdict that lists the unsupported features used since the previous call.
 
         The verdict is undecided if there are any, and passed otherwise.
@@ -91,7 +91,7 @@ class MissingStubFeatures:
 class StubOnlyRuntime(SimulatedRuntime):
     """A container runtime that runs only stub programs, and records each use of a feature that they lack."""
 
-    def __init__(self, gaps: MissingStubFeatures, *arguments: Any) -> None:
+    def __init__(self, gaps: MissingStubFeatureTracker, *arguments: Any) -> None:
         """Record unsupported features in ``gaps``, and pass the other arguments to the base class."""
         super().__init__(*arguments)
         self._gaps = gaps
@@ -100,5 +100,5 @@ class StubOnlyRuntime(SimulatedRuntime):
     async def unavailable_reason(self, image: catalogue.Image, mounts: Sequence[MountPoint]) -> str:
         if reason := await super().unavailable_reason(image, mounts):
             what = "bind mounts" if image.is_simulated else f"stub of the image {image.name[:NAME_MAX]}"
-            self._gaps.record_reason(f"the simulator has no {what}")
+            self._gaps.record_missing_feature(f"the simulator has no {what}")
         return reason

@@ -9,7 +9,7 @@ import base64
 import random
 from collections.abc import Callable
 
-from shoal.kvstore.memory import InMemoryEtcd, MemoryStore
+from shoal.kvstore.memory import InMemoryEtcd, InMemoryEtcdClient
 from shoal.kvstore.store import Store
 from shoal.node.errors import Unavailable
 from shoal.node.interfaces import NullSwarmStoreProvider
@@ -35,7 +35,7 @@ class SwarmStoreRegistry:
         return address
 
 
-class SimulatedStores(NullSwarmStoreProvider):
+class SimulatedSwarmStoreProvider(NullSwarmStoreProvider):
     """Lets a simulated node create, open and remove the in-memory stores of swarms.
 
     ``delayed`` is a function that wraps each store connection to add network latency.
@@ -45,14 +45,14 @@ class SimulatedStores(NullSwarmStoreProvider):
         self,
         node: str,
         stores: SwarmStoreRegistry,
-        delayed: Callable[[MemoryStore], Store],
+        delayed: Callable[[InMemoryEtcdClient], Store],
         rng: random.Random,
     ) -> None:
         self._node = node
         self._stores = stores
         self.delayed = delayed
         self._rng = rng
-        self._sessions: list[MemoryStore] = []
+        self._sessions: list[InMemoryEtcdClient] = []
 
     async def start(self) -> tuple[str, ...]:
         return (self._stores.start_empty_store(),)

@@ -9,10 +9,10 @@ from __future__ import annotations
 from contextvars import Context, ContextVar, copy_context
 
 
-class TaskOwner:
+class NodeTaskContext:
     """Identifies the simulated node to which asyncio tasks belong, through their contextvars context.
 
-    A node gets a new TaskOwner each time it starts.
+    A node gets a new NodeTaskContext each time it starts.
     """
 
     __slots__ = ("context", "name")
@@ -23,18 +23,18 @@ class TaskOwner:
         """Tasks and callbacks that start in this context belong to the node, as do their descendants."""
 
 
-NO_NODE = TaskOwner("")
+NO_NODE = NodeTaskContext("")
 """Owns the tasks that belong to no node. It is never frozen."""
-_CURRENT: ContextVar[TaskOwner] = ContextVar("owner", default=NO_NODE)
+_CURRENT: ContextVar[NodeTaskContext] = ContextVar("owner", default=NO_NODE)
 
 
-def new_task_owner(node: str) -> TaskOwner:
-    """Create the TaskOwner for a node. Asyncio tasks that start in its context belong to that node."""
-    owner = TaskOwner(node)
+def new_node_task_context(node: str) -> NodeTaskContext:
+    """Create the NodeTaskContext for a node. Asyncio tasks that start in its context belong to that node."""
+    owner = NodeTaskContext(node)
     owner.context.run(_CURRENT.set, owner)
     return owner
 
 
-def owner_of(context: Context | None) -> TaskOwner:
+def node_task_context_of(context: Context | None) -> NodeTaskContext:
     """Return the node that owns the tasks of a contextvars context, or of the current context for None."""
     return _CURRENT.get() if context is None else context.get(_CURRENT, NO_NODE)

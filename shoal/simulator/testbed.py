@@ -11,20 +11,26 @@ from shoal.node.agent import Agent
 from shoal.node.chaos.container_ports import describe_unaffected_containers
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
-from shoal.node.containers.output_tap import tap_output
-from shoal.node.datapath.hop import Hop
+from shoal.node.containers.output_tap import subscribe_to_container_output
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.exchanges import NodeRequestRecord
-from shoal.scenario.worlds.testbed import DataFolders, DataLoss, Outcome, RunObserver, Unsupported
+from shoal.scenario.worlds.testbed import (
+    DataFolderFaultInjector,
+    Outcome,
+    PowerFailureDataLoss,
+    TestbedObserver,
+    Unsupported,
+)
 from shoal.scenario.worlds.transcript import ContainerOutput, ContainerOutputCollector
 from shoal.simulator.clients import TIMEOUT_S, SimulatedDockerClient
 from shoal.simulator.kernel.disk import DiskFault
 from shoal.simulator.latencies import Timing, latencies_for_seed
-from shoal.simulator.snapshots import WorldStateReader
+from shoal.simulator.snapshots import SimulationSnapshotter
 from shoal.simulator.task_owner import NO_NODE
 from shoal.simulator.world import World, WorldListener
 
@@ -37,7 +43,7 @@ START_S = 1.0
 """A program that fails after this many seconds counts as started, since loading takes no virtual time."""
 
 
-async def open_world(
+async def open_simulation(
     seed: int,
     nodes: int,
     *,
@@ -68,9 +74,9 @@ class SimulatedTestbed(WorldListener):
     def __init__(self, world: World) -> None:
         self._world = world
         self.clients = SimulatedDockerClient(world)
-        self._state = WorldStateReader(world)
+        self._state = SimulationSnapshotter(world)
         self._start = 0.0
-        self._observer: RunObserver | None = None
+        self._observer: TestbedObserver | None = None
         self._closely = False
         self._is_planned = False
         """Whether a snapshot is already scheduled on the loop."""
@@ -121,7 +127,7 @@ class SimulatedTestbed(WorldListener):
         self.clients.cancel_requests_to(node)
         self._schedule_snapshot()
 
-    async def halt_nodes(self, nodes: Sequence[str]) -> None:
+    async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
         """Do nothing, because a simulation need not halt nodes in order to kill or pause them simultaneously.
 
         Killing or pausing a simulated node takes no virtual time.
@@ -177,10 +183,10 @@ class SimulatedTestbed(WorldListener):
     async def inspect_disks(self, node: str) -> None:
         return
 
-    async def data_folders(self, node: str, container: str) -> DataFolders:
+    async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
         raise Unsupported("`kill` with `point` or `power` needs a real program's data folder")
 
-    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
+    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
         return {}
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
@@ -197,18 +203,18 @@ class SimulatedTestbed(WorldListener):
     def limitation_messages(self) -> dict[str, None]:
         return dict(self._world.stub_gaps.reasons)
 
-    def take_crashes(self) -> Verdict:
+    def collect_new_node_crashes(self) -> Verdict:
         return (
-            self._world.log.crashes.take_new_crashes(self._start)
-            + self._world.stub_gaps.take_unreported_gaps()
+            self._world.log.crashes.pop_new_crashes_as_verdict(self._start)
+            + self._world.stub_gaps.pop_missing_features_as_verdict()
         )
 
-    def register_observer(self, observer: RunObserver, *, closely: bool) -> None:
+    def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         self._observer = observer
         self._closely = closely
         if closely:
             for at, exchange in self._earlier:
-                observer.on_request_before_start(exchange, round(at - self._start, 9))
+                observer.on_node_request_before_scenario(exchange, round(at - self._start, 9))
         self._earlier.clear()
         for name, host in self._world.hosts.items():
             if host.agent is not None:
@@ -218,7 +224,7 @@ class SimulatedTestbed(WorldListener):
         now = self._world.clock.now
         self._transcript.on_node_down(node, now())
         report = partial(self._transcript.record_event, node)
-        tap_output(agent.instances, agent.container_records, agent.events, now, report)
+        subscribe_to_container_output(agent.instances, agent.container_records, agent.events, now, report)
         self._attach_observer(node, agent)
 
     def on_program_aborted(self, container: str, reason: str) -> None:
@@ -231,13 +237,15 @@ class SimulatedTestbed(WorldListener):
             for cache in agent.caches.values():
                 cache.listeners.append(lambda _: self._schedule_snapshot())
         if self._closely:
-            agent.switchboard.observers.add(lambda *moved: observer.on_frame_hop(node, Hop(*moved)))
+            agent.switchboard.observers.add(
+                lambda *moved: observer.on_frame_hop(node, ObservedFrameHop(*moved))
+            )
 
-    def on_exchange_ended(self, exchange: NodeRequestRecord) -> None:
+    def on_node_request_ended(self, exchange: NodeRequestRecord) -> None:
         if self._observer is None:
             self._earlier.append((self._world.clock.now(), exchange))
         elif self._closely:
-            self._observer.on_exchange(exchange)
+            self._observer.on_node_request_finished(exchange)
 
     def printed_lines(self) -> list[Line]:
         """Return the lines that containers have printed so far, for reports."""
@@ -259,6 +267,6 @@ class SimulatedTestbed(WorldListener):
             self._is_planned = True
             self._world.loop.call_soon(self._send_snapshot, self._observer, context=NO_NODE.context)
 
-    def _send_snapshot(self, observer: RunObserver) -> None:
+    def _send_snapshot(self, observer: TestbedObserver) -> None:
         self._is_planned = False
         observer.on_snapshot(self._state.read(self._world.clock.now() - self._start))

@@ -22,7 +22,7 @@ from typing import TypeVar
 from shoal.node.chaos.kinds import Delay
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import CABLE_PORT, DATA_PORT
-from shoal.node.interfaces import Channel, Clock, ControlRpcHandler, Unreachable
+from shoal.node.interfaces import Channel, Clock, ControlRpcHandler, NodeUnreachable
 
 IN_FLIGHT_MAX = 100_000
 """The limit on datagrams in flight. Beyond it a send fails, as with a full queue."""
@@ -51,7 +51,7 @@ class Latency:
 
 
 @dataclass(slots=True, eq=False)
-class TransportNode:
+class NodeTransportState:
     """The state that the simulated network keeps for one node.
 
     It holds the node's handlers for datagrams and control calls, and buffers incoming datagrams while the
@@ -68,7 +68,7 @@ class TransportNode:
     """Set when the node goes down."""
 
 
-class DatagramOrdering:
+class DatagramOrderPreserver:
     """Keeps random latencies from reordering datagrams while a delay fault with jitter is active.
 
     Such a fault promises to preserve the order of packets.
@@ -115,22 +115,22 @@ class Transport:
         self._clock = clock
         self._rng = rng
         self._latency = latency or Latency()
-        self._nodes: dict[str, TransportNode] = {}
+        self._nodes: dict[str, NodeTransportState] = {}
         self.udp_ports: dict[str, dict[Channel, int]] = {}
         """The nodes' UDP ports, by address. A datagram arrives only if both nodes use the same port."""
-        self.order = DatagramOrdering(clock)
+        self.order = DatagramOrderPreserver(clock)
 
     def underlay_for_node(self, address: str) -> SimulatedUnderlay:
         """Return the interface through which the node at ``address`` sends and receives datagrams."""
         return SimulatedUnderlay(self, address)
 
-    def control_interface_for(self, address: str) -> SimulatedControl:
+    def control_interface_for(self, address: str) -> SimulatedControlRpcTransport:
         """Return the interface through which the node at ``address`` makes and answers control calls."""
-        return SimulatedControl(self, address)
+        return SimulatedControlRpcTransport(self, address)
 
     def attach_node(self, address: str, context: Context) -> None:
         """Attach a node to the simulated network. Its handlers will run in the contextvars ``context``."""
-        self._nodes[address] = TransportNode(context)
+        self._nodes[address] = NodeTransportState(context)
 
     def detach_node(self, address: str) -> None:
         """Remove a node. The datagrams in its socket buffers are lost."""
@@ -139,7 +139,7 @@ class Transport:
             self.undeliverable += len(node.waiting)
             node.lost.set()
 
-    def _get_or_create_node(self, address: str) -> TransportNode:
+    def _get_or_create_node(self, address: str) -> NodeTransportState:
         if address not in self._nodes:
             self.attach_node(address, copy_context())
         return self._nodes[address]
@@ -204,13 +204,15 @@ class Transport:
         else:
             self._deliver_datagram(node, channel, source, datagram)
 
-    def _deliver_datagram(self, node: TransportNode, channel: Channel, source: str, datagram: bytes) -> None:
+    def _deliver_datagram(
+        self, node: NodeTransportState, channel: Channel, source: str, datagram: bytes
+    ) -> None:
         assert node.receive is not None
         self.arrived += 1
         node.context.run(node.receive, channel, source, datagram)
 
     def _buffer_for_frozen_node(
-        self, node: TransportNode, channel: Channel, source: str, destination: str, datagram: bytes
+        self, node: NodeTransportState, channel: Channel, source: str, destination: str, datagram: bytes
     ) -> None:
         taken = node.waiting_bytes.get(channel, 0) + len(datagram) + DATAGRAM_OVERHEAD_BYTES
         if taken > SOCKET_BUFFER_BYTES:
@@ -231,16 +233,16 @@ class Transport:
 
     # -- calls ------------------------------------------------------------------------------------
 
-    async def reach_node(self, address: str, timeout_s: float) -> TransportNode:
+    async def connect_to_node(self, address: str, timeout_s: float) -> NodeTransportState:
         """Wait for the network latency of an RPC to the node at ``address``, and then return that node.
 
-        Raises Unreachable after ``timeout_s`` if the node is down, frozen or not yet accepting calls.
+        Raises NodeUnreachable after ``timeout_s`` if the node is down, frozen or not yet accepting calls.
         """
         await self._clock.sleep(self.random_latency_s())
         node = self._nodes.get(address)
         if node is None or node.answers is None or node.frozen:
             await self._clock.sleep(timeout_s)
-            raise Unreachable(f"no node answers at {address}")
+            raise NodeUnreachable(f"no node answers at {address}")
         return node
 
 
@@ -277,7 +279,7 @@ class SimulatedUnderlay:
         ports[self._address] = ports.get(self._address, PORTS) | {channel: udp_port}
 
 
-class SimulatedControl:
+class SimulatedControlRpcTransport:
     """Carries one node's control calls to other nodes over the simulated network, in place of gRPC.
 
     It implements ControlRpcTransport (node/interfaces.py). A target has the form "underlay address:port".
@@ -288,20 +290,20 @@ class SimulatedControl:
         self._address = address
 
     async def measure_round_trip(self, address: str, *, sender: str, timeout_s: float) -> float:
-        node = await self._transport.reach_node(_strip_port(address), timeout_s)
+        node = await self._transport.connect_to_node(_strip_port(address), timeout_s)
         assert node.answers is not None
         node.context.run(node.answers.on_probe, sender)
         return 2 * self._transport.random_latency_s()
 
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        node = await self._transport.reach_node(_strip_port(address), timeout_s)
+        node = await self._transport.connect_to_node(_strip_port(address), timeout_s)
         assert node.answers is not None
         return node.context.run(node.answers.on_revision_announced, sender, revision)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        node = await self._transport.reach_node(_strip_port(address), timeout_s)
+        node = await self._transport.connect_to_node(_strip_port(address), timeout_s)
         assert node.answers is not None
         pieces = node.context.run(node.answers.on_log_request, sender, wanted)
         async with aclosing(pieces):
@@ -316,14 +318,14 @@ def _strip_port(address: str) -> str:
     return address.rpartition(":")[0] or address
 
 
-async def _await_unless_node_lost(node: TransportNode, answer: Awaitable[Answer]) -> Answer:
-    """Await the next part of a streamed response. Raises Unreachable if the node goes down meanwhile."""
+async def _await_unless_node_lost(node: NodeTransportState, answer: Awaitable[Answer]) -> Answer:
+    """Await the next part of a streamed response. Raises NodeUnreachable if the node goes down meanwhile."""
     waiting = asyncio.ensure_future(answer)
     lost = asyncio.ensure_future(node.lost.wait())
     try:
         await asyncio.wait([waiting, lost], return_when=asyncio.FIRST_COMPLETED)
         if not waiting.done():
-            raise Unreachable("the node was lost")
+            raise NodeUnreachable("the node was lost")
         return waiting.result()
     finally:
         lost.cancel()

@@ -18,25 +18,25 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.kvstore.memory import InMemoryEtcd, MemoryStore
+from shoal.kvstore.memory import InMemoryEtcd, InMemoryEtcdClient
 from shoal.node.agent import Agent
 from shoal.node.api.http import Request, Response
-from shoal.node.config import Neighbor, NodeConfig
-from shoal.node.dependencies import Dependencies, Interceptors
-from shoal.node.interfaces import NoPlugins, NullPortPublisher, OutsidePortPublisher, Plugins
-from shoal.node.tasks import bug_event_fields
+from shoal.node.config import LanNeighborAddresses, NodeConfig
+from shoal.node.dependencies import NodeIoDependencies, StoreAndRpcInterceptors
+from shoal.node.interfaces import NullPluginTransport, NullPortPublisher, Plugins, RealMachinePortPublisher
+from shoal.node.tasks import exception_event_fields
 from shoal.scenario.worlds.exchanges import OWN, SWARM, NodeRequestRecord
 from shoal.simulator.event_log import WORLD, EventLog
-from shoal.simulator.exchange_reporter import ReportingControlClient, ReportingStore, RequestReporter
+from shoal.simulator.exchange_reporter import NodeRequestTracer, TracingControlClient, TracingStore
 from shoal.simulator.kernel.disk import SimulatedDisk
 from shoal.simulator.kernel.runtime import VirtualTimeRuntime
 from shoal.simulator.latencies import Timing
-from shoal.simulator.loop import NodeClock, VirtualClock, VirtualLoop
+from shoal.simulator.loop import NodeClock, VirtualClock, VirtualTimeLoop
 from shoal.simulator.shared_views import SharedViewCache
 from shoal.simulator.store import DelayedStore
-from shoal.simulator.stub_gaps import MissingStubFeatures, StubOnlyRuntime
-from shoal.simulator.swarm_stores import GIVEN, SimulatedStores, SwarmStoreRegistry
-from shoal.simulator.task_owner import TaskOwner, new_task_owner, owner_of
+from shoal.simulator.stub_gaps import MissingStubFeatureTracker, StubOnlyRuntime
+from shoal.simulator.swarm_stores import GIVEN, SimulatedSwarmStoreProvider, SwarmStoreRegistry
+from shoal.simulator.task_owner import NodeTaskContext, new_node_task_context, node_task_context_of
 from shoal.simulator.transport import SimulatedUnderlay, Transport
 
 Result = TypeVar("Result")
@@ -60,11 +60,11 @@ class WorldListener:
     def on_program_aborted(self, container: str, reason: str) -> None:
         """Called when the program of the container with this id hits a simulation limit, or crashes."""
 
-    def on_exchange_ended(self, exchange: NodeRequestRecord) -> None:
+    def on_node_request_ended(self, exchange: NodeRequestRecord) -> None:
         """Called when a node's request to a store or another node has completed, failed or been cancelled."""
 
 
-def rng_for(seed: int, component: str) -> random.Random:
+def rng_for_component(seed: int, component: str) -> random.Random:
     """Return a random number generator for one named component of a simulation.
 
     Separate generators keep components from affecting each other's numbers. The same seed and name give the
@@ -78,11 +78,11 @@ class RunningSimulatedNode:
     """The agent and the connections of a running simulated node. They are recreated at every restart."""
 
     agent: Agent
-    owner: TaskOwner
-    session: MemoryStore
+    owner: NodeTaskContext
+    session: InMemoryEtcdClient
     """Its session with the swarm's store."""
     underlay: SimulatedUnderlay
-    stores: SimulatedStores
+    stores: SimulatedSwarmStoreProvider
 
 
 @dataclass(slots=True)
@@ -99,7 +99,7 @@ class Host:
     """The files of users' programs."""
     run: RunningSimulatedNode | None = None
     starts: int = 0
-    outside: OutsidePortPublisher = field(default_factory=NullPortPublisher)
+    outside: RealMachinePortPublisher = field(default_factory=NullPortPublisher)
     has_python: bool = True
     """Whether it may run users' Python programs, which can mount files of this machine."""
 
@@ -126,19 +126,21 @@ class World:
         settings: Mapping[str, object] | None = None,
     ) -> None:
         loop = asyncio.get_running_loop()
-        assert isinstance(loop, VirtualLoop), "a simulated world runs on virtual time"
+        assert isinstance(loop, VirtualTimeLoop), "a simulated world runs on virtual time"
         self.loop = loop
-        self.stub_gaps = MissingStubFeatures()
+        self.stub_gaps = MissingStubFeatureTracker()
         self.listeners: list[WorldListener] = []
         self.seed = seed
         self.timing = timing or Timing()
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
-        loop.set_exception_handler(partial(_report_bug, self.log))
-        self.transport = Transport(self.clock, rng_for(seed, "fabric"), self.timing.transport)
-        self.new_rng: Callable[[str, str], random.Random] = lambda node, component: rng_for(seed, component)
+        loop.set_exception_handler(partial(_log_unhandled_exception, self.log))
+        self.transport = Transport(self.clock, rng_for_component(seed, "fabric"), self.timing.transport)
+        self.new_rng: Callable[[str, str], random.Random] = lambda node, component: rng_for_component(
+            seed, component
+        )
         """Makes the rngs from which a node draws ids and tokens. A recorded cluster has its own."""
-        self.plugins: Plugins = NoPlugins()
+        self.plugins: Plugins = NullPluginTransport()
         """Used by the agents that start from now on."""
         self.store = InMemoryEtcd(self.clock.now)
         self.stores = SwarmStoreRegistry(self.clock.now, self.store)
@@ -189,7 +191,7 @@ class World:
         host = self.hosts[name]
         assert host.run is None, f"{name} is up already"
         host.starts += 1
-        owner = new_task_owner(name)
+        owner = new_node_task_context(name)
         self.transport.attach_node(host.config.underlay_address, owner.context)
         session = self.store.new_client(name)
         underlay = self.transport.underlay_for_node(host.config.underlay_address)
@@ -204,27 +206,27 @@ class World:
         await self.start_task_on_node(name, agent.start())
         return agent
 
-    def _create_interceptors(self, name: str) -> Interceptors:
-        reporter = RequestReporter(name, self.clock, self._notify_exchange_listeners)
-        return Interceptors(
-            own=lambda store: ReportingStore(store, OWN, reporter),
-            swarm=lambda store: ReportingStore(store, SWARM, reporter),
-            control=lambda control: ReportingControlClient(control, self._names, reporter),
+    def _create_interceptors(self, name: str) -> StoreAndRpcInterceptors:
+        reporter = NodeRequestTracer(name, self.clock, self._notify_node_request_ended)
+        return StoreAndRpcInterceptors(
+            own=lambda store: TracingStore(store, OWN, reporter),
+            swarm=lambda store: TracingStore(store, SWARM, reporter),
+            control=lambda control: TracingControlClient(control, self._names, reporter),
             fold=self._views.apply_update,
         )
 
-    def _notify_exchange_listeners(self, exchange: NodeRequestRecord) -> None:
+    def _notify_node_request_ended(self, exchange: NodeRequestRecord) -> None:
         for listener in self.listeners:
-            listener.on_exchange_ended(exchange)
+            listener.on_node_request_ended(exchange)
 
     def _build_agent_dependencies(
         self,
         host: Host,
-        owner: TaskOwner,
-        session: MemoryStore,
+        owner: NodeTaskContext,
+        session: InMemoryEtcdClient,
         underlay: SimulatedUnderlay,
-        stores: SimulatedStores,
-    ) -> Dependencies:
+        stores: SimulatedSwarmStoreProvider,
+    ) -> NodeIoDependencies:
         name = host.config.name
 
         def report_abort(container: str, reason: str) -> None:
@@ -238,7 +240,7 @@ class World:
             aborted=report_abort,
             report_gap=self.stub_gaps.record_unsupported_usage,
         )
-        return Dependencies(
+        return NodeIoDependencies(
             outside=host.outside,
             clock=NodeClock(self.loop, owner),
             underlay=underlay,
@@ -259,7 +261,7 @@ class World:
         """Start a coroutine as an asyncio task of the node ``name``. Freezing the node suspends the task."""
         return self._start_task(self.running_node(name).owner, work)
 
-    def _start_task(self, owner: TaskOwner, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+    def _start_task(self, owner: NodeTaskContext, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
         return owner.context.run(self.loop.create_task, work)
 
     async def stop(self, name: str) -> None:
@@ -280,7 +282,7 @@ class World:
         host.run = None
         self.transport.detach_node(host.config.underlay_address)
         await self._start_task(run.owner, run.agent.stop(graceful=False))
-        host.disk.simulate_power_failure(rng_for(self.seed, f"{name}/{host.starts}/disk"))
+        host.disk.simulate_power_failure(rng_for_component(self.seed, f"{name}/{host.starts}/disk"))
 
     # -- freezing ---------------------------------------------------------------------------------
 
@@ -311,10 +313,12 @@ class World:
         return answer
 
 
-def _report_bug(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+def _log_unhandled_exception(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
     """Log an unhandled exception as a node.bug event, as a live node does."""
     callback_context = getattr(context.get("handle"), "_context", None)  # get_context needs Python 3.12
-    log.emit(owner_of(callback_context).name or WORLD, "node.bug", bug_event_fields(context))
+    log.emit(
+        node_task_context_of(callback_context).name or WORLD, "node.bug", exception_event_fields(context)
+    )
     loop.default_exception_handler(context)
 
 
@@ -339,18 +343,18 @@ def _config_with_lan_neighbors(config: NodeConfig, others: Sequence[NodeConfig])
     Only hosts outside a swarm need this list. The nodes of a swarm find each other through the store.
     """
     neighbors = {
-        other.name: Neighbor(other.underlay_address, other.lan_address.partition("/")[0])
+        other.name: LanNeighborAddresses(other.underlay_address, other.lan_address.partition("/")[0])
         for other in others
         if other is not config
     }
     return msgspec.structs.replace(config, neighbors=neighbors)
 
 
-def _create_swarm_stores(world: World, host: Host, owner: TaskOwner) -> SimulatedStores:
+def _create_swarm_stores(world: World, host: Host, owner: NodeTaskContext) -> SimulatedSwarmStoreProvider:
     name = host.config.name
     clock = NodeClock(world.loop, owner)
     rng = world.new_rng(name, f"{name}/{host.starts}/store")
     batch_s = BATCH_S if len(world.hosts) > LARGE else 0.0
-    return SimulatedStores(
+    return SimulatedSwarmStoreProvider(
         name, world.stores, lambda session: DelayedStore(session, clock, rng, world.timing, batch_s), rng
     )

@@ -25,7 +25,7 @@ PERMITTED = re.compile(
 """The allowlist of commands. Every fault must have a duration."""
 
 
-class CommandRunner:
+class PageCommandRunner:
     """Runs the `shoal` commands that the live page's buttons request.
 
     Each runs as a detached process, so `shoal kill --for 10s` restarts its host even if the web server exits.

@@ -28,9 +28,9 @@ if os.fork() == 0:
 """
 
 
-def open_port(port: int = 0, address: str = "127.0.0.1") -> tuple[socket.socket, str, str]:
+def open_live_page_socket(port: int = 0, address: str = "127.0.0.1") -> tuple[socket.socket, str, str]:
     """Return a listening socket, a new access token, and the page's URL. Raises ClusterError."""
-    listening = _listen(address, range(0) if port else port_range(PORTS_VARIABLE), port)
+    listening = _listen(address, range(0) if port else port_range_from_env(PORTS_VARIABLE), port)
     token = secrets.token_urlsafe(16)
     return listening, token, f"http://127.0.0.1:{listening.getsockname()[1]}/?token={token}"
 
@@ -53,7 +53,7 @@ def _listen(address: str, choices: range, port: int) -> socket.socket:
     )
 
 
-def port_range(variable: str) -> range:
+def port_range_from_env(variable: str) -> range:
     """Parse a port or port range, such as "8080" or "8080-8089", from an environment variable.
 
     Return an empty range if the variable is unset. Raises ClusterError if it is invalid.
@@ -69,12 +69,12 @@ def port_range(variable: str) -> range:
     )
 
 
-def serve_on_demand(cluster: Cluster) -> str:
+def serve_live_page_on_demand(cluster: Cluster) -> str:
     """Arrange for the live page's server to start when a browser first connects, and return the page's URL.
 
     The server stops with the cluster. Raises ClusterError.
     """
-    listening, token, url = open_port()
+    listening, token, url = open_live_page_socket()
     with listening, (cluster.directory / "web.log").open("ab") as log:
         subprocess.run(  # noqa: S603 - our own program, and a checked name
             [sys.executable, "-S", "-P", "-c", _WAIT, cluster.name],

@@ -5,8 +5,8 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from shoal.node.wire import tcp
-from shoal.node.wire.tcp_head import TcpHeaderFields, peek_tcp
-from shoal.web.journal import Journal
+from shoal.node.wire.tcp_head import TcpHeaderFields, peek_tcp_header
+from shoal.web.journal import ClusterEventJournal
 
 CALLS_MAX = 200
 """Beyond this number, a new call replaces the oldest."""
@@ -14,12 +14,12 @@ EPHEMERAL_FROM = 32_768
 """The first port that Linux chooses for a client (ip_local_port_range in ip(7))."""
 
 
-def record_tcp_connection(journal: Journal, node: str, network: str, frame: bytes) -> None:
+def record_tcp_connection(journal: ClusterEventJournal, node: str, network: str, frame: bytes) -> None:
     """Record which container connects to which server and port, based on a frame that ``node`` sent.
 
     The frame is ignored unless it is a TCP segment from the client side, and its sender is a known container.
     """
-    if (segment := peek_tcp(frame)) is None or not _is_from_client(segment):
+    if (segment := peek_tcp_header(frame)) is None or not _is_from_client(segment):
         return
     source, destination = (str(ip_address(address)) for address, _ in (segment.source, segment.destination))
     _, port = segment.destination
@@ -41,7 +41,7 @@ def _is_from_client(segment: TcpHeaderFields) -> bool:
     return segment.destination[1] < EPHEMERAL_FROM <= segment.source[1]
 
 
-def _container_names_by_address(journal: Journal, node: str, network: str) -> dict[str, str]:
+def _container_names_by_address(journal: ClusterEventJournal, node: str, network: str) -> dict[str, str]:
     """Map the IP addresses in a network to container names.
 
     Containers on ``node`` take precedence, because the bridges of different hosts use the same subnets.

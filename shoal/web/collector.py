@@ -11,16 +11,16 @@ from functools import partial
 
 from shoal.cluster import remote
 from shoal.cluster.connections import connect_node
-from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, require_cluster
+from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, require_running_cluster
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.overview import Overview
 from shoal.scenario.worlds.packets import FRAME_BYTES
-from shoal.web.journal import Journal
+from shoal.web.journal import ClusterEventJournal
 from shoal.web.recorder import NodeStateRecorder, State
 from shoal.web.walks import PacketPathRecorder
 
@@ -43,7 +43,7 @@ class ClusterPoller:
     def __init__(
         self,
         name: str,
-        journal: Journal,
+        journal: ClusterEventJournal,
         watched: Callable[[], Collection[str]],
         *,
         is_passive: bool = False,
@@ -56,7 +56,7 @@ class ClusterPoller:
         ``is_unchanged(node_name, seconds_since_last_poll)`` returns True. Raises ClusterError.
         """
         self._is_passive, self._is_unchanged = is_passive, is_unchanged
-        self.cluster = require_cluster(name)
+        self.cluster = require_running_cluster(name)
         self._journal, self._watched = journal, watched
         self._recorder = NodeStateRecorder(journal)
         self._walks: dict[str, PacketPathRecorder] = {}
@@ -103,7 +103,7 @@ class ClusterPoller:
         The dict's keys identify the tasks. A node's keys change when it restarts, so its tasks are replaced.
         """
         if (version := _cluster_file_inode_and_mtime(self.cluster)) != self._record_version:
-            self.cluster, self._record_version = require_cluster(self.cluster.name), version
+            self.cluster, self._record_version = require_running_cluster(self.cluster.name), version
         self._walks = {
             name: self._walks.get(name) or PacketPathRecorder(self._journal, name) for name in self._watched()
         }
@@ -145,7 +145,7 @@ class ClusterPoller:
             return "frozen"
         try:
             overview, faults, now = await client.fetch_overview()
-        except (Unreachable, NodeError):
+        except (NodeUnreachable, NodeError):
             return "silent"
         if self.cluster.is_simulated:
             self._sync_to_virtual_time(entry.config.name, now)
@@ -165,9 +165,9 @@ class ClusterPoller:
             self._journal.record_state("unseen", "all", None)
         for name, response in answers.items():
             if isinstance(response, str):
-                self._recorder.record_absence(name, response)
+                self._recorder.record_unresponsive_node(name, response)
             else:
-                self._recorder.record_overview(name, *response)
+                self._recorder.record_polled_state(name, *response)
 
     def _sync_to_virtual_time(self, node: str, now: float) -> None:
         if now < self._virtual_times.get(node, 0.0):  # `shoal rewind`
@@ -184,7 +184,9 @@ class ClusterPoller:
         wanted = CaptureFilter(network=network, passive=is_passive, frame_bytes_max=frame_bytes_max)
         async with connect_node(config, ANSWER_S) as client:
             while True:
-                with contextlib.suppress(Unreachable, NodeError):  # the node, or its network, may come later
+                with contextlib.suppress(
+                    NodeUnreachable, NodeError
+                ):  # the node, or its network, may come later
                     async with client.capture_packets(wanted) as answers:
                         async for caught, _ in answers:
                             offset_s = caught.wall_offset_s if self.cluster.is_remote else offset_s
@@ -204,7 +206,7 @@ class ClusterPoller:
                 for node in self._journal.latest_values_by_key("host").keys() - {
                     entry.config.name for entry in found.nodes
                 }:
-                    self._recorder.record_absence(node, "silent")
+                    self._recorder.record_unresponsive_node(node, "silent")
             await asyncio.sleep(MEMBERS_S)
 
 

@@ -16,9 +16,9 @@ from typing import Any
 import msgspec
 
 from shoal.cluster.capture.packets import MEANINGS
-from shoal.node.datapath.drops import Drop
-from shoal.report.markup import Markup, document, tag
-from shoal.web.journal import Journal
+from shoal.node.datapath.drops import DropReason
+from shoal.report.markup import SafeHtml, document, tag
+from shoal.web.journal import ClusterEventJournal
 from shoal.web.walks import pcapng_file_header
 
 FOLDER = Path(__file__).with_name("page")
@@ -65,14 +65,14 @@ def _bundle_script() -> str:
                 text[: listed.start()],
                 dict(alias.split(" as ") for alias in listed[1].split(",")),
             )
-        text = re.sub(r'import\{(.*?)\}from".*?";', _import_as_constants, text)
+        text = re.sub(r'import\{(.*?)\}from".*?";', _rewrite_js_import_as_const, text)
         text = re.sub(r"^import .*\n|^export ", "", text, flags=re.MULTILINE)
         outside, inside = ", ".join(exported.values()), ", ".join(exported)
         parts.append(f"const [{outside}] = (() => {{\n{text}\nreturn [{inside}];\n}})();")
     return "\n".join(parts)
 
 
-def _import_as_constants(imported: re.Match[str]) -> str:
+def _rewrite_js_import_as_const(imported: re.Match[str]) -> str:
     """Turn a minified ``import{a as b}`` into ``const b=a``."""
     return "const " + re.sub(r"([\w$]+) as ([\w$]+)", r"\2=\1", imported[1]) + ";"
 
@@ -91,20 +91,20 @@ def content_security_policy(*, is_served: bool) -> str:
     )
 
 
-def encode_initial_state(about: Mapping[str, Any], journal: Journal) -> bytes:
+def encode_initial_state(about: Mapping[str, Any], journal: ClusterEventJournal) -> bytes:
     """Encode the JSON that a newly opened page needs: the metadata in ``about``, and all recorded events."""
     meanings = {
         **MEANINGS,
         "not_arrived": "it was not seen to arrive: its receiver may be away, or it is very late",
     }
-    words = {**{drop.value: drop.plain_description for drop in Drop}, "not_arrived": "not arrived"}
+    words = {**{drop.value: drop.plain_description for drop in DropReason}, "not_arrived": "not arrived"}
     complete = {"origin": None, **about, "meanings": meanings, "words": words, "pcapng": pcapng_file_header()}
     return msgspec.json.encode(
         {
             "about": complete,
             "begin": journal.begin,
             "now": journal.now,
-            "records": journal.records_for_new_page,
+            "records": journal.records_for_initial_page_load,
         },
         enc_hook=float,
     )
@@ -119,8 +119,10 @@ def page_html(inside: bytes = b"") -> str:
     style = "".join((FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css"))
     body = [
         tag("noscript", "This page needs JavaScript."),
-        tag("script", Markup(inside.decode().replace("<", "\\u003c")), type="application/json", id="journal"),
-        tag("script", Markup(_bundle_script()), type="module"),
+        tag(
+            "script", SafeHtml(inside.decode().replace("<", "\\u003c")), type="application/json", id="journal"
+        ),
+        tag("script", SafeHtml(_bundle_script()), type="module"),
     ]
     icon = tag("link", rel="icon", href="data:,")
     return document(

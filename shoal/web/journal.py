@@ -43,7 +43,7 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
     value: Any
 
 
-class Journal:
+class ClusterEventJournal:
     """A time-ordered log of a cluster's events and state changes, which the live page plays back.
 
     A record with a key sets a piece of state, such as a host's status. A record without a key is a one-off
@@ -62,7 +62,7 @@ class Journal:
         self._latest: dict[tuple[str, str], Any] = {}
 
     @classmethod
-    def from_records(cls, records: Iterable[Record], begin: float | None, now: float) -> Journal:
+    def from_records(cls, records: Iterable[Record], begin: float | None, now: float) -> ClusterEventJournal:
         """Rebuild a journal for playback from existing records, which cover the time ``begin`` to ``now``."""
         journal = cls()
         journal.begin, journal.now = begin, now
@@ -70,7 +70,7 @@ class Journal:
         return journal
 
     @property
-    def records_for_new_page(self) -> list[Record]:
+    def records_for_initial_page_load(self) -> list[Record]:
         """All records that a newly opened page needs.
 
         First come old records whose state still applies, then the recent records, and then the packets.

@@ -14,7 +14,7 @@ from shoal.node.model.overview import HostOverview, Overview
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.results import result as scenario_result
 from shoal.web import document
-from shoal.web.journal import PACKETS_MAX, Journal
+from shoal.web.journal import PACKETS_MAX, ClusterEventJournal
 from shoal.web.recorder import NodeStateRecorder
 
 
@@ -26,10 +26,10 @@ def maelstrom_report_html(
     ``again`` is the command that repeats the run. ``notes`` are shown below the sequence diagram.
     """
     events = diagram.event_rows(PACKETS_MAX)
-    recorder = NodeStateRecorder(journal := Journal())
+    recorder = NodeStateRecorder(journal := ClusterEventJournal())
     recorder.advance_time(0.0)
     for name in diagram.column_names([row for row, _ in events]):
-        recorder.record_overview(name, Overview(host=HostOverview()), ())
+        recorder.record_polled_state(name, Overview(host=HostOverview()), ())
     for row, change in events:
         journal.advance_time(row.at)
         if change is not None:
@@ -80,15 +80,15 @@ def _record_fault(recorder: NodeStateRecorder, change: FaultEvent) -> None:
     journal.record_event("event", change.text)
     match change.kind:
         case "crash":
-            recorder.record_absence(change.node, "dead")
+            recorder.record_unresponsive_node(change.node, "dead")
         case "pause":
-            recorder.record_absence(change.node, "frozen")
+            recorder.record_unresponsive_node(change.node, "frozen")
         case "start" | "resume":
-            recorder.record_overview(change.node, healthy, ())
+            recorder.record_polled_state(change.node, healthy, ())
         case "heal":
             journal.record_state("change", "network", None)
             for node, host in journal.latest_values_by_key("host").items():
                 if host["state"] == "frozen":
-                    recorder.record_overview(node, healthy, ())
+                    recorder.record_polled_state(node, healthy, ())
         case "network":
             journal.record_state("change", "network", f"The last change of the network: {change.text}.")

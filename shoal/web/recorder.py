@@ -10,10 +10,10 @@ from msgspec import structs
 
 from shoal.node.chaos.kinds import Flows, Partition, Plane
 from shoal.node.chaos.table import ActiveFault
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
-from shoal.scenario.schema.fault_text import describe
-from shoal.web.journal import Journal
+from shoal.scenario.schema.fault_text import describe_active_fault
+from shoal.web.journal import ClusterEventJournal
 
 State = Literal["alive", "silent", "frozen", "dead"]
 RATE_S = 2.0
@@ -32,7 +32,7 @@ _STATUSES = {"running": "runs", "exited": "has ended"}
 class NodeStateRecorder:
     """Compares each node's polled state with the previous poll, and records changes for the live page."""
 
-    def __init__(self, journal: Journal) -> None:
+    def __init__(self, journal: ClusterEventJournal) -> None:
         self.journal = journal
         self._last: dict[str, Overview] = {}
         self._sent: Counter[str] = Counter()
@@ -60,7 +60,7 @@ class NodeStateRecorder:
                 )
             self._sent, self._counted_since = Counter(), now
 
-    def record_overview(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
+    def record_polled_state(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
         """Record a node's state, faults, traffic and drops from one poll."""
         now = self.journal.now
         if not overview.host.is_behind or node not in self._up_to_date_at:
@@ -78,13 +78,13 @@ class NodeStateRecorder:
         before, self._last[node] = self._last.get(node, overview), overview
         self._sent += Counter(overview.sent) - Counter(before.sent)
         for (segment, reason), count in (_drop_counts(overview) - _drop_counts(before)).items():
-            if reason != Drop.NO_RECEIVER:  # a broadcast with no other port to go to
+            if reason != DropReason.NO_RECEIVER:  # a broadcast with no other port to go to
                 network = segment.partition("/")[0]
                 self.journal.record_event(
                     "drops", {"node": node, "network": network, "reason": reason, "count": count}
                 )
 
-    def record_absence(self, node: str, state: State) -> None:
+    def record_unresponsive_node(self, node: str, state: State) -> None:
         """Record that a node did not respond. The page keeps showing its last known state."""
         self._record_host(
             node, {**(self.journal.get("host", node) or structs.asdict(HostOverview())), "state": state}
@@ -147,7 +147,7 @@ def _fault_json(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
     return {
         "id": seen.fault.id,
         "node": node,
-        "text": describe(seen, in_words=True),
+        "text": describe_active_fault(seen, in_words=True),
         "cuts": cuts and not (Plane.CONTAINERS not in scope.planes and scope.selects_packets),
         "peers": scope.peers,
         "direction": scope.direction,

@@ -20,7 +20,7 @@ from shoal.scenario.worlds.testbed import Testbed
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
 from shoal.simulator.play import play_with_observer
 from shoal.simulator.world import World
-from shoal.web.journal import Journal
+from shoal.web.journal import ClusterEventJournal
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.walks import PacketPathRecorder
 
@@ -32,30 +32,30 @@ NETWORKS_MAX = 6
 
 
 @dataclass(slots=True)
-class Recording:
+class RunRecording:
     """The events and container output recorded during a scenario run, for its HTML report.
 
     ``origin`` is the event timestamp that corresponds to second 0 of the scenario.
     """
 
-    journal: Journal = field(default_factory=Journal)
+    journal: ClusterEventJournal = field(default_factory=ClusterEventJournal)
     origin: float = 0.0
     keeps_output: bool = False
     """Whether to read the output of a live cluster's containers at the end."""
     printed: ContainerOutput = field(default_factory=ContainerOutput)
 
 
-def _networks_to_capture(journal: Journal) -> list[str]:
+def _networks_to_capture(journal: ClusterEventJournal) -> list[str]:
     hosts = journal.latest_values_by_key("host").values()
     return [*dict.fromkeys([LAN, *(name for host in hosts for name in host["networks"])])][:NETWORKS_MAX]
 
 
-def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]:
+def record_simulation(scenario: Scenario, seed: int) -> tuple[RunRecording, Result]:
     """Simulate a scenario, and record its events for playback in the browser.
 
     Return the recording and the result. Recording does not affect the course of the simulation.
     """
-    recording = Recording()
+    recording = RunRecording()
     lasts_s = planned_duration_of(scenario)
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
 
@@ -73,7 +73,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
     return recording, play_with_observer(scenario, seed, watch)
 
 
-def replay_and_record_run(scenario: Scenario, result: Result) -> Recording:
+def replay_and_record_run(scenario: Scenario, result: Result) -> RunRecording:
     """Simulate a finished run again with the same seed, to record its events for the HTML report.
 
     If the replay differs from ``result``, a warning is added to the recorded container logs.
@@ -88,7 +88,7 @@ def replay_and_record_run(scenario: Scenario, result: Result) -> Recording:
 class _SimulationPoller:
     """Polls the nodes of a simulation, and records their states and packets for playback in the browser."""
 
-    def __init__(self, world: World, journal: Journal) -> None:
+    def __init__(self, world: World, journal: ClusterEventJournal) -> None:
         self._world, self._journal, self._recorder = world, journal, NodeStateRecorder(journal)
         self._captures: dict[tuple[str, str], tuple[Agent, Capture]] = {}
         self._walks: dict[str, PacketPathRecorder] = {}
@@ -106,9 +106,11 @@ class _SimulationPoller:
             walks.record_completed_paths(math.inf if is_last else now)
         for node, host in world.hosts.items():
             if (agent := host.agent) is None or not agent.answers or world.is_frozen(node):
-                self._recorder.record_absence(node, "frozen" if world.is_frozen(node) else "dead")
+                self._recorder.record_unresponsive_node(node, "frozen" if world.is_frozen(node) else "dead")
                 continue
-            self._recorder.record_overview(node, agent.overview.read(), agent.faults.list_active_faults(now))
+            self._recorder.record_polled_state(
+                node, agent.overview.read(), agent.faults.list_active_faults(now)
+            )
             for network in self._walks:
                 if (node, network) not in self._captures or self._captures[node, network][0] is not agent:
                     self._captures[node, network] = (
@@ -119,7 +121,7 @@ class _SimulationPoller:
 
 @contextlib.asynccontextmanager
 async def record_live_cluster(
-    recording: Recording, scenario: Scenario, name: str, testbed: Testbed, *, captures: bool = True
+    recording: RunRecording, scenario: Scenario, name: str, testbed: Testbed, *, captures: bool = True
 ) -> AsyncIterator[None]:
     """Record the states, faults and packets of the live cluster ``name`` during the `with` block.
 

@@ -37,7 +37,7 @@ HEARTBEAT_S = 30.0
 READ_ONLY = "this page is read-only"
 
 
-class PageRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class BrowserTabMessage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A WebSocket message from a browser tab that shows the live page.
 
     It says whether the tab is visible, which network's packets it displays, and which command to run, if any.
@@ -51,7 +51,7 @@ class PageRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 @dataclass(eq=False, slots=True)
 class _ConnectedPage:
     socket: web.WebSocketResponse
-    request: PageRequest = field(default_factory=PageRequest)
+    request: BrowserTabMessage = field(default_factory=BrowserTabMessage)
     waiting: list[Record] | None = None
     """Records not sent yet; None if the page needs the whole journal."""
 
@@ -170,7 +170,7 @@ class LivePageServer:
         try:
             async for message in page.socket:
                 if message.type is WSMsgType.TEXT:
-                    page.request = msgspec.json.decode(message.data, type=PageRequest)
+                    page.request = msgspec.json.decode(message.data, type=BrowserTabMessage)
                     self._changed.set()
                     if page.request.command:
                         await page.socket.send_bytes(

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.record import ClusterError
 from shoal.node.config import NodeConfig
-from shoal.web.actions import CommandRunner
+from shoal.web.actions import PageCommandRunner
 from shoal.web.collector import ClusterPoller
-from shoal.web.journal import KEPT_S, Journal
+from shoal.web.journal import KEPT_S, ClusterEventJournal
 
 if TYPE_CHECKING:
     from shoal.scenario.schema.model import Scenario
@@ -24,7 +24,7 @@ class PageDataSource(Protocol):
     Its methods raise ClusterError and NodeError.
     """
 
-    journal: Journal
+    journal: ClusterEventJournal
     about: dict[str, Any]
     watched: Collection[str]
     """The networks whose packets at least one page is watching."""
@@ -43,11 +43,11 @@ class ClusterPageSource:
     """Supplies the live page with the events of a running cluster, whether live or simulated."""
 
     def __init__(self, name: str) -> None:
-        self.journal = Journal(KEPT_S)
+        self.journal = ClusterEventJournal(KEPT_S)
         self.watched: Collection[str] = ()
         self._collector = ClusterPoller(name, self.journal, lambda: self.watched)
         cluster = self._collector.cluster
-        self._actions = CommandRunner(cluster)
+        self._actions = PageCommandRunner(cluster)
         self.about: dict[str, Any] = {
             "title": f"Cluster {name}",
             "origin": 0.0 if cluster.is_simulated else None,
@@ -62,7 +62,7 @@ class ClusterPageSource:
         return await self._actions.run(command)
 
     def node_config(self, node: str) -> NodeConfig:
-        return self._collector.cluster.local_node(node).config
+        return self._collector.cluster.require_node_on_this_machine(node).config
 
 
 class SimulationPageSource:
@@ -78,14 +78,14 @@ class SimulationPageSource:
         self._scenario, self._seed, self._again = scenario, seed, again
         self._thread = ThreadPoolExecutor(1)  # a simulation needs an event loop of its own
         self._forks: list[str] = []
-        self.journal, self.about = self._thread.submit(self._play_with_forks, []).result()
+        self.journal, self.about = self._thread.submit(self._replay_without_faults, []).result()
 
-    def _play_with_forks(self, forks: list[str]) -> tuple[Journal, dict[str, Any]]:
+    def _replay_without_faults(self, forks: list[str]) -> tuple[ClusterEventJournal, dict[str, Any]]:
         from shoal.report.run_page import run_page_data
-        from shoal.scenario.faults.fork import apply_forks
+        from shoal.scenario.faults.fork import remove_faults_after_times
         from shoal.web.runs import record_simulation
 
-        scenario = apply_forks(self._scenario, forks)
+        scenario = remove_faults_after_times(self._scenario, forks)
         recording, result = record_simulation(scenario, self._seed)
         again = " --without ".join([self._again, *forks])
         return recording.journal, run_page_data(scenario, result, again, recording.origin)
@@ -95,7 +95,7 @@ class SimulationPageSource:
 
     async def run_command(self, command: str) -> str:
         forks = [] if command == "original" else [*self._forks, command]
-        played = await asyncio.wrap_future(self._thread.submit(self._play_with_forks, forks))
+        played = await asyncio.wrap_future(self._thread.submit(self._replay_without_faults, forks))
         old, self._forks, (self.journal, self.about) = self.journal, forks, played
         self.journal.listeners = old.listeners
         old.clear()

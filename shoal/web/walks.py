@@ -17,7 +17,7 @@ from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import show
 from shoal.scenario.worlds.packets import describe_layers
 from shoal.web.calls import record_tcp_connection
-from shoal.web.journal import Journal
+from shoal.web.journal import ClusterEventJournal
 
 PACKETS_PER_S_MAX = 400
 HOPS_MAX = 24
@@ -59,7 +59,7 @@ class PacketPathRecorder:
     Frames beyond a rate limit are only counted.
     """
 
-    def __init__(self, journal: Journal, network: str) -> None:
+    def __init__(self, journal: ClusterEventJournal, network: str) -> None:
         self._journal, self._network = journal, network
         self._open: dict[bytes, _FramePath] = {}
         self._budget, self._budget_at = float(PACKETS_PER_S_MAX), 0.0

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from shoal.cluster.live.etcd import EtcdMember, command_line
+from shoal.cluster.live.etcd import EtcdMember, etcd_command_line
 
 ROOT = Path(__file__).parents[2]
 COMMAND = re.compile(r"(?:^|[\s`/])etcd +(--(?:.*\\\n)*.*)", re.MULTILINE)
@@ -25,7 +25,7 @@ def compacts(settings: str) -> bool:
 
 def test_shoal_up_compacts() -> None:
     member = EtcdMember("etcd-1", Path("etcd"), 2379, 2380)
-    assert compacts(" ".join(command_line(Path("etcd"), member, [member])))
+    assert compacts(" ".join(etcd_command_line(Path("etcd"), member, [member])))
 
 
 def test_every_command_in_the_documentation_compacts() -> None:

@@ -31,8 +31,12 @@ ALLOWED: dict[str, str] = {
     "node/agent.py: file has lines": "all parts of a node meet here, and nowhere else",
     "node/agent.py: Agent has lines": "likewise",
     "node/edge/grpc/client.py: NodeClient has methods": "one for each call in proto/",
-    "node/edge/netns/host_network.py: HostModeSandbox has methods": "a KernelSandbox, which it specializes",
-    "node/programs/archive.py: SimulatedFiles has methods": "those of Files, and those of `docker cp`",
+    "node/edge/netns/host_network.py: HostNetworkModeSandbox has methods": (
+        "a NetworkNamespaceSandbox, which it specializes"
+    ),
+    "node/programs/archive.py: InMemoryContainerFileSystem has methods": (
+        "those of Files, and those of `docker cp`"
+    ),
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
     "shoal/cluster/testbed/play.py: play has parameters": "five of them are optional callbacks",
     "shoal/cluster/testbed/testbed.py: LiveTestbed has methods": "those of the interface Testbed",

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from shoal.node.chaos.control import CallDropped
+from shoal.node.chaos.control import RpcDroppedByFault
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.grpc.control import GrpcControl
-from shoal.node.interfaces import ControlRpcTransport, Unreachable
+from shoal.node.edge.grpc.control import GrpcControlTransport
+from shoal.node.interfaces import ControlRpcTransport, NodeUnreachable
 from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
@@ -30,7 +30,7 @@ class Answers:
     revision: int = 0
     told: list[tuple[str, int]] = field(default_factory=list)
     probes: list[str] = field(default_factory=list)
-    refusal: Unreachable | None = None
+    refusal: NodeUnreachable | None = None
     goes_on: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the log may end."""
 
@@ -88,7 +88,7 @@ async def grpc_pair() -> AsyncIterator[Pair]:
     """Two nodes that speak gRPC."""
     address = some_address()
     port = free_port(address, socket.SOCK_STREAM)
-    asking, answering = GrpcControl(SystemClock()), GrpcControl(SystemClock())
+    asking, answering = GrpcControlTransport(SystemClock()), GrpcControlTransport(SystemClock())
     async with serving(address, port, answering) as server:
         yield Pair(asking, answering, f"{address}:{port}", lambda: server.stop(0))
         await asking.close()
@@ -132,7 +132,7 @@ async def test_many_calls_at_once(pair: Pair) -> None:
 
 
 async def test_a_node_that_does_not_answer_is_unreachable(pair: Pair) -> None:
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=SHORT_S)
 
 
@@ -140,18 +140,18 @@ async def test_a_node_that_is_gone_is_unreachable(pair: Pair) -> None:
     pair.answering.serve_control_calls(Answers())
     await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=TIMEOUT_S)
     await pair.stop()
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=SHORT_S)
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await pair.asking.announce_revision(pair.address, sender="node-1", revision=1, timeout_s=SHORT_S)
 
 
-@pytest.mark.parametrize("refusal", [Unreachable("refused"), CallDropped("swallowed")])
-async def test_a_node_that_will_not_answer_is_unreachable(pair: Pair, refusal: Unreachable) -> None:
+@pytest.mark.parametrize("refusal", [NodeUnreachable("refused"), RpcDroppedByFault("swallowed")])
+async def test_a_node_that_will_not_answer_is_unreachable(pair: Pair, refusal: NodeUnreachable) -> None:
     pair.answering.serve_control_calls(Answers(refusal=refusal))
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=SHORT_S)
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await pair.asking.announce_revision(pair.address, sender="node-1", revision=1, timeout_s=SHORT_S)
 
 
@@ -169,11 +169,11 @@ async def test_a_log_breaks_off_when_its_node_is_lost(pair: Pair) -> None:
     pieces = pair.asking.read_log(pair.address, sender="node-1", wanted=b"", timeout_s=TIMEOUT_S)
     assert await anext(pieces) == b"node-1"
     await pair.stop()
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         [piece async for piece in pieces]
 
 
 async def test_a_log_needs_an_answer(pair: Pair) -> None:
-    pair.answering.serve_control_calls(Answers(refusal=CallDropped("swallowed")))
-    with pytest.raises(Unreachable):
+    pair.answering.serve_control_calls(Answers(refusal=RpcDroppedByFault("swallowed")))
+    with pytest.raises(NodeUnreachable):
         await anext(pair.asking.read_log(pair.address, sender="node-1", wanted=b"", timeout_s=SHORT_S))

@@ -10,14 +10,14 @@ from shoal.kvstore.errors import LeaseExpired, StoreError, StoreUnavailable
 from shoal.kvstore.store import (
     OPERATIONS_MAX,
     VALUE_BYTES_MAX,
-    Batch,
     Compare,
     Delete,
-    Event,
+    KeyChangeEvent,
     KeyValue,
     Put,
     Store,
     Transaction,
+    WatchEventBatch,
     absent,
 )
 from tests.support.store_benches import Bench
@@ -172,7 +172,7 @@ async def test_a_lease_takes_its_keys_along_when_it_ends(bench: Bench) -> None:
     assert item is not None
     assert item.lease == lease
     async with asyncio.timeout(TIMEOUT_S), bench.other.watch("", revision + 1) as batches:
-        assert await anext(batches) == Batch(revision + 1, (Event("leased", None),))
+        assert await anext(batches) == WatchEventBatch(revision + 1, (KeyChangeEvent("leased", None),))
     assert await bench.other.get("leased") is None
     with pytest.raises(LeaseExpired, match=f"{lease:x}"):
         await bench.store.renew(lease)

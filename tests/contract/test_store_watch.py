@@ -10,9 +10,9 @@ from typing import TypeVar
 
 import pytest
 
-from shoal.kvstore.errors import HistoryCompacted, StoreRewound, StoreUnavailable
-from shoal.kvstore.follow import Snapshot, follow_prefix
-from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Store, Transaction
+from shoal.kvstore.errors import HistoryCompacted, StoreRevisionWentBack, StoreUnavailable
+from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
+from shoal.kvstore.store import Delete, KeyChangeEvent, KeyValue, Put, Store, Transaction, WatchEventBatch
 from tests.support.store_benches import Bench
 from tests.support.waiting import TIMEOUT_S
 
@@ -41,12 +41,12 @@ async def test_a_revision_is_one_batch_in_key_order(bench: Bench) -> None:
     created = await commit(bench.store, Put("b", b"old"), Put("d", b"old"))
     async with bench.store.watch("", created + 1) as batches:
         revision = await commit(bench.other, Put("c", b"new"), Delete("d"), Put("b", b"new"), Delete("a"))
-        expected = Batch(
+        expected = WatchEventBatch(
             revision,
             (
-                Event("b", KeyValue("b", b"new", created, revision)),
-                Event("c", KeyValue("c", b"new", revision, revision)),
-                Event("d", None),
+                KeyChangeEvent("b", KeyValue("b", b"new", created, revision)),
+                KeyChangeEvent("c", KeyValue("c", b"new", revision, revision)),
+                KeyChangeEvent("d", None),
             ),
         )
         assert await take(batches, 1) == [expected]
@@ -61,7 +61,7 @@ async def test_a_watch_sees_only_what_lies_below_its_prefix(bench: Bench) -> Non
         last = await commit(bench.other, Delete("n/0"))
         first, second = await take(batches, 2)
     assert (first.revision, [event.key for event in first.events]) == (mixed, ["n/1"])
-    assert second == Batch(last, (Event("n/0", None),))
+    assert second == WatchEventBatch(last, (KeyChangeEvent("n/0", None),))
 
 
 async def test_a_watch_may_begin_in_the_past(bench: Bench) -> None:
@@ -71,10 +71,10 @@ async def test_a_watch_may_begin_in_the_past(bench: Bench) -> None:
     async with bench.other.watch("a", first) as batches:
         fourth = await commit(bench.store, Put("a", b"4"))
         assert await take(batches, 4) == [
-            Batch(first, (Event("a", KeyValue("a", b"1", first, first)),)),
-            Batch(second, (Event("a", None),)),
-            Batch(third, (Event("a", KeyValue("a", b"3", third, third)),)),
-            Batch(fourth, (Event("a", KeyValue("a", b"4", third, fourth)),)),
+            WatchEventBatch(first, (KeyChangeEvent("a", KeyValue("a", b"1", first, first)),)),
+            WatchEventBatch(second, (KeyChangeEvent("a", None),)),
+            WatchEventBatch(third, (KeyChangeEvent("a", KeyValue("a", b"3", third, third)),)),
+            WatchEventBatch(fourth, (KeyChangeEvent("a", KeyValue("a", b"4", third, fourth)),)),
         ]
     async with bench.other.watch("a", third) as batches:
         assert [batch.revision for batch in await take(batches, 2)] == [third, fourth]
@@ -147,7 +147,7 @@ async def test_compaction_does_not_disturb_a_watch_that_is_up_to_date(bench: Ben
 async def test_a_store_that_has_lost_its_data_is_noticed(bench: Bench) -> None:
     stands = await commit(bench.store, Put("a", b""))
     async with bench.store.watch("", stands + 2) as batches:
-        with pytest.raises(StoreRewound, match=f"at revision {stands}, before {stands + 2}"):
+        with pytest.raises(StoreRevisionWentBack, match=f"at revision {stands}, before {stands + 2}"):
             await take(batches, 1)
 
 
@@ -166,10 +166,14 @@ async def test_closing_ends_watches(bench: Bench) -> None:
 
 async def test_follow_lists_and_goes_on_from_there(bench: Bench) -> None:
     stands = await commit(bench.store, Put("n/a", b"1"), Put("m", b""))
-    async with aclosing(follow_prefix(bench.store, "n/", sleep=asyncio.sleep, random=Random(1))) as updates:
+    async with aclosing(
+        list_and_watch_prefix(bench.store, "n/", sleep=asyncio.sleep, random=Random(1))
+    ) as updates:
         assert await take(updates, 1) == [Snapshot(stands, (KeyValue("n/a", b"1", stands, stands),))]
         later = await commit(bench.other, Put("n/b", b"2"))
-        assert await take(updates, 1) == [Batch(later, (Event("n/b", KeyValue("n/b", b"2", later, later)),))]
+        assert await take(updates, 1) == [
+            WatchEventBatch(later, (KeyChangeEvent("n/b", KeyValue("n/b", b"2", later, later)),))
+        ]
 
 
 async def test_follow_loses_nothing_when_the_connection_drops(bench: Bench) -> None:
@@ -178,7 +182,7 @@ async def test_follow_loses_nothing_when_the_connection_drops(bench: Bench) -> N
     revisions = []
 
     async with aclosing(
-        follow_prefix(
+        list_and_watch_prefix(
             bench.store,
             "",
             sleep=asyncio.sleep,
@@ -196,7 +200,9 @@ async def test_follow_loses_nothing_when_the_connection_drops(bench: Bench) -> N
 
 async def test_follow_lists_again_after_compaction(bench: Bench) -> None:
     await commit(bench.store, Put("a", b""), Put("b", b""))
-    async with aclosing(follow_prefix(bench.store, "", sleep=asyncio.sleep, random=Random(1))) as updates:
+    async with aclosing(
+        list_and_watch_prefix(bench.store, "", sleep=asyncio.sleep, random=Random(1))
+    ) as updates:
         await take(updates, 1)
         await commit(bench.store, Put("a", b"1"))
         await take(updates, 1)

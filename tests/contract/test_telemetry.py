@@ -16,8 +16,8 @@ import pytest
 
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
+from shoal.node.edge.telemetry.log_output import LogLineWriter
 from shoal.node.edge.telemetry.mqtt import MqttTelemetryPublisher
 from shoal.node.interfaces import Telemetry
 from shoal.node.model.telemetry import TelemetryEvent
@@ -39,7 +39,7 @@ class Bench:
 
 @asynccontextmanager
 async def log_bench(directory: Path) -> AsyncIterator[Bench]:
-    log = LogTelemetry("node-1", LogOutput(directory / "node.log"), SystemClock())
+    log = TelemetryEventLogger("node-1", LogLineWriter(directory / "node.log"), SystemClock())
 
     async def hear(count: int) -> Heard:
         lines = [shlex.split(line) for line in (directory / "node.log").read_text().splitlines()]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
-from shoal.cluster.engine_client import EngineClient, EngineError
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -18,7 +18,7 @@ class Broken:
 
     @property
     def cluster(self) -> Cluster:
-        return require_cluster(self.name)
+        return require_running_cluster(self.name)
 
     def engine(self, node: str) -> EngineClient:
         return EngineClient(self.cluster.node_by_name(node).config.socket_path, TIMEOUT_S)
@@ -47,14 +47,14 @@ class Broken:
             return (
                 self.engine(node).exec_in_container(container, ["ping", "-c", "1", "-W", "1", target])[0] == 0
             )
-        except EngineError:
+        except EngineApiError:
             return False
 
     def can_change(self, node: str = "node-1") -> bool:
         """Whether the swarm takes a new network."""
         try:
             self.overlay(f"n{time.monotonic_ns()}", node)
-        except EngineError:
+        except EngineApiError:
             return False
         return True
 

@@ -13,7 +13,7 @@ import pytest
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -55,7 +55,7 @@ def cluster(lab_home: Path) -> Iterator[Cluster]:
 def engine(cluster: Cluster) -> Callable[[str], EngineClient]:
     """A node's Engine API, by Shoal's own client."""
     return lambda node: EngineClient(
-        require_cluster(cluster.name).node_by_name(node).config.socket_path, TIMEOUT_S
+        require_running_cluster(cluster.name).node_by_name(node).config.socket_path, TIMEOUT_S
     )
 
 
@@ -80,7 +80,9 @@ def docker_on(cluster: Cluster, docker_at: Docker) -> Docker:
 
     def run(node: str, *arguments: str, stdin: bytes = b"") -> Done:
         return docker_at(
-            require_cluster(cluster.name).node_by_name(node).config.socket_path, *arguments, stdin=stdin
+            require_running_cluster(cluster.name).node_by_name(node).config.socket_path,
+            *arguments,
+            stdin=stdin,
         )
 
     return run

@@ -18,7 +18,7 @@ from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 
@@ -43,7 +43,7 @@ def test_every_port_of_a_cluster_is_one_that_strangers_have_tried(cluster: Clust
 async def test_nodes_and_store_hear_nobody_without_a_certificate(cluster: Cluster) -> None:
     config = cluster.nodes[0].config
     async with NodeClient(f"{config.underlay_address}:{config.control_port}") as client:
-        with pytest.raises(Unreachable):
+        with pytest.raises(NodeUnreachable):
             await client.fetch_status()
     assert cluster.certificate_directory is not None
     authority = (cluster.certificate_directory / "authority" / "ca.pem").read_bytes()

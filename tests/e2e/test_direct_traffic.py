@@ -17,7 +17,7 @@ from scapy.utils import PcapNgReader
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.processes import send_signal
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
@@ -190,7 +190,7 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
 @pytest.mark.exhaustive
 def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
-    fast_path = require_cluster(NAME).fast_path_process
+    fast_path = require_running_cluster(NAME).fast_path_process
     assert send_signal(fast_path, signal.SIGSTOP)
     try:
         done = shoal("capture", "all", "-w", str(tmp_path / "late.pcapng"), "--for", "5s", "--name", NAME)
@@ -204,7 +204,7 @@ def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path
 @pytest.mark.exhaustive
 def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
-    fast_path = require_cluster(NAME).fast_path_process
+    fast_path = require_running_cluster(NAME).fast_path_process
     assert send_signal(fast_path, signal.SIGSTOP)  # as on a machine that is overloaded
     try:
         told = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", NAME)
@@ -235,7 +235,7 @@ def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(
     wait_until(lambda: ping() == 0)
     grows("direct")
 
-    assert send_signal(require_cluster(NAME).fast_path_process, signal.SIGKILL)
+    assert send_signal(require_running_cluster(NAME).fast_path_process, signal.SIGKILL)
     log = pair.nodes[0].config.log_path
     wait_until(lambda: "fabric.away" in log.read_text(), why="the node does not say so")
     assert ping() == 0

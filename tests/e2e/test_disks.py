@@ -16,7 +16,7 @@ import shoal
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.live import node_processes
-from shoal.cluster.record import require_cluster
+from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import status
@@ -60,7 +60,7 @@ print("ready", flush=True); time.sleep(1000)
 @pytest.fixture(scope="module")
 def host(lab_home: Path) -> Iterator[Path]:
     start(ClusterOptions(name=NAME, nodes=1, broker=""), lambda _: None)
-    yield require_cluster(NAME).node_by_name("node-1").config.directory
+    yield require_running_cluster(NAME).node_by_name("node-1").config.directory
     stop(NAME)
 
 
@@ -150,13 +150,13 @@ def test_a_power_failure_that_cannot_wait_for_syncs_leaves_the_run_undecided(hos
 
 
 def test_the_time_of_a_power_failure_is_after_its_preparation(swarm: shoal.Swarm, monkeypatch) -> None:
-    ask = LiveDiskFaultInjector._get_with_timeout
+    ask = LiveDiskFaultInjector._api_get_with_timeout
 
     async def slow(*arguments):
         await asyncio.sleep(1)
         return await ask(*arguments)
 
-    monkeypatch.setattr(LiveDiskFaultInjector, "_get_with_timeout", slow)
+    monkeypatch.setattr(LiveDiskFaultInjector, "_api_get_with_timeout", slow)
     swarm.run("db", "sh", "-c", "while echo 1 | tee /data/f; do sleep 0.05; done", data="/data")
     swarm.wait_until(lambda: bool(swarm.logs))
     swarm.kill("node-1")

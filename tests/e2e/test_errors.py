@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.record import Cluster
@@ -100,7 +100,7 @@ def test_the_docker_command_says_it(standing: Nodes, docker_at: Docker, row: dic
 @pytest.mark.parametrize("row", BY_HTTP, ids=lambda row: row["what"])
 def test_the_api_says_it(standing: Nodes, row: dict[str, Any]) -> None:
     method, path, body, status = row["http"]
-    with pytest.raises(EngineError) as refused:
+    with pytest.raises(EngineApiError) as refused:
         EngineClient(standing[row.get("node", NODE)], TIMEOUT_S).request_json(
             method, path, json.loads(body) if body else None
         )
@@ -115,7 +115,7 @@ def test_a_beginning_of_two_ids_is_ambiguous(others: Nodes) -> None:
         begun[network["Id"][0]] = begun.get(network["Id"][0], 0) + 1
     prefix, matches = max(begun.items(), key=lambda item: item[1])  # of 31 networks two begin alike
     said = rf"network {prefix} is ambiguous \({matches} matches found based on ID prefix\)"
-    with pytest.raises(EngineError, match=said):
+    with pytest.raises(EngineApiError, match=said):
         engine.request_json("GET", f"/networks/{prefix}")
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from shoal.cluster.record import require_cluster
+from shoal.cluster.record import require_running_cluster
 
 
 def test_the_socket_is_that_of_the_own_host_by_any_of_its_paths(real, cluster):
-    other = require_cluster(cluster.name).node_by_name("node-1").config.socket_path
+    other = require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path
     mounts = ("-v", "/var/run/docker.sock:/a:ro", "-v", f"{other}:/b", "-v", "/var/run:/c")
     script = "for s in /a /b /c/docker.sock; do curl -s --unix-socket $s http://engine/info; done"
     done = real("node-2", "run", "--rm", *mounts, "host", "sh", "-c", script)

@@ -128,7 +128,7 @@ class Shell:
 
     def __init__(self, name: str, environment: Environment) -> None:
         self._block = FIRST_BLOCK + list(PAGES).index(name)
-        self._environment = {
+        self._docker_environment_for_socket = {
             **environment,
             "PATH": f"{BIN}:{environment['PATH']}",
             "SHOAL_CLUSTER": name,
@@ -148,7 +148,7 @@ class Shell:
             capture_output=True,
             text=True,
             timeout=TIMEOUT_S,
-            env=self._environment,
+            env=self._docker_environment_for_socket,
             check=False,
         )
         said = done.stdout + done.stderr

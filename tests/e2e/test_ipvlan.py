@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cli.packet_trace import format_path, trace
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end, read
 from tests.support.waiting import TIMEOUT_S
@@ -59,7 +59,7 @@ def test_tables_traces_and_captures_find_a_container_by_its_address(
     assert [line.split()[2] for line in tables.splitlines() if " 10.81.0." in line] == ["ipv-ann", "ipv-amy"]
     capture = shoal.capture(path, "node-1", "--container", "ipv-amy", "icmp", nodes=1)
     assert docker("node-1", "exec", "ipv-ann", "ping", "-c", "1", "10.81.0.128").code == 0
-    present = require_cluster(cluster.name)
+    present = require_running_cluster(cluster.name)
     walk = trace(present, present.node_by_name("node-2"), "ipv-ben", "10.81.0.65")
     end(capture)
     assert walk.places == ("ipv-ben", "node-2", "LAN", "node-1", "ipv-amy")

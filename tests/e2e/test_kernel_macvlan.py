@@ -20,7 +20,7 @@ import pytest
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.config import CABLE_PORT, NodeConfig
-from shoal.node.dependencies import Dependencies
+from shoal.node.dependencies import NodeIoDependencies
 from shoal.node.drivers.machine import LAN_VNI
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
@@ -156,7 +156,7 @@ async def node(directory: Path) -> AsyncIterator[Agent]:
     """A node whose underlay is the veth, with one container on its LAN."""
     clock = SystemClock()
     underlay = UdpUnderlay(OUR_UNDERLAY, {Channel.DATA: 4789, Channel.CABLE: CABLE_PORT})
-    deps = Dependencies(
+    deps = NodeIoDependencies(
         clock=clock,
         underlay=underlay,
         control=Transport(clock, random.Random(1)).control_interface_for(OUR_UNDERLAY),

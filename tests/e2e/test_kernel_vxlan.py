@@ -23,7 +23,7 @@ import pytest
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
-from shoal.node.dependencies import Dependencies
+from shoal.node.dependencies import NodeIoDependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel
@@ -94,7 +94,7 @@ async def container(tmp_path: Path) -> AsyncIterator[Agent]:
         store=("memory",),
         static_peers={"app": (KERNEL_UNDERLAY,)},
     )
-    deps = Dependencies(
+    deps = NodeIoDependencies(
         clock=clock,
         underlay=underlay,
         control=Transport(clock, random.Random(1)).control_interface_for(OUR_UNDERLAY),
@@ -153,7 +153,7 @@ async def container_pings(tmp_path: Path) -> None:
     async with container(tmp_path) as agent:
         standing = agent.instances.find_record_and_instance("web")[1].running_sandbox
         assert standing is not None
-        echo = standing.sandbox.echo_socket()
+        echo = standing.sandbox.open_ping_socket()
         for sequence in range(3):
             echo.send(KERNEL, sequence, bytes(56))
             async with asyncio.timeout(TIMEOUT_S):

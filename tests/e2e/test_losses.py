@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.connections import etcdctl_path_and_environment
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions, etcd_address
 from shoal.cluster.lifecycle import restart, start, stop
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.processes import wait_for_exit
-from shoal.cluster.record import Cluster, etcd_member_name, require_cluster
+from shoal.cluster.record import Cluster, etcd_member_name, require_running_cluster
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -28,12 +28,12 @@ NAME = "losses"
 def lossy(lab_home: Path) -> Iterator[Cluster]:
     """Three nodes that may be broken."""
     start(ClusterOptions(name=NAME), lambda _: None)
-    yield require_cluster(NAME)
+    yield require_running_cluster(NAME)
     stop(NAME)
 
 
 def engine(node: str) -> EngineClient:
-    return EngineClient(require_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
+    return EngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
 
 
 def run_in(network: str, node: str, name: str) -> None:
@@ -68,10 +68,10 @@ def test_etcd_is_killed_and_comes_back(lossy: Cluster) -> None:
     assert etcd is not None
     os.kill(etcd.pid, signal.SIGKILL)
     wait_for_exit([etcd], TIMEOUT_S)
-    with pytest.raises(EngineError, match="cannot be reached") as refused:
+    with pytest.raises(EngineApiError, match="cannot be reached") as refused:
         overlay("more")  # the first to notice may have sent its question already, and says so
     assert refused.value.status == 503
-    with pytest.raises(EngineError, match="cannot be reached, so nothing was changed"):
+    with pytest.raises(EngineApiError, match="cannot be reached, so nothing was changed"):
         overlay("more")
     assert reaches("node-2", "web-2", "web-1"), "running containers keep talking, names and all"
     engine("node-1").request_json("POST", "/networks/create", {"Name": "mine"})
@@ -100,7 +100,7 @@ def test_etcd_is_killed_and_comes_back(lossy: Cluster) -> None:
 def _works(act: Callable[[], None]) -> bool:
     try:
         act()
-    except EngineError:
+    except EngineApiError:
         return False
     return True
 

@@ -18,10 +18,10 @@ from typing import Any
 
 import pytest
 
-from shoal.cluster.authority import issue_certificate, make_authority
-from shoal.cluster.live.etcd import EtcdMember, command_line, find_binary
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
+from shoal.cluster.live.etcd import EtcdMember, etcd_command_line, find_binary
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.node.edge.tls.x509 import DAY_S, Subject
+from shoal.node.edge.tls.x509 import DAY_S, CertificateSubject
 from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room
 from tests.support.waiting import TIMEOUT_S, wait_until
@@ -46,15 +46,17 @@ def room(needs_root: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     with open_room(["one", "two", "three"], tmp_path_factory.mktemp("room"), "10.231.0") as opened:
         first, now = opened.machines[0], time.time()
         certificates = certificates_of(first)
-        make_authority(certificates, "classroom", now)
+        create_certificate_authority(certificates, "classroom", now)
         held = issue_certificate(
-            certificates, Subject("etcd-1", "store", (SERVER_NAME,), (first.address,)), now
+            certificates, CertificateSubject("etcd-1", "store", (SERVER_NAME,), (first.address,)), now
         )
         member = EtcdMember("etcd-1", first.directory / "etcd", 2379, 2380, first.address, held)
-        first.start(*command_line(find_binary(), member, [member]))
+        first.start(*etcd_command_line(find_binary(), member, [member]))
         for number in (1, 2):
             issue_certificate(
-                certificates, Subject(f"node-{number}", "manager", (), (f"10.231.0.{number}",)), now
+                certificates,
+                CertificateSubject(f"node-{number}", "manager", (), (f"10.231.0.{number}",)),
+                now,
             )
         yield opened
 
@@ -192,7 +194,7 @@ def test_the_bench_breaks_and_heals_a_swarm_on_other_machines(
     containers: Room, docker_at: Docker, tmp_path: Path
 ) -> None:
     _, second, third = containers.machines
-    bench = issue_certificate(certificates_of(second), Subject("teacher", "client"), time.time())
+    bench = issue_certificate(certificates_of(second), CertificateSubject("teacher", "client"), time.time())
 
     def shoal(*words: str) -> tuple[int | None, str]:
         done = second.start("env", f"SHOAL_HOME={tmp_path}", "shoal", *words, "--name", "room")
@@ -262,13 +264,13 @@ def test_a_bad_token_opens_nothing(swarm: Room, docker_at: Docker) -> None:
 def test_a_node_without_a_valid_certificate_does_not_start(room: Room) -> None:
     machine = room.machines[1]
     certificates, elsewhere = certificates_of(machine), machine.directory / "elsewhere"
-    subject = Subject("intruder", "manager", (), (machine.address,))
+    subject = CertificateSubject("intruder", "manager", (), (machine.address,))
     store = "the swarm's store is unavailable: "
     assert refused(machine, certificates=None).startswith(
         f"{store}10.231.0.1:2379 wants to see a certificate"
     )
 
-    make_authority(elsewhere, "somebody", time.time())
+    create_certificate_authority(elsewhere, "somebody", time.time())
     alien = issue_certificate(elsewhere, subject, time.time())
     assert refused(machine, certificates=str(alien)).startswith(
         f"{store}the certificate that 10.231.0.1:2379 shows is refused here: unable to get local issuer"

@@ -16,7 +16,7 @@ from scapy.layers.vxlan import VXLAN
 from scapy.utils import rdpcap
 
 from shoal.cli.packet_trace import format_path, trace
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.node.config import CABLE_PORT
 from tests.e2e.conftest import Docker
 from tests.e2e.test_capture import capture
@@ -104,7 +104,7 @@ def test_the_frames_between_two_hosts_carry_the_tag(
 
 
 def test_the_walk_of_a_ping_names_the_vlan_and_the_cable(vlan: None, cluster: Cluster) -> None:
-    present = require_cluster(cluster.name)  # other tests have started nodes again
+    present = require_running_cluster(cluster.name)  # other tests have started nodes again
     walk = trace(present, present.node_by_name("node-1"), "floor-1", "192.168.80.96")
     assert walk.answered
     told = "\n".join(format_path(walk))

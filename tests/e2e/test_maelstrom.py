@@ -54,7 +54,8 @@ def test_a_crash_in_a_host_fails_the_run(
 ) -> None:
     crashed = Verdict((Finding("crash", "a bug of Shoal in node-1", 0.0),))
     monkeypatch.setattr(
-        "shoal.cluster.testbed.crash_logs.NodeCrashLogScanner.take_crash_verdict", lambda self, start: crashed
+        "shoal.cluster.testbed.crash_logs.NodeCrashLogScanner.verdict_for_new_crashes",
+        lambda self, start: crashed,
     )
     line = f"-w echo --bin {PROGRAMS}/echo.py --node-count 1 --time-limit 1 --rate 20 --in-containers"
     words = ["maelstrom", "test", *line.split(), "--name", cluster.name]

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd_data import data_directory_version
-from shoal.cluster.live.versions import version_of
-from shoal.cluster.record import require_cluster
+from shoal.cluster.live.versions import read_program_version
+from shoal.cluster.record import require_running_cluster
 from tests.support import debian
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.waiting import wait_until
@@ -32,7 +32,7 @@ def first_on_path(monkeypatch):
             folder = debian.programs(suite, (package,), (name,), print)
         except debian.NoPackages as error:
             pytest.skip(f"the package {package} of Debian {suite} cannot be downloaded: {error}")
-        assert version_of(folder / name)[: len(version)] == version
+        assert read_program_version(folder / name)[: len(version)] == version
         monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
         return folder / name
 
@@ -89,13 +89,13 @@ def test_a_cluster_bears_the_loss_of_a_member_with_the_etcd_of(
         return done.stdout
 
     def docker(node, *words):
-        return docker_at(require_cluster("default").node_by_name(node).config.socket_path, *words)
+        return docker_at(require_running_cluster("default").node_by_name(node).config.socket_path, *words)
 
     try:
         shoal("up", "-d", "--nodes", "2", "--etcd-members", "3")
-        assert [Path(f"/proc/{member.pid}/exe").readlink() for member in require_cluster("default").etcd] == [
-            etcd
-        ] * 3
+        assert [
+            Path(f"/proc/{member.pid}/exe").readlink() for member in require_running_cluster("default").etcd
+        ] == [etcd] * 3
         assert docker("node-1", "network", "create", "-d", "overlay", "before").code == 0
         shoal("chaos", "store", "lose", "2", "--for", "60s")
         wait_until(lambda: "after" in docker("node-2", "network", "ls").out or create_after(docker))
@@ -117,7 +117,7 @@ async def test_data_move_to_a_newer_etcd_and_never_back(lost, first_on_path, tmp
             etcd.start()
             await etcd.wait_ready()
             wait_until(lambda: data_directory_version(etcd.member.data_directory) == (3, 5))
-            assert version_of(f"/proc/{etcd.pid}/exe")[:2] == (3, 5)
+            assert read_program_version(f"/proc/{etcd.pid}/exe")[:2] == (3, 5)
             assert "red" in etcdctl(etcd, "get", "color")
         etcdctl(etcd, "defrag")  # writes the database
     shutil.rmtree(etcd.member.data_directory / "member" / lost)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.ownership import reserve_temporary_name
+from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.simulator.kernel import folders
 from tests.support.terminal import terminal
 
@@ -18,7 +18,7 @@ NEW_FOLDER = """
 import pathlib, sys
 from shoal.simulator.kernel import folders
 folders.MEMORY = pathlib.Path(sys.argv[1])
-print(folders.new_folder())
+print(folders.create_locked_temp_folder())
 """
 
 
@@ -30,12 +30,12 @@ def test_only_the_folders_of_ended_simulations_are_removed(
         return Path(subprocess.check_output(command, text=True).strip())
 
     monkeypatch.setattr(folders, "MEMORY", tmp_path)
-    ours = folders.new_folder()
+    ours = folders.create_locked_temp_folder()
     ended = made_elsewhere()  # its PID is 1, which exists in every namespace
     assert set(tmp_path.iterdir()) == {ours, ended}
     (of_older_shoal := tmp_path / f"shoal-sim-{os.getpid():07}-old").mkdir()
     (tmp_path / "shoal-sim-9999999-old").mkdir()
-    second = folders.new_folder()
+    second = folders.create_locked_temp_folder()
     assert set(tmp_path.iterdir()) == {ours, second, of_older_shoal}
     for folder in (ours, second):
         folders.remove(folder)
@@ -55,7 +55,7 @@ def test_two_processes_with_one_pid_get_two_temporary_clusters(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
-    assert [reserve_temporary_name("play") for _ in range(2)] == [
+    assert [reserve_temporary_cluster_name("play") for _ in range(2)] == [
         f"play-{os.getpid()}",
         f"play-{os.getpid()}-2",
     ]

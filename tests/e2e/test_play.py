@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.engine_client import EngineClient
-from shoal.cluster.processes import find_cluster_processes, is_stopped, send_signal
-from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_cluster
+from shoal.cluster.processes import find_cluster_processes, is_stopped_by_signal, send_signal
+from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_running_cluster
 from shoal.cluster.testbed import play as live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
@@ -39,7 +39,7 @@ def still_stops(entry: NodeEntry) -> bool:
 def left(cluster: Cluster) -> tuple[list[str], ...]:
     """Networks, containers, dead nodes, services and labels of a cluster, when removed services are gone."""
     networks, containers = [], []
-    entries = require_cluster(cluster.name).nodes
+    entries = require_running_cluster(cluster.name).nodes
     wait_until(lambda: not any(map(still_stops, entries)), why="a task of a removed service does not end")
     for entry in entries:
         engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
@@ -185,11 +185,11 @@ def test_what_cannot_be_played_here_is_refused_before_anything_begins(
 
 
 def test_a_cluster_with_a_frozen_node_is_no_stage(cluster: Cluster) -> None:
-    process = require_cluster(cluster.name).node_by_name("node-2").process
+    process = require_running_cluster(cluster.name).node_by_name("node-2").process
     assert process is not None
     send_signal(process, signal.SIGSTOP)
     try:
-        while not is_stopped(process):  # the signal is on its way
+        while not is_stopped_by_signal(process):  # the signal is on its way
             time.sleep(0.001)
         with pytest.raises(Unsupported, match='resume it with "shoal resume node-2 --name e2e"'):
             live.play(parse("title: a"), cluster.name)
@@ -233,7 +233,7 @@ def test_a_cluster_of_its_own_ends_with_a_player_that_is_killed(lab_home: Path, 
         try:
             assert player.stdout is not None
             assert "the scenario begins" in player.stdout.readline()
-            cluster = require_cluster(f"play-{player.pid}")
+            cluster = require_running_cluster(f"play-{player.pid}")
         finally:
             player.kill()
     wait_until(lambda: not cluster.directory.exists(), why="the cluster does not delete itself")

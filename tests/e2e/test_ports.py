@@ -12,9 +12,9 @@ from urllib.request import urlopen
 
 import pytest
 
-from shoal.cli.commands.status import gather_status, open_port_lines
+from shoal.cli.commands.status import format_published_port_lines, gather_status
 from shoal.cluster.record import Cluster
-from shoal.machine.descriptor_limit import raise_limit
+from shoal.machine.descriptor_limit import raise_open_file_limit
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S, wait_until
 
@@ -157,7 +157,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
             assert docker("node-1", "exec", "one", "hostname").out.strip() in answer.read().decode()
         status = gather_status(cluster.name)
         assert f"  localhost:18085 -> node-1/one\n  {address(cluster, 1)}:18085 -> node-2/two" in "\n".join(
-            open_port_lines(status)
+            format_published_port_lines(status)
         )
         assert {
             "address": "127.0.0.1",
@@ -180,7 +180,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
 
 @pytest.mark.long
 async def test_thousands_of_connections_through_one_port(cluster: Cluster, docker: Docker) -> None:
-    raise_limit()  # for the sockets of this process
+    raise_open_file_limit()  # for the sockets of this process
     try:
         run = ("run", "-d", "--name", "busy", "-p", "18084:80")
         docker("node-1", *run, "python", "python", "-c", BUSY_SERVER)

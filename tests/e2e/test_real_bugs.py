@@ -40,7 +40,7 @@ def test_a_scenario_has_only_the_common_recipe(name: str) -> None:
         containers=recipe.containers, without=recipe.without, command=recipe.command
     )
     assert not scenario.timeline
-    assert not any(chaos.is_recipe for chaos in parse(with_old_recipe(file)).chaos)
+    assert not any(chaos.uses_common_recipe for chaos in parse(with_old_recipe(file)).chaos)
 
 
 @pytest.mark.parametrize(("budget_s", "found"), [(30, [3]), (29, [])])

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
@@ -214,7 +214,7 @@ def test_whatever_a_container_does_with_its_files_others_go_on(real: Docker, tmp
 
 
 def test_a_start_that_fails_leaves_no_files(real: Docker, cluster: Cluster) -> None:
-    folder = require_cluster(cluster.name).node_by_name("node-1").config.directory / "containers"
+    folder = require_running_cluster(cluster.name).node_by_name("node-1").config.directory / "containers"
     before = {*folder.iterdir()}
     assert "unable to find user" in real("node-1", "run", "--rm", "--user", "nobody-here", "host", "true").err
     wait_until(lambda: {*folder.iterdir()} <= before, why="the files of the container are left")

@@ -13,7 +13,7 @@ import pytest
 
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart, start, stop
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.linux.syscalls import join_session_keyring
 from tests.e2e.conftest import Docker, Done
 from tests.support.session import need_command
@@ -37,7 +37,7 @@ def on(own_cluster: Cluster, docker_at: Docker) -> On:
     """The docker CLI against a node: on("node-1", "ps"). It has an overlay network: app."""
 
     def run(node: str, *arguments: str) -> Done:
-        return docker_at(require_cluster(NAME).node_by_name(node).config.socket_path, *arguments)
+        return docker_at(require_running_cluster(NAME).node_by_name(node).config.socket_path, *arguments)
 
     tried = run("node-1", "run", "--rm", "host", "true")
     if tried.code:
@@ -90,7 +90,7 @@ def test_containers_do_not_have_the_keys_of_who_starts_them(on: On) -> None:
 def test_a_killed_node_leaves_no_process_and_starts_containers_again(on: On) -> None:
     on("node-1", "run", "-d", "--name", "always", "--restart", "always", "host", "sleep", "7003")
     on("node-1", "run", "-d", "--name", "once", "host", "sh", "-c", "sleep 7004 & sleep 7005")
-    agent = require_cluster(NAME).node_by_name("node-1").process
+    agent = require_running_cluster(NAME).node_by_name("node-1").process
     assert agent is not None
     os.kill(agent.pid, signal.SIGKILL)
     wait_until(lambda: not processes("^sleep 700"), why="the containers do not end with their node")
@@ -103,10 +103,12 @@ def test_a_killed_node_leaves_no_process_and_starts_containers_again(on: On) -> 
 
 def test_the_end_of_the_keeper_ends_containers_and_the_next_start_makes_a_new_one(on: On) -> None:
     on("node-1", "run", "-d", "--name", "lost", "host", "sleep", "7006")
-    (keeper,) = processes(f"keeper.main.*{require_cluster(NAME).node_by_name('node-1').config.directory}")
+    (keeper,) = processes(
+        f"keeper.main.*{require_running_cluster(NAME).node_by_name('node-1').config.directory}"
+    )
     os.kill(keeper, signal.SIGKILL)
     assert on("node-1", "wait", "lost").out == "137\n"
-    log = require_cluster(NAME).node_by_name("node-1").config.log_path
+    log = require_running_cluster(NAME).node_by_name("node-1").config.log_path
     wait_until(lambda: "keeper.crashed" in log.read_text(), why="the node does not say so")
     assert on("node-1", "start", "lost").code == 0
     on("node-1", "rm", "--force", "lost")
@@ -125,6 +127,6 @@ def test_programs_get_sigterm_when_their_node_stops(on: On) -> None:
 def test_a_stopped_cluster_leaves_no_file_of_its_containers(on: On) -> None:
     on("node-2", "run", "--name", "files", "host", "sh", "-c", "mkdir -m 700 /a; touch /a/b; chown -R 33 /a")
     kill_pause_or_resume_node(NAME, "node-2", "kill")
-    directory = require_cluster(NAME).directory
+    directory = require_running_cluster(NAME).directory
     stop(NAME)
     assert not directory.exists()

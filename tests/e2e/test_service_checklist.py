@@ -15,7 +15,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import is_process_alive
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
@@ -42,7 +42,9 @@ def docker(swarm: Cluster, docker_at: Docker) -> Docker:
     """The docker CLI on a node of this swarm, node-1 if none is named."""
 
     def run(*words: str, stdin: bytes = b"", on: str = "node-1") -> object:
-        return docker_at(require_cluster(NAME).node_by_name(on).config.socket_path, *words, stdin=stdin)
+        return docker_at(
+            require_running_cluster(NAME).node_by_name(on).config.socket_path, *words, stdin=stdin
+        )
 
     return run
 
@@ -190,7 +192,7 @@ def test_line_11_tasks_leave_a_drained_node_and_do_not_return(docker: Docker) ->
 @pytest.mark.exhaustive
 def test_line_12_tasks_of_a_dead_node_run_elsewhere(docker: Docker) -> None:
     with service(docker, "twelve", "--replicas", "3", *SLEEP):
-        node_processes.kill(require_cluster(NAME).node_by_name("node-3"))
+        node_processes.kill(require_running_cluster(NAME).node_by_name("node-3"))
         state = ("node", "ls", "--filter", "name=node-3", "--format", "{{.Status}}")
         wait_until(lambda: told(docker, *state) == ["Down"])
         wait_until(lambda: run_elsewhere(docker, "twelve"))
@@ -315,8 +317,8 @@ def test_line_22_the_next_leader_finishes_an_update(docker: Docker) -> None:
     with service(docker, "last", *slots, *SLEEP):
         told(docker, "service", "update", "-d", "--env-add", "A=1", "last")
         wait_until(lambda: len(tasks(docker, "last", "{{.ID}}")) > 6)
-        process = require_cluster(NAME).node_by_name(first).process
-        node_processes.kill(require_cluster(NAME).node_by_name(first))
+        process = require_running_cluster(NAME).node_by_name(first).process
+        node_processes.kill(require_running_cluster(NAME).node_by_name(first))
         assert not is_process_alive(process)
         state = ("service", "inspect", "--format", "{{.UpdateStatus.State}}", "last")
         wait_until(lambda: docker(*state, on=on).out.strip() == "completed")

@@ -12,11 +12,11 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import send_command, start, stop
+from shoal.cluster.lifecycle import send_supervisor_command, start, stop
 from shoal.cluster.processes import is_process_alive
-from shoal.cluster.record import Cluster, ClusterError, require_cluster
+from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
 from shoal.cluster.testbed import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S, wait_until
@@ -42,7 +42,7 @@ def test_one_member_of_three_is_lost_and_comes_back_and_changes_go_on(three: Clu
         try:
             name = f"n{time.monotonic_ns()}"
             engine.request_json("POST", "/networks/create", {"Name": name, "Driver": "overlay"})
-        except EngineError:
+        except EngineApiError:
             return False
         return True
 
@@ -53,10 +53,10 @@ def test_one_member_of_three_is_lost_and_comes_back_and_changes_go_on(three: Clu
     )
     healed = CliRunner().invoke(shoal, ["chaos", "heal", "--name", "members"])
     assert "Store members 1 are running again." in healed.stderr
-    wait_until(lambda: all(is_process_alive(member) for member in require_cluster("members").etcd))
-    assert require_cluster("members").lost_members == {}
-    send_command(three, command="lose-store-member", member="2", duration_s="0.2")
-    wait_until(lambda: require_cluster("members").lost_members == {})
+    wait_until(lambda: all(is_process_alive(member) for member in require_running_cluster("members").etcd))
+    assert require_running_cluster("members").lost_members == {}
+    send_supervisor_command(three, command="lose-store-member", member="2", duration_s="0.2")
+    wait_until(lambda: require_running_cluster("members").lost_members == {})
     wait_until(can_change)
 
 
@@ -76,7 +76,7 @@ def test_a_scenario_loses_a_member_of_a_cluster_of_its_own(lab_home: Path) -> No
 
 def test_the_only_member_is_not_lost_and_strange_numbers_are_refused(cluster: Cluster) -> None:
     with pytest.raises(ClusterError, match="has only one member"):
-        send_command(cluster, command="lose-store-member", member="1", duration_s="5")
+        send_supervisor_command(cluster, command="lose-store-member", member="1", duration_s="5")
     done = CliRunner().invoke(shoal, ["chaos", "store", "lose", "1", "--name", cluster.name])
     assert f'use "shoal chaos store away --name {cluster.name}"' in str(done.exception)
     done = CliRunner().invoke(shoal, ["up", "-d", "--etcd-members", "2", "--name", "two"])

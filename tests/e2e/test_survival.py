@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineError
+from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import restart, send_command, start, stop
+from shoal.cluster.lifecycle import restart, send_supervisor_command, start, stop
 from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import ClusterError
@@ -64,15 +64,15 @@ def traffic_goes_on(swarm: Broken) -> bool:
 @pytest.mark.exhaustive
 def test_a_majority_of_the_store_is_lost_and_a_node_starts_without_it(broken: Broken) -> None:
     for member in ("2", "3"):
-        send_command(broken.cluster, command="lose-store-member", member=member, duration_s="3600")
-    with pytest.raises(EngineError, match="so it may have happened or not") as refused:
+        send_supervisor_command(broken.cluster, command="lose-store-member", member=member, duration_s="3600")
+    with pytest.raises(EngineApiError, match="so it may have happened or not") as refused:
         broken.overlay("more")
     assert refused.value.status == 503
     restart(broken.name, "node-3")
     broken.engine("node-3").request_json("POST", "/networks/create", {"Name": "mine"})
     broken.run("node-3", "alone", "mine")
     assert traffic_goes_on(broken)
-    send_command(broken.cluster, command="restore-store-members")
+    send_supervisor_command(broken.cluster, command="restore-store-members")
     wait_until(broken.can_change)
     wait_until(lambda: broken.ready() == ALL)
     wait_until(lambda: broken.can_change("node-3"))

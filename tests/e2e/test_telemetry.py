@@ -23,7 +23,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import is_process_alive, send_signal
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.real_broker import RealBroker
 from tests.support.waiting import TIMEOUT_S, wait_until
 
@@ -102,7 +102,7 @@ def shoal(*arguments: str) -> str:
 
 
 def engine(node: str) -> EngineClient:
-    return EngineClient(require_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
+    return EngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
 
 
 def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
@@ -225,7 +225,7 @@ async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_lea
     try:
         start(ClusterOptions(name="guest", block=87, nodes=1, insecure=True), lambda _: None)
         assert "node-1 node.ready" in shoal("events", "--name", "guest")
-        assert require_cluster("guest").broker_process is None
+        assert require_running_cluster("guest").broker_process is None
         stop("guest")
         assert broker.process is not None
         assert broker.process.poll() is None
@@ -239,7 +239,7 @@ def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, 
     start(ClusterOptions(name="guest", nodes=1, broker=watched.mqtt_broker_address), lambda _: None)
     try:
         assert "node-1 node.ready" in shoal("events", "--name", "guest")
-        assert require_cluster("guest").broker_process is None
+        assert require_running_cluster("guest").broker_process is None
     finally:
         stop("guest")
 
@@ -254,7 +254,7 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
     asked = [find_binary("etcdctl"), f"--endpoints={store}:2379", "get", "--prefix", "/shoal/v1/nodes/"]
     assert "node-1" in subprocess.run(asked, capture_output=True, text=True, check=True).stdout
     assert "node.ready" in shoal("events", "--name", "brief")
-    broker = require_cluster("brief").broker_process
+    broker = require_running_cluster("brief").broker_process
     assert is_process_alive(broker)
     stop("brief")
     assert not is_process_alive(broker)
@@ -263,7 +263,7 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
 @pytest.mark.long
 def test_a_broker_that_is_killed_comes_back_and_is_told_anew(watched: Cluster) -> None:
     assert "node-1 " in shoal("events", "--name", NAME)
-    killed = require_cluster(NAME).broker_process
+    killed = require_running_cluster(NAME).broker_process
     send_signal(killed, signal.SIGKILL)
-    wait_until(lambda: require_cluster(NAME).broker_process != killed)
+    wait_until(lambda: require_running_cluster(NAME).broker_process != killed)
     assert "node-1 " in shoal("events", "--name", NAME)

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from shoal.cli.packet_trace import PacketHopCollector, PacketPath, format_path, trace, wrap_to_width
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.model.capture import CapturedFrames
 from tests.e2e.conftest import Docker
@@ -45,7 +45,7 @@ def far(cluster: Cluster, docker: Docker) -> Iterator[str]:
 
 def traced(cluster: Cluster, container: str, target: str) -> PacketPath:
     """From node-1, as the cluster is now: other tests have started nodes again."""
-    present = require_cluster(cluster.name)
+    present = require_running_cluster(cluster.name)
     return trace(present, present.node_by_name("node-1"), container, target)
 
 

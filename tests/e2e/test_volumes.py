@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from tests.e2e.conftest import Docker
 
 
@@ -128,7 +128,7 @@ def test_a_part_of_a_volume_never_leads_out_of_it(real: Docker, engine) -> None:
     assert says_with(node, "ls /part", part("e2e-parts", "in")) == "a\n"
     assert says_with(node, "ls /part", part("e2e-parts", "near")) == "a\n"
     for subpath, error in (("out", "escapes the base directory"), ("none", "cannot access path")):
-        with pytest.raises(EngineError, match=error):
+        with pytest.raises(EngineApiError, match=error):
             says_with(node, "true", part("e2e-parts", subpath))
     assert real("node-1", "volume", "rm", "e2e-parts").code == 0
 

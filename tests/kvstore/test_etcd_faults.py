@@ -14,11 +14,11 @@ import pytest
 
 from shoal.cluster.live import etcd as launch
 from shoal.cluster.live.etcd import EtcdProcess, find_binary
-from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
+from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
-from shoal.kvstore.follow import Snapshot, follow_prefix
-from shoal.kvstore.store import Batch, Put, Transaction, absent
+from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
+from shoal.kvstore.store import Put, Transaction, WatchEventBatch, absent
 from shoal.machine.timeouts import now
 from tests.support.real_etcd import free_ports, pause, resume, running_etcd, writes_lost_max
 from tests.support.waiting import TIMEOUT_S
@@ -120,7 +120,7 @@ async def test_a_change_that_was_sent_and_not_answered_is_unknown(
     lease = await store.grant(100)
     pause(etcd)
     for change in (store.commit(put("a", b"late")), store.grant(1), store.revoke(lease)):
-        with pytest.raises(OutcomeUnknown, match=r"did not answer within 0.3 s"):
+        with pytest.raises(WriteOutcomeUnknown, match=r"did not answer within 0.3 s"):
             await change
     with pytest.raises(StoreUnavailable):
         await store.commit(Transaction((absent("a"),)))
@@ -143,7 +143,7 @@ async def test_a_change_whose_connection_breaks_is_unknown(etcd: EtcdProcess, st
     change = asyncio.ensure_future(store.commit(put("b")))
     await asyncio.sleep(0.05)
     etcd.kill()
-    with pytest.raises(OutcomeUnknown, match="cannot be reached"):
+    with pytest.raises(WriteOutcomeUnknown, match="cannot be reached"):
         await change
 
 
@@ -154,7 +154,7 @@ async def test_closing_under_a_change_leaves_it_unknown(etcd: EtcdProcess, store
     read = asyncio.ensure_future(store.get("b"))
     await asyncio.sleep(0.05)
     await store.close()
-    with pytest.raises(OutcomeUnknown, match="closed"):
+    with pytest.raises(WriteOutcomeUnknown, match="closed"):
         await change
     with pytest.raises(StoreUnavailable, match="closed"):
         await read
@@ -213,17 +213,17 @@ async def test_an_etcd_that_dies_as_a_quiet_watch_asks_for_a_word_is_no_bug(
 async def test_a_write_refused_for_lack_of_space_is_unknown_and_the_documented_commands_help(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    usual = launch.command_line
+    usual = launch.etcd_command_line
     monkeypatch.setattr(
-        launch, "command_line", lambda *given: [*usual(*given), "--quota-backend-bytes=2000000"]
+        launch, "etcd_command_line", lambda *given: [*usual(*given), "--quota-backend-bytes=2000000"]
     )
     async with running_etcd(tmp_path) as etcd:
         store = EtcdStore([etcd.member.client_endpoint], call_timeout_s=TIMEOUT_S)
         try:
-            with pytest.raises(OutcomeUnknown, match=r"is full: .*space exceeded; compact .*NOSPACE"):  # noqa: PT012
+            with pytest.raises(WriteOutcomeUnknown, match=r"is full: .*space exceeded; compact .*NOSPACE"):  # noqa: PT012
                 for _ in range(10_000):
                     await store.commit(put("a", bytes(100_000)))
-            with pytest.raises(OutcomeUnknown, match="is full"):
+            with pytest.raises(WriteOutcomeUnknown, match="is full"):
                 await store.grant(10)
             revision = (await store.list("a")).revision  # reads go on
             for words in (f"compact {revision} --physical", "defrag", "alarm disarm"):
@@ -259,7 +259,7 @@ class Writer:
                 result = await self._store.commit(Transaction((absent(key),), (Put(key, b""),)))
             except StoreUnavailable:
                 continue
-            except OutcomeUnknown:
+            except WriteOutcomeUnknown:
                 self.unknown.append(key)
                 return
             assert result.succeeded, f"{key} was written twice"
@@ -272,7 +272,7 @@ async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_
 ) -> None:
     other = EtcdStore([etcd.member.client_endpoint], call_timeout_s=CALL_TIMEOUT_S)
     writer = Writer(other)
-    seen: list[Batch] = []
+    seen: list[WatchEventBatch] = []
 
     async def kill_and_start() -> None:
         for _ in range(4):
@@ -290,14 +290,14 @@ async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_
 
     async with (
         asyncio.timeout(TIMEOUT_S),
-        aclosing(follow_prefix(store, "/", sleep=asyncio.sleep, random=Random(1))) as updates,
+        aclosing(list_and_watch_prefix(store, "/", sleep=asyncio.sleep, random=Random(1))) as updates,
     ):
         first = await anext(updates)
         assert isinstance(first, Snapshot)
 
         async def read() -> None:
             async for item in updates:
-                assert isinstance(item, Batch), "history was lost"
+                assert isinstance(item, WatchEventBatch), "history was lost"
                 seen.append(item)
 
         reader = asyncio.ensure_future(read())
@@ -326,7 +326,7 @@ async def test_an_etcd_that_comes_back_empty_is_listed_anew(etcd: EtcdProcess, s
         await store.commit(put(f"a/{turn}"))
     async with (
         asyncio.timeout(TIMEOUT_S),
-        aclosing(follow_prefix(store, "a/", sleep=asyncio.sleep, random=Random(1))) as updates,
+        aclosing(list_and_watch_prefix(store, "a/", sleep=asyncio.sleep, random=Random(1))) as updates,
     ):
         before = await anext(updates)
         waiting = asyncio.ensure_future(anext(updates))

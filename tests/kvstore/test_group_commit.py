@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.kvstore.errors import OutcomeUnknown
+from shoal.kvstore.errors import WriteOutcomeUnknown
 from shoal.kvstore.group_commit import TransactionBatcher
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Put, Transaction, absent
@@ -41,7 +41,7 @@ def test_the_outcome_of_a_group_is_unknown_if_its_sender_gives_up() -> None:
         await asyncio.sleep(0.15)
         sender.cancel()
         await asyncio.wait([other])
-        assert isinstance(other.exception(), OutcomeUnknown)
+        assert isinstance(other.exception(), WriteOutcomeUnknown)
 
     loop.run(main())
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd import EtcdProcess
-from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
+from shoal.kvstore.errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.etcd import EtcdStore
-from shoal.kvstore.follow import Snapshot, follow_prefix
+from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
 from tests.support.real_etcd import pause, resume, some_member, writes_lost_max
@@ -43,7 +43,7 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
     states: list[bool] = []
 
     async def watch() -> None:
-        async for updates in follow_prefix(
+        async for updates in list_and_watch_prefix(
             watching,
             "/t/",
             sleep=asyncio.sleep,
@@ -73,7 +73,7 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
                     await store.commit(put(key))
                 except StoreUnavailable:
                     await asyncio.sleep(0.02)
-                except OutcomeUnknown:
+                except WriteOutcomeUnknown:
                     unknown.append(key)
                     break
                 else:
@@ -99,7 +99,7 @@ async def test_a_change_that_etcd_does_not_answer_is_reported_as_unknown(etcd: E
     try:
         await store.commit(put("/t/before"))
         pause(etcd)
-        with pytest.raises(OutcomeUnknown):
+        with pytest.raises(WriteOutcomeUnknown):
             await store.commit(put("/t/frozen"))
         resume(etcd)
         etcd.kill()

@@ -8,20 +8,20 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invariant, multiple, rule
 
-from shoal.kvstore.errors import HistoryCompacted, LeaseExpired, StoreError, StoreRewound
+from shoal.kvstore.errors import HistoryCompacted, LeaseExpired, StoreError, StoreRevisionWentBack
 from shoal.kvstore.mvcc import FIRST_REVISION, HISTORY_BATCHES_MAX, VersionedKeyValueState
 from shoal.kvstore.store import (
     OPERATIONS_MAX,
     VALUE_BYTES_MAX,
-    Batch,
     CommitResult,
     Compare,
     Delete,
-    Event,
+    KeyChangeEvent,
     KeyValue,
-    Listing,
+    PrefixSnapshot,
     Put,
     Transaction,
+    WatchEventBatch,
     absent,
 )
 
@@ -55,16 +55,16 @@ class Model(RuleBasedStateMachine):
     def living(self, lease: int) -> bool:
         return lease in self.deadlines and self.deadlines[lease][0] > self.now
 
-    def step(self, changes: dict[str, KeyValue | None]) -> Batch | None:
+    def step(self, changes: dict[str, KeyValue | None]) -> WatchEventBatch | None:
         """The model's next state; changes that change nothing make none."""
         real = {key: item for key, item in sorted(changes.items()) if item or key in self.items}
         if not real:
             return None
         after = {**self.items, **real}
         self.states.append({key: item for key, item in after.items() if item})
-        return Batch(self.revision, tuple(Event(key, item) for key, item in real.items()))
+        return WatchEventBatch(self.revision, tuple(KeyChangeEvent(key, item) for key, item in real.items()))
 
-    def end_lease(self, lease: int) -> Batch | None:
+    def end_lease(self, lease: int) -> WatchEventBatch | None:
         del self.deadlines[lease]
         return self.step({key: None for key, item in self.items.items() if item.lease == lease})
 
@@ -153,7 +153,7 @@ class Model(RuleBasedStateMachine):
             with pytest.raises(ValueError, match="no revision"):
                 self.mvcc.batches_since(prefix, revision)
         elif revision > self.revision + 1:
-            with pytest.raises(StoreRewound):
+            with pytest.raises(StoreRevisionWentBack):
                 self.mvcc.batches_since(prefix, revision)
         elif max(revision, 2) <= self.compacted:
             with pytest.raises(HistoryCompacted) as caught:
@@ -162,15 +162,15 @@ class Model(RuleBasedStateMachine):
         else:
             assert self.mvcc.batches_since(prefix, revision) == self.differences(prefix, revision)
 
-    def differences(self, prefix: str, revision: int) -> list[Batch]:
+    def differences(self, prefix: str, revision: int) -> list[WatchEventBatch]:
         """What has changed from state to state, seen from outside."""
         batches = []
         for later in range(max(revision, 2), self.revision + 1):
             before, after = self.states[later - 1], self.states[later]
             changed = [key for key in sorted({*before, *after}) if before.get(key) != after.get(key)]
-            events = tuple(Event(key, after.get(key)) for key in changed if key.startswith(prefix))
+            events = tuple(KeyChangeEvent(key, after.get(key)) for key in changed if key.startswith(prefix))
             if events:
-                batches.append(Batch(later, events))
+                batches.append(WatchEventBatch(later, events))
         return batches
 
     @invariant()
@@ -180,7 +180,7 @@ class Model(RuleBasedStateMachine):
         assert self.mvcc.revision == self.revision
         for prefix in KEYS:
             below = [item for key, item in sorted(self.items.items()) if key.startswith(prefix)]
-            assert self.mvcc.list_prefix(prefix) == Listing(self.revision, tuple(below))
+            assert self.mvcc.list_prefix(prefix) == PrefixSnapshot(self.revision, tuple(below))
         assert all(self.mvcc.get(key) == self.items.get(key) for key in KEYS)
         assert self.mvcc.next_lease_expiry() == min((end for end, _ in self.deadlines.values()), default=None)
 
@@ -211,10 +211,10 @@ def test_history_compacts_itself_beyond_its_bound() -> None:
 class Paper:
     """A journal that keeps what it hears, or refuses it."""
 
-    written: list[Batch]
+    written: list[WatchEventBatch]
     full: bool = False
 
-    def write(self, batch: Batch) -> None:
+    def write(self, batch: WatchEventBatch) -> None:
         if self.full:
             raise StoreError("no paper left")
         self.written.append(batch)
@@ -237,7 +237,7 @@ def test_what_the_journal_refuses_has_not_happened() -> None:
     assert machine.list_prefix("") == stood
     assert machine.next_lease_expiry() == 10
     assert len(machine.batches_since("", 1)) == 1
-    assert paper.written == [Batch(2, (Event("a", KeyValue("a", b"1", 2, 2, lease)),))]
+    assert paper.written == [WatchEventBatch(2, (KeyChangeEvent("a", KeyValue("a", b"1", 2, 2, lease)),))]
 
 
 def test_a_state_given_back_goes_on_where_it_was() -> None:
@@ -245,7 +245,7 @@ def test_a_state_given_back_goes_on_where_it_was() -> None:
     with pytest.raises(HistoryCompacted):
         machine.batches_since("", 7)
     _, batch = machine.apply_transaction(Transaction(operations=(Delete("a"),)), now=0)
-    assert machine.batches_since("", 8) == [batch] == [Batch(8, (Event("a", None),))]
+    assert machine.batches_since("", 8) == [batch] == [WatchEventBatch(8, (KeyChangeEvent("a", None),))]
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.errors import HistoryCompacted, LeaseExpired, StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.mvcc import VersionedKeyValueState
-from shoal.kvstore.store import Batch, Compare, Delete, Event, KeyValue, Put, Transaction
+from shoal.kvstore.store import Compare, Delete, KeyChangeEvent, KeyValue, Put, Transaction, WatchEventBatch
 from tests.support.store_benches import empty
 from tests.support.waiting import TIMEOUT_S
 
@@ -146,12 +146,12 @@ class Play:
         """What a watch sees from there, up to a last put."""
         last, _ = self.mvcc.apply_transaction(Transaction(operations=(Put(prefix + "end", b""),)), 0)
         await self.store.commit(Transaction(operations=(Put(prefix + "end", b""),)))
-        expected: Sequence[Batch] | int
+        expected: Sequence[WatchEventBatch] | int
         try:
             expected = [
-                Batch(
+                WatchEventBatch(
                     batch.revision,
-                    tuple(Event(e.key, e.item and self.translated(e.item)) for e in batch.events),
+                    tuple(KeyChangeEvent(e.key, e.item and self.translated(e.item)) for e in batch.events),
                 )
                 for batch in self.mvcc.batches_since(prefix, revision)
             ]
@@ -159,7 +159,7 @@ class Play:
             expected = error.revision
         assert await self.watched(prefix, revision, last.revision) == expected
 
-    async def watched(self, prefix: str, revision: int, last: int) -> list[Batch] | int:
+    async def watched(self, prefix: str, revision: int, last: int) -> list[WatchEventBatch] | int:
         """The batches up to this revision, or the one that is compacted."""
         batches = []
         async with asyncio.timeout(TIMEOUT_S), self.store.watch(prefix, revision) as watch:

@@ -3,7 +3,7 @@
 import pytest
 
 from shoal.node.edge.telemetry.metrics import read_password
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 
 TEXT = "title: „Größe“ ÄÖÜäöüß, 5 €\n# ação, þýðing, « déjà »\nnodes: 3\n"
 
@@ -34,7 +34,7 @@ def test_a_carriage_return_within_a_line_stays():
     ],
 )
 def test_what_would_be_garbled_is_refused_with_its_line(content, cause):
-    with pytest.raises(NotText, match=rf"{cause} \(line 2\): save it as UTF-8"):
+    with pytest.raises(TextDecodeError, match=rf"{cause} \(line 2\): save it as UTF-8"):
         decode_text(content)
     assert decode_text(content, strict=False).startswith("a: ")
 

@@ -90,7 +90,7 @@ class Release:
 
     def __init__(self, folder: Path, suite: str) -> None:
         self.folder = folder
-        self.apt = AptRunner().of_release(suite, folder)
+        self.apt = AptRunner().for_debian_release(suite, folder)
 
     def download(
         self,

@@ -14,16 +14,16 @@ from scapy.packet import Raw
 from shoal.node.chaos.container_ports import read_addresses_and_ports
 from shoal.node.chaos.refusals import refusal
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.vtep import flow_hash
 from shoal.node.model.address import parse_ip, parse_mac
 from shoal.node.observe.capture_expression import summarize_frame
-from shoal.node.stack.stack import Stack
+from shoal.node.stack.stack import IpStack
 from shoal.node.stack.translation.translator import NatTable
 from shoal.node.stack.udptable import UdpBinding
 from shoal.node.wire import discovery, ip, ipv6, show, super_frame
 from shoal.node.wire.checksum import checksum
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 
 MAC, OWN, NEAR, OUTSIDE, FAR = "02:00:00:00:00:01", "fd00::1", "fd00::2", "fd01::1", "fd01::9"
 _OPTIONS = inet6.IPv6ExtHdrHopByHop(options=[inet6.RouterAlert()])
@@ -72,7 +72,7 @@ def with_right_checksum(frame: bytes) -> bytes:
     pseudo = (
         packet.source
         + packet.destination
-        + (len(data) << 16 | ipv6.swap_icmp_number(packet.protocol)).to_bytes(4)
+        + (len(data) << 16 | ipv6.swap_icmp_and_icmpv6_protocol(packet.protocol)).to_bytes(4)
     )
     total = checksum(pseudo + data[:at] + data[at + 2 :]).to_bytes(2, "big")
     place = 14 + ipv6.read(frame[14:])[1] + at
@@ -84,7 +84,7 @@ class Target:
 
     def __init__(self) -> None:
         self.counters, self.malformed, self._now = Counters(), 0, 0.0
-        stack = self._stack = Stack(random.Random(1), self.counters)
+        stack = self._stack = IpStack(random.Random(1), self.counters)
         for name, address, mtu in (("eth0", OWN, 1500), ("eth1", OUTSIDE, 1280)):
             stack.add_interface(name, parse_mac(MAC), mtu, self._sent).add_address(f"{address}/64")
         stack.forwarding = True
@@ -105,15 +105,15 @@ class Target:
                 read_addresses_and_ports,
                 refusal,
                 flow_hash,
-                discovery.is_unsolicited,
+                discovery.is_unsolicited_discovery_frame,
             ):
                 read(frame)
-            with suppress(Malformed):
+            with suppress(MalformedPacket):
                 super_frame.cut(super_frame.parse(frame, 500))
-            before = self.counters.total_dropped(Drop.MALFORMED_PACKET)
+            before = self.counters.total_dropped(DropReason.MALFORMED_PACKET)
             self._stack.receive_frame("eth0", frame, self._now)
             if frame[:6] == parse_mac(MAC) and frame[12:14] == b"\x86\xdd" and ip.parse_frame(frame) is None:
-                assert self.counters.total_dropped(Drop.MALFORMED_PACKET) == before + 1
+                assert self.counters.total_dropped(DropReason.MALFORMED_PACKET) == before + 1
                 self.malformed += 1
         self._now += 0.05
         self._stack.run_due_timers(self._now)

@@ -12,8 +12,8 @@ from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
-from shoal.cluster.live.etcd_binary import find_binary, is_safe_version
-from shoal.cluster.live.versions import version_of
+from shoal.cluster.live.etcd_binary import find_binary, is_free_of_data_loss_bugs
+from shoal.cluster.live.versions import read_program_version
 from tests.support.waiting import TIMEOUT_S
 
 """The timeout for all threads to stop after SIGSTOP."""
@@ -80,4 +80,4 @@ def writes_lost_max() -> int:
     The wheel's 3.5.1 can lose one, and give its revision to the next. tests/e2e/test_other_releases.py
     repeats these tests with sound versions, which may lose none.
     """
-    return 0 if is_safe_version(version_of(find_binary())) else 1
+    return 0 if is_free_of_data_loss_bugs(read_program_version(find_binary())) else 1

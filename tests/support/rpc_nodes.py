@@ -11,13 +11,13 @@ from pathlib import Path
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import NodeConfig
-from shoal.node.containers.container_records import ContainerRecords
+from shoal.node.containers.container_records import ContainerRecordStore
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.chaos import ChaosService
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.grpc.control import GrpcControl, NodeService
+from shoal.node.edge.grpc.control import GrpcControlTransport, NodeService
 from shoal.node.edge.grpc.inspection import InspectionService
 from shoal.node.edge.grpc.server import RpcServer
 from shoal.node.edge.tls.authorization import AuthorizationInterceptor
@@ -76,7 +76,7 @@ class Shown:
         clock = SystemClock()
         cache = StoreCache("node's own", InMemoryEtcd(clock.now).new_client(NAME), clock, random.Random(1))
         config = NodeConfig(name=NAME, directory=Path("nowhere"), underlay_address="127.0.0.2")
-        return PacketCaptureManager(config, self.switchboard, ContainerRecords(cache), [cache], clock)
+        return PacketCaptureManager(config, self.switchboard, ContainerRecordStore(cache), [cache], clock)
 
     async def checker_state(self) -> CheckerState:
         if self.unreadable is not None:
@@ -88,7 +88,7 @@ class Shown:
 async def serving(
     address: str,
     port: int,
-    control: GrpcControl,
+    control: GrpcControlTransport,
     faults: FaultTable | None = None,
     shown: Shown | None = None,
     admission: AuthorizationInterceptor | None = None,
@@ -128,7 +128,7 @@ class Bench:
 
     address: str
     server: RpcServer
-    control: GrpcControl
+    control: GrpcControlTransport
     faults: FaultTable
     shown: Shown
     client: NodeClient

@@ -25,11 +25,11 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from shoal.cluster.live.versions import version_of
+from shoal.cluster.live.versions import read_program_version
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.disk.requests import fuse_unavailable_reason
-from shoal.simulator.kernel.fork_server import fork_server
+from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 from tests.support import readme
 from tests.support.debian import cache
 
@@ -178,7 +178,7 @@ def further_ids() -> None:
 @pytest.fixture(scope="session")
 def jails() -> None:
     """Jails for users' programs. A test of a hostile program must ask for them: it would harm the machine."""
-    if reason := fork_server(sys.executable).missing.get("files"):
+    if reason := get_or_start_fork_server(sys.executable).missing.get("files"):
         pytest.skip(f"this machine permits no jails: {reason}")
 
 
@@ -228,7 +228,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def _skip_for_old_docker(items: list[pytest.Item]) -> None:
     """Skip the cases that expect flags or messages of a newer docker command than the installed one."""
     docker = shutil.which("docker")
-    if docker is None or (version := version_of(docker)[0]) >= DOCKER_VERSION:
+    if docker is None or (version := read_program_version(docker)[0]) >= DOCKER_VERSION:
         return
     listed = set(NEEDS_NEW_DOCKER.read_text().splitlines())
     reason = f"the docker command has version {version}: {OLD_DOCKER}"

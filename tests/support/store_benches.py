@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
-from shoal.kvstore.memory import InMemoryEtcd, MemoryStore
+from shoal.kvstore.memory import InMemoryEtcd, InMemoryEtcdClient
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import OPERATIONS_MAX, Delete, Store, Transaction
 
@@ -36,7 +36,7 @@ class Bench(ABC):
 class MemoryBench(Bench):
     """Sessions of a cluster in memory."""
 
-    store: MemoryStore
+    store: InMemoryEtcdClient
 
     def __init__(self) -> None:
         cluster = InMemoryEtcd(asyncio.get_running_loop().time)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 from shoal.node.wire.vxlan import HEADER_BYTES, header
 
 FLAG_VNI = 0x08
@@ -15,9 +15,9 @@ def emit(vni: int, frame: bytes) -> bytes:
 
 
 def parse(datagram: bytes) -> tuple[int, bytes]:
-    """Return the VNI and the inner frame. Raises Malformed if the header or its I flag is missing."""
+    """Return the VNI and the inner frame. Raises MalformedPacket if the header or its I flag is missing."""
     if len(datagram) < HEADER_BYTES:
-        raise Malformed(f"a VXLAN datagram of {len(datagram)} bytes is too short for its header")
+        raise MalformedPacket(f"a VXLAN datagram of {len(datagram)} bytes is too short for its header")
     if not datagram[0] & FLAG_VNI:
-        raise Malformed("a VXLAN datagram without a valid network identifier")
+        raise MalformedPacket("a VXLAN datagram without a valid network identifier")
     return int.from_bytes(datagram[4:7], "big"), datagram[HEADER_BYTES:]

@@ -36,7 +36,7 @@ class Store:
         self.containers, self.down, self.running = {"aa": None, "bb": None}, set(), 0
         self.faults = {}
 
-    def has_lost_host(self, _name):
+    def was_container_host_killed(self, _name):
         return False
 
     def now(self):
@@ -86,7 +86,7 @@ def run(store, more="", meanwhile=lambda: None, unsettled=lambda: ""):
         crashes = []
         tasks = TaskScope(lambda _, error: crashes.append(error))
         store.start = store.now()
-        workload = workloads.Workload(spec, store, store, store, tasks, "seed")
+        workload = workloads.WorkloadRunner(spec, store, store, store, tasks, "seed")
         tasks.start(workload.run_clients(lambda: spec.client_count), "workload")
         await asyncio.sleep(5.02)
         meanwhile()

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from shoal.course.load import find, load
 from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.student_program import choose_how_to_run, jail_limits
+from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files
 from shoal.pools.process_pool import play_seeds
@@ -71,7 +71,7 @@ def loses(lab, seeds, text):
         for seed in seeds:
             varied = load(folder).parse_with_seed(seed)
             checks = StudentProgramChecker(
-                {seed: varied}, choose_how_to_run(Path(place, "app", "main.py")), jail_limits()
+                {seed: varied}, prepare_program_invocation(Path(place, "app", "main.py")), jail_limits()
             )
             for condition in varied.all_check_conditions():
                 if (outcome := checks.check_condition(condition)).verdict.word != "passed":

@@ -5,7 +5,7 @@ import json
 from shoal.judge import Operation, Outcome
 from shoal.judge.by_model.table import judge
 from shoal.scenario.files.load import parse
-from shoal.scenario.observers.parties import BlameTracker, InfrastructureTrouble
+from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.simulator.play import play
 
 OVERLAPPING = 10
@@ -23,15 +23,15 @@ def prints_stale_read(key: str, writes: int) -> str:
 
 
 def test_an_unplanned_fault_excuses_no_stale_read_before_it(monkeypatch):
-    create = BlameTracker.__init__
+    create = FailureCauseClassifier.__init__
 
     def with_a_fault(parties, *given, **named):
         create(parties, *given, **named)
-        parties.record_trouble(
-            InfrastructureTrouble(3, 3, "node-1 lost its lease", "run it again", is_fault=True)
+        parties.record_slowdown(
+            InfrastructureSlowdown(3, 3, "node-1 lost its lease", "run it again", is_fault=True)
         )
 
-    monkeypatch.setattr(BlameTracker, "__init__", with_a_fault)
+    monkeypatch.setattr(FailureCauseClassifier, "__init__", with_a_fault)
     script = f"{prints_stale_read('hard', OVERLAPPING)}sleep 4; {prints_stale_read('easy', 1)}sleep 99"
     containers = {"client": {"on": "node-1", "command": ["sh", "-c", script]}}
     fields = {"title": "t", "nodes": 1, "lasts": "6s", "judge": [{"model": "register"}]}

@@ -66,7 +66,7 @@ def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
     logs = NodeCrashLogScanner(
         Cluster(name="room", directory=tmp_path, block=-1, swarm=True, nodes=nodes), is_new=False
     )
-    (reason,) = logs.take_crash_verdict(0.0).undecided
+    (reason,) = logs.verdict_for_new_crashes(0.0).undecided
     assert "far were not checked for crashes" in reason
 
 
@@ -77,7 +77,9 @@ def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass(monkeypatch)
         "_yield_swarm_then_check_verdict",
         partial(worlds._yield_swarm_then_check_verdict, tolerated=unchecked),
     )
-    monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.take_crashes", lambda _: unchecked)
+    monkeypatch.setattr(
+        "shoal.simulator.testbed.SimulatedTestbed.collect_new_node_crashes", lambda _: unchecked
+    )
     with pytest.warns(UserWarning, match="not read"), shoal.simulated(nodes=1) as swarm:
         assert swarm.verdict().word == "undecided"
 
@@ -150,7 +152,7 @@ def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypa
     given = {"APP_TAG": "a b", "PLAIN": "1", "DB_PASSWORD": "x", "DB": "pg://u:x@db", "COMPOSE_PROFILES": "p"}
     for name, value in given.items():
         monkeypatch.setenv(name, value)
-    assert compose.variable_assignments(file) == [
+    assert compose.project_env_var_assignments(file) == [
         "APP_TAG='a b'",
         "COMPOSE_PROFILES=p",
         'DB="$DB"',

@@ -97,7 +97,7 @@ def test_a_leader_that_appears_just_before_the_final_read_counts():
         ),
         (
             replace(RIGHT, stall=("node-1", 1, 2)),
-            S + "observers.parties.BlameTracker._describe_infrastructure_cause",
+            S + "observers.parties.FailureCauseClassifier._describe_infrastructure_cause",
             lambda *_, **__: "",
         ),
     ],

@@ -5,7 +5,7 @@ import pytest
 import shoal
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.files.load import parse
-from shoal.scenario.observers.parties import BlameTracker, InfrastructureTrouble
+from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.simulator.play import play
 
 PAIR = """
@@ -64,7 +64,7 @@ def test_a_scenario_gets_its_verdict(head, steps, said, word):
 @pytest.mark.parametrize(("files", "word"), [("", "failed"), (ROLE, "undecided")])
 def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monkeypatch):
     monkeypatch.setattr(
-        "shoal.scenario.invariants.leaks.LeakInvariant.find_violations",
+        "shoal.scenario.invariants.leaks.NoResourceLeakInvariant.find_violations",
         lambda self, now: [self.make_finding(now.at, "planted")],
     )
     verdict = play(parse(f"{PAIR}{files}lasts: 2s")).result.verdict
@@ -76,15 +76,15 @@ def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monk
     [(True, 11, True), (True, 13, False), (False, 22, True), (False, 24, False)],
 )
 def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
-    parties = BlameTracker((), tuple, tests_programs=True)
-    parties.record_trouble(InfrastructureTrouble(4, 8, "trouble", "run it again", is_load=is_load))
+    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties.record_slowdown(InfrastructureSlowdown(4, 8, "trouble", "run it again", is_load=is_load))
     verdict = parties.attribute_blame(Verdict((Finding("traffic", "no answer", at),)))
     assert verdict.word == ("undecided" if is_excused else "failed")
 
 
 def stalled(swarm):
-    swarm._session.run.parties.record_trouble(
-        InfrastructureTrouble(swarm.now - 1, swarm.now, "node-1 stalled", "run it again")
+    swarm._session.run.parties.record_slowdown(
+        InfrastructureSlowdown(swarm.now - 1, swarm.now, "node-1 stalled", "run it again")
     )
 
 

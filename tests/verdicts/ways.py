@@ -180,7 +180,7 @@ WAYS = {
         "leaks is broken",
         PAIR + "lasts: 2s",
         (
-            "shoal.scenario.invariants.leaks.LeakInvariant.find_violations",
+            "shoal.scenario.invariants.leaks.NoResourceLeakInvariant.find_violations",
             lambda self, now: [self.make_finding(now.at, "planted")],
         ),
     ),
@@ -191,7 +191,7 @@ WAYS = {
         "failed",
         "names is broken",
         PAIR + "timeline: [{at: 1s, do: remove, container: web}]\nlasts: 8s",
-        ("shoal.node.dns.zones.Zones.remove_endpoint", lambda *_, **__: None),
+        ("shoal.node.dns.zones.DnsZoneRegistry.remove_endpoint", lambda *_, **__: None),
     ),
     "a host with a task is killed": Way(
         "passed",

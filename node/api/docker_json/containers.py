@@ -40,7 +40,7 @@ class ContainerDetails:
     """Whether no port is shown, because all its networks are internal or use macvlan."""
 
     @property
-    def own_and_link_names(self) -> list[str]:
+    def names_including_link_aliases(self) -> list[str]:
         """The sorted names of the container: its own name, and any names that `--link` gives it.
 
         For example, "/db" is also called "/web/store" if the container web has `--link db:store`.
@@ -71,7 +71,7 @@ def status_text(container: ContainerRecord, now: float, health: Health | None = 
     return texts[state.status]
 
 
-def list_entry(shown: ContainerDetails, *, with_size: bool = False) -> dict[str, Any]:
+def render_container_list_entry(shown: ContainerDetails, *, with_size: bool = False) -> dict[str, Any]:
     """Build one element of GET /containers/json."""
     container = shown.container
     size = {"SizeRootFs": shown.image_bytes + shown.written_bytes}
@@ -79,7 +79,7 @@ def list_entry(shown: ContainerDetails, *, with_size: bool = False) -> dict[str,
         size["SizeRw"] = shown.written_bytes
     return {
         "Id": container.id,
-        "Names": shown.own_and_link_names,
+        "Names": shown.names_including_link_aliases,
         "Image": container.spec.image,
         "ImageID": container.image_id,
         "Command": _command_line(container.arguments),
@@ -146,7 +146,7 @@ def _active_exposed_ports(shown: ContainerDetails) -> list[str]:
     return exposed_ports(shown.container)
 
 
-def inspect_response(shown: ContainerDetails, execs: Sequence[str] = ()) -> dict[str, Any]:
+def render_container_inspect(shown: ContainerDetails, execs: Sequence[str] = ()) -> dict[str, Any]:
     """Build the response to GET /containers/{name}/json. ``execs`` holds the ids of its unfinished execs."""
     container = shown.container
     return {

@@ -68,11 +68,11 @@ def _endpoint_settings(spec: EndpointSpec, endpoint: EndpointRecord | None) -> d
     address, _, prefix = endpoint.address.partition("/") if endpoint else ("", "", "")
     address6, _, prefix6 = endpoint.address6.partition("/") if endpoint else ("", "", "")
     return {
-        "IPAMConfig": _requested_addresses(spec) or _empty_or_null(spec, "IPAMConfig", {}),
+        "IPAMConfig": _requested_addresses(spec) or _json_value_for_empty_field(spec, "IPAMConfig", {}),
         "Links": list(spec.links) or None,
-        "Aliases": list(spec.aliases) or _empty_or_null(spec, "Aliases", []),
+        "Aliases": list(spec.aliases) or _json_value_for_empty_field(spec, "Aliases", []),
         "MacAddress": endpoint.mac if endpoint else "",
-        "DriverOpts": spec.driver_options or _empty_or_null(spec, "DriverOpts", {}),
+        "DriverOpts": spec.driver_options or _json_value_for_empty_field(spec, "DriverOpts", {}),
         "GwPriority": spec.gateway_priority,
         "NetworkID": endpoint.network if endpoint else "",
         "EndpointID": endpoint.id if endpoint else "",
@@ -92,7 +92,7 @@ def _requested_addresses(spec: EndpointSpec) -> dict[str, Any]:
     return {key: value for key, value in shape.items() if value}
 
 
-def _empty_or_null(spec: EndpointSpec, key: str, empty: Any) -> Any:
+def _json_value_for_empty_field(spec: EndpointSpec, key: str, empty: Any) -> Any:
     return empty if key in spec.blank else None
 
 

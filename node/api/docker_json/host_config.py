@@ -168,10 +168,10 @@ def container_config(container: ContainerRecord, node: str) -> dict[str, Any]:
         "StopTimeout": spec.stop_timeout_s,
         "Shell": kept["Shell"],
     }
-    return {key: value for key, value in shape.items() if key not in CONFIG_OPTIONAL or _is_set(value)}
+    return {key: value for key, value in shape.items() if key not in CONFIG_OPTIONAL or _is_non_empty(value)}
 
 
-def _is_set(value: Any) -> bool:
+def _is_non_empty(value: Any) -> bool:
     return value is not None and value not in ("", {}, [])
 
 

@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from ...images.content import UnusedContent
+from ...images.content import UnusedImageCacheEntry
 from ...model import times
 from ...model.image import ImageRecord, short_digest, to_epoch_seconds
 from ...runtime.catalogue import all_layers, image_size_bytes
 from .containers import STORAGE_DRIVER
 
 
-def list_entry(image: ImageRecord) -> dict[str, Any]:
+def render_image_list_entry(image: ImageRecord) -> dict[str, Any]:
     """Build one element of GET /images/json."""
     return {
         "Containers": -1,
@@ -28,7 +28,7 @@ def list_entry(image: ImageRecord) -> dict[str, Any]:
     }
 
 
-def inspect_response(image: ImageRecord) -> dict[str, Any]:
+def render_image_inspect(image: ImageRecord) -> dict[str, Any]:
     """Build the response to GET /images/{name}/json."""
     description = image.parsed_oci_config
     return {
@@ -37,7 +37,7 @@ def inspect_response(image: ImageRecord) -> dict[str, Any]:
         "RepoDigests": image.digests,
         "Parent": image.parent,
         "Comment": description.comment,
-        "Created": description.created if image.created_s else times.rfc3339(0),
+        "Created": description.created if image.created_s else times.format_rfc3339(0),
         "DockerVersion": "",
         "Author": description.author,
         "Config": image.container_defaults,
@@ -51,7 +51,7 @@ def inspect_response(image: ImageRecord) -> dict[str, Any]:
     }
 
 
-def history_response(image: ImageRecord) -> list[dict[str, Any]]:
+def render_image_history(image: ImageRecord) -> list[dict[str, Any]]:
     """Build the response to GET /images/{name}/history."""
     sizes, steps = (layer.size for layer in all_layers(image)), image.parsed_oci_config.history
     return [
@@ -68,7 +68,7 @@ def history_response(image: ImageRecord) -> list[dict[str, Any]]:
 
 
 def disk_usage(
-    images: Sequence[ImageRecord], used: Sequence[str], cache: Sequence[UnusedContent]
+    images: Sequence[ImageRecord], used: Sequence[str], cache: Sequence[UnusedImageCacheEntry]
 ) -> dict[str, Any]:
     """Build the image and build cache sections of the response to `docker system df`.
 
@@ -80,7 +80,7 @@ def disk_usage(
         "LayersSize": sum(layer.size for layer in sharers),
         "Images": [
             {
-                **list_entry(image),
+                **render_image_list_entry(image),
                 "Containers": used.count(image.id),
                 "SharedSize": sum(layer.size for layer in all_layers(image) if sharers[layer] != 1),
             }
@@ -94,7 +94,7 @@ def disk_usage(
                 "InUse": False,
                 "Shared": False,
                 "Size": entry.size,
-                "CreatedAt": times.rfc3339(entry.created_s),
+                "CreatedAt": times.format_rfc3339(entry.created_s),
                 "UsageCount": 1,
             }
             for entry in cache

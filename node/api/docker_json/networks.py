@@ -19,12 +19,12 @@ FIRST_MARK = 256
 """Docker's first firewall mark (fwmark) for a service's packets. Here it is only shown, as LocalLBIndex."""
 
 
-def list_entry(network: NetworkRecord) -> dict[str, Any]:
+def render_network_list_entry(network: NetworkRecord) -> dict[str, Any]:
     """Build one element of GET /networks, which shows no endpoints."""
     return _swarm_network_json(network) if network.scope == "swarm" else _local_network_json(network)
 
 
-def inspect_response(
+def render_network_inspect(
     network: NetworkRecord, attached: Sequence[EndpointRecord], peers: Sequence[tuple[str, str]]
 ) -> dict[str, Any]:
     """Build the JSON for `docker network inspect` (GET /networks/{id}).
@@ -54,7 +54,8 @@ def _local_network_json(network: NetworkRecord) -> dict[str, Any]:
         "IPAM": {
             "Driver": network.ipam_driver,
             "Options": _ipam_options(network),
-            "Config": [_subnet_json(network, subnet) for subnet in _listed_subnets(network)] or None,
+            "Config": [_subnet_json(network, subnet) for subnet in _subnets_in_display_order(network)]
+            or None,
         },
         "Internal": network.internal,
         "Attachable": network.attachable,
@@ -96,7 +97,7 @@ def _driver_options(network: NetworkRecord) -> dict[str, str]:
     return {**network.options, VNI_OPTION: ",".join(str(vni) for vni in network.vnis)}
 
 
-def _listed_subnets(network: NetworkRecord) -> list[Subnet]:
+def _subnets_in_display_order(network: NetworkRecord) -> list[Subnet]:
     """Return the user's subnets, then the automatically allocated subnets.
 
     Source: moby daemon/network.go, buildIPAMResources.
@@ -111,17 +112,19 @@ def _subnet_json(network: NetworkRecord, subnet: Subnet) -> dict[str, Any]:
     For a local network, the gateway is omitted if the user specified the subnet but not the gateway.
     """
 
-    def as_user_typed(text: str) -> str:
+    def original_spelling_of(text: str) -> str:
         return subnet.typed.get(text, text)
 
-    shape: dict[str, Any] = {"Subnet": as_user_typed(subnet.subnet)}
+    shape: dict[str, Any] = {"Subnet": original_spelling_of(subnet.subnet)}
     if subnet.range:
-        shape["IPRange"] = as_user_typed(subnet.range)
+        shape["IPRange"] = original_spelling_of(subnet.range)
     is_shown = subnet.gateway_given or not subnet.given or network.scope == "swarm"
     if subnet.gateway and is_shown:
-        shape["Gateway"] = as_user_typed(subnet.gateway)
+        shape["Gateway"] = original_spelling_of(subnet.gateway)
     if subnet.auxiliary:
-        shape["AuxiliaryAddresses"] = {name: as_user_typed(text) for name, text in subnet.auxiliary.items()}
+        shape["AuxiliaryAddresses"] = {
+            name: original_spelling_of(text) for name, text in subnet.auxiliary.items()
+        }
     return shape
 
 
@@ -135,7 +138,7 @@ def _endpoint_json(endpoint: EndpointRecord) -> dict[str, str]:
     }
 
 
-def services_field(entries: Sequence[ServiceInNetwork]) -> dict[str, Any]:
+def render_network_services(entries: Sequence[ServiceInNetwork]) -> dict[str, Any]:
     """Build the Services field of `docker network inspect --verbose`, keyed by service name."""
     first_mark = FIRST_MARK - 1 if any(entry.service is None for entry in entries) else FIRST_MARK
     return {

@@ -14,7 +14,7 @@ from ...model import host_resources
 from ...model.network import NetworkRecord
 from ...model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
 from ...services.shared_files import SharedFile
-from ...services.task_list import TaskAttachment, TaskCounts, TaskDetails
+from ...services.task_list import TaskCounts, TaskDetails, TaskNetworkAttachment
 from ...state.vni import VNI_OPTION
 
 
@@ -122,7 +122,7 @@ def _task_status_json(status: TaskStatus) -> dict[str, Any]:
     return shape | {"PortStatus": {"Ports": status.ports} if status.ports else {}}
 
 
-def _attachment_json(attached: TaskAttachment) -> dict[str, Any]:
+def _attachment_json(attached: TaskNetworkAttachment) -> dict[str, Any]:
     """Build one element of a task's NetworksAttachments: a swarm network, and the task's address in it."""
     network, endpoint = attached.network, attached.endpoint
     driver = {"Name": network.driver}

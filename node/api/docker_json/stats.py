@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...model import times
-from ...model.container import ContainerRecord, InterfaceTraffic, Usage
-from ...model.facts import NodeFacts
+from ...model.container import ContainerRecord, ContainerResourceUsage, InterfaceTraffic
+from ...model.facts import StaticNodeInfo
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,11 +22,11 @@ class UsageSample:
     """
 
     time_s: float = 0.0
-    usage: Usage | None = None
+    usage: ContainerResourceUsage | None = None
 
 
 def render_stats(
-    container: ContainerRecord, facts: NodeFacts, sample: UsageSample, before: UsageSample
+    container: ContainerRecord, facts: StaticNodeInfo, sample: UsageSample, before: UsageSample
 ) -> dict[str, Any]:
     """Build one JSON update for `docker stats` from a container's current and previous usage samples.
 
@@ -36,25 +36,27 @@ def render_stats(
     if usage is None:
         return {
             **who,
-            **_always_present_fields(facts, UsageSample(), UsageSample()),
+            **_stats_common_to_all_states(facts, UsageSample(), UsageSample()),
             "pids_stats": {},
             "memory_stats": {},
         }
     limit = container.spec.host_config.get("Memory") or facts.memory_bytes
     return {
         **who,
-        **_always_present_fields(facts, sample, before),
+        **_stats_common_to_all_states(facts, sample, before),
         "pids_stats": {"current": usage.processes},
         "memory_stats": {"usage": usage.memory_bytes, "stats": {}, "limit": limit},
         "networks": {traffic.interface: _network_stats(traffic) for traffic in usage.traffic},
     }
 
 
-def _always_present_fields(facts: NodeFacts, sample: UsageSample, before: UsageSample) -> dict[str, Any]:
+def _stats_common_to_all_states(
+    facts: StaticNodeInfo, sample: UsageSample, before: UsageSample
+) -> dict[str, Any]:
     """Build the `docker stats` fields that are sent even for a stopped container."""
     return {
-        "read": times.rfc3339(sample.time_s) if sample.time_s else times.NEVER,
-        "preread": times.rfc3339(before.time_s) if before.time_s else times.NEVER,
+        "read": times.format_rfc3339(sample.time_s) if sample.time_s else times.NEVER,
+        "preread": times.format_rfc3339(before.time_s) if before.time_s else times.NEVER,
         "blkio_stats": {"io_service_bytes_recursive": None, "io_serviced_recursive": None},
         "num_procs": 0,
         "storage_stats": {},
@@ -63,7 +65,7 @@ def _always_present_fields(facts: NodeFacts, sample: UsageSample, before: UsageS
     }
 
 
-def _cpu_stats(facts: NodeFacts, sample: UsageSample) -> dict[str, Any]:
+def _cpu_stats(facts: StaticNodeInfo, sample: UsageSample) -> dict[str, Any]:
     """Build the CPU section of a `docker stats` response.
 
     The system's total CPU time is counted from 1970 rather than from boot. This is harmless, because clients

@@ -8,11 +8,11 @@ import msgspec
 
 from ...containers.log_drivers import DRIVERS
 from ...model import host_resources
-from ...model.facts import ENGINE_VERSION, NodeDetails, NodeFacts, SwarmFacts
+from ...model.facts import ENGINE_VERSION, StaticNodeInfo, SwarmMembershipInfo, SwarmNodeWithStatus
 from ...model.times import NANOSECONDS
 
 
-def swarm_info(swarm: SwarmFacts) -> dict[str, Any]:
+def swarm_info(swarm: SwarmMembershipInfo) -> dict[str, Any]:
     """Build the field Swarm of GET /info."""
     managers = [{"NodeID": identity, "Addr": address} for identity, address in swarm.managers]
     shape: dict[str, Any] = {
@@ -28,7 +28,7 @@ def swarm_info(swarm: SwarmFacts) -> dict[str, Any]:
     return shape
 
 
-def cluster_info(swarm: SwarmFacts) -> dict[str, Any]:
+def cluster_info(swarm: SwarmMembershipInfo) -> dict[str, Any]:
     """Build the description of the swarm, without its nodes."""
     return {
         "ID": swarm.cluster_id,
@@ -44,7 +44,7 @@ def cluster_info(swarm: SwarmFacts) -> dict[str, Any]:
     }
 
 
-def inspect_response(swarm: SwarmFacts) -> dict[str, Any]:
+def render_swarm_inspect(swarm: SwarmMembershipInfo) -> dict[str, Any]:
     """Build the response to GET /swarm."""
     tokens = swarm.join_tokens
     shown = {
@@ -54,14 +54,16 @@ def inspect_response(swarm: SwarmFacts) -> dict[str, Any]:
     return {**cluster_info(swarm), "JoinTokens": shown}
 
 
-def ping_header(swarm: SwarmFacts) -> str:
+def swarm_status_header(swarm: SwarmMembershipInfo) -> str:
     """Return the Swarm header of /_ping: "inactive", "active/manager", "active/worker", ..."""
     if swarm.state != "active":
         return swarm.state
     return "active/manager" if swarm.manager else "active/worker"
 
 
-def render_node(details: NodeDetails, facts: NodeFacts, swarm: SwarmFacts) -> dict[str, Any]:
+def render_node(
+    details: SwarmNodeWithStatus, facts: StaticNodeInfo, swarm: SwarmMembershipInfo
+) -> dict[str, Any]:
     """Build the JSON of a swarm node for `docker node inspect` and `ls`.
 
     The architecture and the network drivers come from ``facts``, which describes the node that is serving the

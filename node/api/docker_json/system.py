@@ -13,7 +13,7 @@ from ...containers.log_drivers import DRIVERS
 from ...model import host_resources
 from ...model.container import ContainerRecord
 from ...model.event import EngineEvent
-from ...model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION, NodeFacts
+from ...model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION, StaticNodeInfo
 from ...model.mount import VOLUME_DRIVER
 from ...model.times import NANOSECONDS
 from .containers import STORAGE_DRIVER
@@ -40,7 +40,7 @@ def format_api_version(version: tuple[int, int]) -> str:
     return f"{version[0]}.{version[1]}"
 
 
-def version_response(facts: NodeFacts) -> dict[str, Any]:
+def version_response(facts: StaticNodeInfo) -> dict[str, Any]:
     """Build the response to GET /version."""
     common = {
         "ApiVersion": format_api_version(API_VERSION),
@@ -62,7 +62,7 @@ def version_response(facts: NodeFacts) -> dict[str, Any]:
 
 
 def info_response(
-    facts: NodeFacts, containers: Sequence[ContainerRecord], changing: dict[str, Any]
+    facts: StaticNodeInfo, containers: Sequence[ContainerRecord], changing: dict[str, Any]
 ) -> dict[str, Any]:
     """Build the response to GET /info (`docker info`).
 
@@ -107,7 +107,7 @@ def info_response(
     }
 
 
-def _address_pools(facts: NodeFacts) -> dict[str, Any]:
+def _address_pools(facts: StaticNodeInfo) -> dict[str, Any]:
     """Build the DefaultAddressPools field of `docker info`. As in Docker, it is omitted if there are none."""
     pools = [{"Base": base, "Size": size} for base, size in facts.address_pools]
     return {"DefaultAddressPools": pools} if pools else {}

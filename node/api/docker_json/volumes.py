@@ -8,7 +8,7 @@ from ...model.container import ContainerRecord
 from ...model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord
 
 
-def inspect_response(volume: VolumeRecord) -> dict[str, Any]:
+def render_volume_inspect(volume: VolumeRecord) -> dict[str, Any]:
     """Build the response to GET /volumes/{name}."""
     return {
         "CreatedAt": volume.created,
@@ -23,7 +23,7 @@ def inspect_response(volume: VolumeRecord) -> dict[str, Any]:
 
 def disk_usage_entry(volume: VolumeRecord, users: int, size: int) -> dict[str, Any]:
     """Build a volume's entry in GET /system/df, with its number of containers and its size in bytes."""
-    return {**inspect_response(volume), "UsageData": {"RefCount": users, "Size": size}}
+    return {**render_volume_inspect(volume), "UsageData": {"RefCount": users, "Size": size}}
 
 
 def render_mounts(container: ContainerRecord) -> list[dict[str, Any]]:

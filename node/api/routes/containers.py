@@ -13,7 +13,7 @@ from ...model.network import PREDEFINED_NAMES
 from ...runtime.signals import parse_signal
 from .. import filters as by
 from .. import select, select_containers
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import containers as container_json
 from ..http import Answer, Request, Response, json_response
 from ..inspector import ContainerInspector
@@ -32,7 +32,7 @@ PORTS_STAY_INSIDE = "ports that a container publishes are open to emulated hosts
 class ContainerRoutes:
     """Routes for the container lifecycle: list, inspect, create, start, stop, update, remove, prune."""
 
-    def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
         self._containers = backend.containers
         self._inspector = inspector
@@ -46,12 +46,14 @@ class ContainerRoutes:
             all=request.query_bool("all"),
             limit=request.query_int("limit") or 0,
         )
-        found = self._inspector.details_of_all()
+        found = self._inspector.inspect_all_containers()
         chosen = select_containers.matching_containers(found, listing, self._image_id)
         if not request.query_bool("size"):
-            return json_response([container_json.list_entry(shown) for shown in chosen])
+            return json_response([container_json.render_container_list_entry(shown) for shown in chosen])
         measured = [await self._inspector.with_size(shown) for shown in chosen]
-        return json_response([container_json.list_entry(shown, with_size=True) for shown in measured])
+        return json_response(
+            [container_json.render_container_list_entry(shown, with_size=True) for shown in measured]
+        )
 
     def _image_id(self, term: str) -> str:
         try:
@@ -71,9 +73,9 @@ class ContainerRoutes:
     @route("GET", "/containers/{name}/json")
     async def inspect_container(self, request: Request, name: str) -> Answer:
         """Return all data of one container."""
-        shown = self._inspector.details_of(await self._backend.programs.find_after_restart(name))
+        shown = self._inspector.details_of(await self._backend.programs.find_container_after_restart(name))
         execs = self._backend.execs.unfinished_ids(shown.container.id) if shown.is_running else ()
-        shape = container_json.inspect_response(shown, execs)
+        shape = container_json.render_container_inspect(shown, execs)
         if request.version < DNS_NAMES_APART_SINCE:
             for network, settings in shape["NetworkSettings"]["Networks"].items():
                 if network not in PREDEFINED_NAMES:

@@ -8,20 +8,20 @@ from typing import Any
 from ...errors import NodeError
 from ...model.container import ExecRecord
 from ...model.output import STDERR, STDOUT, Output
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..frames import encode_frame, encode_system_error
 from ..http import Answer, HijackResponse, RawClientConnection, Request, Response, json_response
 from ..log_options import stream_content_type
 from ..parse_container import console_size, parse_exec_spec
 from ..router import route
-from ..session import SessionOptions, parse_detach_keys, run_attach_session
+from ..session import AttachSessionOptions, parse_detach_keys, run_attach_session
 from .programs import terminal_size
 
 
 class ExecRoutes:
     """Routes for `docker exec`: create, start, resize and inspect."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._execs = backend.execs
 
     @route("POST", "/containers/{name}/exec")
@@ -43,12 +43,12 @@ class ExecRoutes:
         except NodeError as error:
             if body.read_bool("Detach"):
                 raise
-            return _error_as_output(error, request, tty=tty)
+            return _exec_start_error_response(error, request, tty=tty)
         if body.read_bool("Detach"):
             terminal.close()
             return Response(200)
         wanted = ((STDOUT, spec.attach_stdout), (STDERR, spec.attach_stderr))
-        options = SessionOptions(
+        options = AttachSessionOptions(
             tty=tty,
             stdin=spec.attach_stdin,
             streams=tuple(number for number, attached in wanted if attached),
@@ -95,7 +95,7 @@ def _exec_json(record: ExecRecord) -> dict[str, Any]:
     }
 
 
-def _error_as_output(error: NodeError, request: Request, *, tty: bool) -> HijackResponse:
+def _exec_start_error_response(error: NodeError, request: Request, *, tty: bool) -> HijackResponse:
     """Return a response that reports an exec's failure to start as if the command had printed the error.
 
     Docker does the same, because the client reads only the output stream. With Shoal's own query parameter

@@ -12,7 +12,7 @@ from ...model import times
 from ...model.container import ContainerRecord
 from ...model.mount import MountPoint
 from ...runtime.runtime import PathStat
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..http import Answer, Request, Response, StreamingResponse, json_response
 from ..router import route
 
@@ -24,7 +24,7 @@ KINDS = {"changed": 0, "added": 1, "deleted": 2}
 class ContainerFileRoutes:
     """Routes for `docker cp`, `diff` and `export`."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._containers = backend.containers
         self._programs = backend.programs
         self._files = backend.programs.container_file_system
@@ -52,7 +52,7 @@ class ContainerFileRoutes:
         """Return a file or directory of the container as a tar archive."""
         path = _path_parameter(request)
         head = {**await self._stat_headers(name, path), "Content-Type": TAR_TYPE}
-        self._programs.emit_file_event(name, "archive-path")
+        self._programs.emit_file_access_event(name, "archive-path")
         return StreamingResponse(self._files(name).stream_tar_archive(_absolute_path(path)), head)
 
     @route("PUT", "/containers/{name}/archive", streams=True)
@@ -69,7 +69,7 @@ class ContainerFileRoutes:
             await files.extract_archive(directory, request.iter_body_chunks(), user)
         except NotFound:
             raise NotFound(f"Could not find the file {path} in container {name}") from None
-        self._programs.emit_file_event(name, "extract-to-dir")
+        self._programs.emit_file_access_event(name, "extract-to-dir")
         return Response(200)
 
     @route("GET", "/containers/{name}/changes")
@@ -82,7 +82,7 @@ class ContainerFileRoutes:
     @route("GET", "/containers/{name}/export")
     async def export_as_tar(self, _request: Request, name: str) -> Answer:
         """Return all files of the container as a tar archive."""
-        self._programs.emit_file_event(name, "export")
+        self._programs.emit_file_access_event(name, "export")
         return StreamingResponse(self._files(name).stream_tar_archive(""), {"Content-Type": TAR_TYPE})
 
 
@@ -92,7 +92,7 @@ def encode_path_stat(found: PathStat) -> str:
         "name": found.name,
         "size": found.size,
         "mode": to_go_file_mode(found.mode),
-        "mtime": times.rfc3339(found.modified_s),
+        "mtime": times.format_rfc3339(found.modified_s),
         "linkTarget": found.link_target,
     }
     return b64encode(json.dumps(shape).encode()).decode()

@@ -5,11 +5,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ...errors import InvalidParameter
-from ...forming.formation import AddressOptions, SwarmInitOptions
+from ...forming.formation import SwarmAddressOptions, SwarmInitOptions
 from ...model.member import Role
 from ...model.swarm import EncryptionConfig, SwarmSpec
 from ...swarm.settings import merge_swarm_spec
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import swarm as swarm_json
 from ..fields import JsonFieldReader
 from ..http import Answer, Request, Response, json_response
@@ -22,7 +22,7 @@ ROTATIONS: dict[str, Role] = {"rotateWorkerToken": "worker", "rotateManagerToken
 class SwarmRoutes:
     """Routes for `docker swarm`."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._swarm = backend.swarm
         self._formation = backend.formation
 
@@ -30,7 +30,7 @@ class SwarmRoutes:
     async def inspect_swarm(self, _request: Request) -> Answer:
         """Return the data of the swarm."""
         self._swarm.nodes()  # raises Unavailable if this node is not a manager
-        return json_response(swarm_json.inspect_response(self._swarm.swarm_facts()))
+        return json_response(swarm_json.render_swarm_inspect(self._swarm.state_for_docker_info()))
 
     @route("POST", "/swarm/init")
     async def init_swarm(self, request: Request) -> Answer:
@@ -91,14 +91,14 @@ class SwarmRoutes:
         return json_response({"UnlockKey": self._swarm.settings.swarm_record.unlock_key})
 
 
-def _parse_address_options(body: JsonFieldReader) -> AddressOptions:
+def _parse_address_options(body: JsonFieldReader) -> SwarmAddressOptions:
     """Parse the listen, advertise and data path addresses of a `swarm init` or `swarm join` request.
 
     Unlike Docker, Shoal accepts a request without ListenAddr.
     """
     if body.is_set("ListenAddr") and not body.read_string("ListenAddr"):
         raise InvalidParameter('invalid ListenAddr "": invalid empty address')
-    return AddressOptions(
+    return SwarmAddressOptions(
         listen=body.read_string("ListenAddr"),
         advertise=body.read_string("AdvertiseAddr"),
         data_path=body.read_string("DataPathAddr"),

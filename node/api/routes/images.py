@@ -11,11 +11,11 @@ from ...errors import Conflict, InvalidParameter, NotFound
 from ...interfaces import Clock
 from ...model.image import ImageRecord, short_digest
 from ...model.pattern import matches_glob
-from ...model.reference import parse_reference
+from ...model.reference import parse_image_reference
 from ...runtime import catalogue
 from .. import filters as by
 from .. import select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import images as image_json
 from ..http import Answer, Request, Response, json_response
 from ..router import route
@@ -27,7 +27,7 @@ IMAGE_FILTERS = ("before", "dangling", "label", "reference", "since", "until")
 class ImageRoutes:
     """Routes for local images: list, inspect, history, tag, remove, prune and search."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._images = backend.images
         self._check_names = backend.limit.check_names if backend.limit else None
         self._clock = clock
@@ -37,7 +37,7 @@ class ImageRoutes:
         """Return the images that the filters select."""
         filters, images = by.parse(request.query_value("filters"), IMAGE_FILTERS), self._images
         dangling, until = (
-            by.boolean_value(filters, "dangling"),
+            by.parse_boolean_filter(filters, "dangling"),
             parse_until_filter(filters, self._clock.wall()),
         )
         chosen = [
@@ -52,18 +52,18 @@ class ImageRoutes:
             chosen = [
                 named
                 for image in chosen
-                if (named := self._keep_matching_names(image, patterns)).tags_and_digests
+                if (named := self._filter_tags_and_digests(image, patterns)).tags_and_digests
             ]
-        return json_response([image_json.list_entry(image) for image in chosen])
+        return json_response([image_json.render_image_list_entry(image) for image in chosen])
 
-    def _keep_matching_names(self, image: ImageRecord, patterns: Sequence[str]) -> ImageRecord:
+    def _filter_tags_and_digests(self, image: ImageRecord, patterns: Sequence[str]) -> ImageRecord:
         """Return a copy of an image's record with only the tags and digests that match a glob pattern.
 
         This implements `docker images PATTERN`.
         """
 
         def matches_any_pattern(name: str) -> bool:
-            spellings = [name, repository := parse_reference(name).repository_name]
+            spellings = [name, repository := parse_image_reference(name).repository_name]
             if name.endswith(f":{catalogue.TAG}") and self._images.find(repository).id == image.id:
                 spellings.append(f"{repository}:latest")
             return any(matches_glob(pattern, spelling) for pattern in patterns for spelling in spellings)
@@ -77,18 +77,20 @@ class ImageRoutes:
     @route("GET", "/images/{name}/json")
     async def inspect_image(self, _request: Request, name: str) -> Answer:
         """Return all data of one image."""
-        return json_response(image_json.inspect_response(self._images.find(name)))
+        return json_response(image_json.render_image_inspect(self._images.find(name)))
 
     @route("GET", "/images/{name}/history")
     async def get_image_history(self, _request: Request, name: str) -> Answer:
         """Return the steps that made an image, the last one first."""
-        return json_response(image_json.history_response(self._images.find(name)))
+        return json_response(image_json.render_image_history(self._images.find(name)))
 
     @route("POST", "/images/{name}/tag")
     async def tag_image(self, request: Request, name: str) -> Answer:
         """Add a tag to an image."""
         await self._images.add_tag(
-            name, parse_reference(request.query_value("repo"), request.query_value("tag")), self._check_names
+            name,
+            parse_image_reference(request.query_value("repo"), request.query_value("tag")),
+            self._check_names,
         )
         return Response(201)
 
@@ -103,7 +105,7 @@ class ImageRoutes:
         """Delete the unused untagged images; with the filter dangling=false, all unused images."""
         filters = by.parse(request.query_value("filters"), (*select.PRUNE_FILTERS, "dangling"))
         also_tagged, until = (
-            by.boolean_value(filters, "dangling") is False,
+            by.parse_boolean_filter(filters, "dangling") is False,
             parse_until_filter(filters, self._clock.wall()),
         )
         removed = []

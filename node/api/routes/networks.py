@@ -9,7 +9,7 @@ from ...model.network import NetworkRecord
 from ...services.virtual_addresses import NODE_NETWORKS
 from .. import filters as by
 from .. import select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import networks as network_json
 from ..http import Answer, Request, Response, json_response
 from ..parse_network import parse_endpoint_spec, parse_network_spec
@@ -20,7 +20,7 @@ from ..timestamps import parse_timestamp
 class NetworkRoutes:
     """Routes for `docker network`."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._networks = backend.networks
         self._container_networks = backend.container_networks
         self._clock = clock
@@ -30,7 +30,9 @@ class NetworkRoutes:
         """Return the networks that the filters select."""
         filters = by.parse(request.query_value("filters"), select.NETWORK_FILTERS)
         found = [(network, len(self._networks.local_endpoints(network))) for network in self._networks.list()]
-        return json_response([network_json.list_entry(n) for n in select.matching_networks(found, filters)])
+        return json_response(
+            [network_json.render_network_list_entry(n) for n in select.matching_networks(found, filters)]
+        )
 
     @route("GET", "/networks/{name}")
     async def inspect_network(self, request: Request, name: str) -> Answer:
@@ -49,13 +51,15 @@ class NetworkRoutes:
                 raise
             network = self._networks.find(name)
         attached, peers = self._networks.local_endpoints(network), self._networks.overlay_peer_nodes(network)
-        shape = network_json.inspect_response(self._networks.local_record(network), attached, peers)
+        shape = network_json.render_network_inspect(
+            self._networks.node_local_network_record(network), attached, peers
+        )
         if (
             verbose in ("1", "t", "true")
             and attached
             and (found := self._networks.services_in_network(network))
         ):
-            shape["Services"] = network_json.services_field(found)
+            shape["Services"] = network_json.render_network_services(found)
         return json_response(shape)
 
     @route("POST", "/networks/create")

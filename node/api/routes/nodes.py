@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...errors import InvalidParameter
-from ...model.facts import NodeDetails
+from ...model.facts import SwarmNodeWithStatus
 from ...model.member import NodeSpec, Role
 from ...services.lookup import find
 from .. import filters as by
 from .. import select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import swarm as swarm_json
 from ..http import Answer, Request, Response, json_response
 from ..parse_service import parse_version_parameter
@@ -22,7 +22,7 @@ ROLES: dict[str, Role] = {"manager": "manager", "worker": "worker"}
 class NodeRoutes:
     """Routes for `docker node`."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._swarm = backend.swarm
         self._system = backend.system
 
@@ -38,8 +38,8 @@ class NodeRoutes:
         """Return one node, by id, name or id prefix."""
         return json_response(self._node_json(find_node(self._swarm.nodes(), term)))
 
-    def _node_json(self, seen: NodeDetails) -> dict[str, object]:
-        return swarm_json.render_node(seen, self._system.node_facts(), self._swarm.swarm_facts())
+    def _node_json(self, seen: SwarmNodeWithStatus) -> dict[str, object]:
+        return swarm_json.render_node(seen, self._system.node_info(), self._swarm.state_for_docker_info())
 
     @route("DELETE", "/nodes/{id}")
     async def remove_node(self, request: Request, term: str) -> Answer:
@@ -67,7 +67,7 @@ class NodeRoutes:
         return Response(200)
 
 
-def find_node(found: Sequence[NodeDetails], term: str) -> NodeDetails:
+def find_node(found: Sequence[SwarmNodeWithStatus], term: str) -> SwarmNodeWithStatus:
     """Find a node by id, name or id prefix. Raises NotFound, InvalidParameter."""
     record = find("node", [seen.record for seen in found], term, lambda record: record.name)
     return next(seen for seen in found if seen.record is record)

@@ -12,9 +12,9 @@ from ...containers.log_drivers import uses_json_file_driver
 from ...errors import InvalidParameter, NotFound
 from ...interfaces import Clock
 from ...model.container import ContainerExit, WaitCondition
-from ...model.output import STDERR, STDOUT, AttachSpec, Output
+from ...model.output import STDERR, STDOUT, DockerAttachOptions, Output
 from .. import log_details
-from ..backend import Backend, ItemStream
+from ..backend import ClosableAsyncStream, EngineApiBackend
 from ..docker_json.stats import UsageSample, render_stats
 from ..frames import LogStreamEncoder
 from ..http import (
@@ -30,7 +30,7 @@ from ..http import (
 from ..log_options import parse_log_options, stream_content_type
 from ..ps import process_table
 from ..router import route
-from ..session import SessionOptions, parse_detach_keys, run_attach_session
+from ..session import AttachSessionOptions, parse_detach_keys, run_attach_session
 
 CONDITIONS: dict[str, WaitCondition] = {name: name for name in get_args(WaitCondition)}
 SAMPLES_S = 1.0
@@ -40,10 +40,10 @@ SAMPLES_S = 1.0
 class ContainerProcessRoutes:
     """Routes for a container's main program: wait, attach, logs, resize, top and stats."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._containers = backend.containers
         self._programs = backend.programs
-        self._facts = backend.system.node_facts
+        self._facts = backend.system.node_info
         self._clock = clock
 
     @route("POST", "/containers/{name}/wait")
@@ -75,7 +75,7 @@ class ContainerProcessRoutes:
     def _attach_client(self, request: Request, name: str, *, websocket: bool) -> HijackResponse:
         keys = parse_detach_keys(request.query_value("detachKeys"))
         container = self._containers.find(name)
-        spec = AttachSpec(
+        spec = DockerAttachOptions(
             logs=request.query_bool("logs"),
             stream=request.query_bool("stream"),
             stdin=request.query_bool("stdin"),
@@ -86,7 +86,7 @@ class ContainerProcessRoutes:
         streams = tuple(n for n, wanted in ((STDOUT, spec.stdout), (STDERR, spec.stderr)) if wanted)
         stdin = spec.stdin and spec.stream and container.spec.open_stdin
         terminal = self._programs.attach(name, spec)
-        options = SessionOptions(
+        options = AttachSessionOptions(
             tty=tty, stdin=stdin, streams=streams, detach_keys=keys, framed=not websocket
         )
         talk = partial(run_attach_session, terminal=terminal, options=options)
@@ -170,7 +170,9 @@ async def _stream_exit_status(ending: asyncio.Future[ContainerExit]) -> AsyncGen
     yield json_bytes({**reason, "StatusCode": ended.exit_code})
 
 
-async def _encode_log(flow: ItemStream[Output], lines: LogStreamEncoder) -> AsyncGenerator[bytes, None]:
+async def _encode_log(
+    flow: ClosableAsyncStream[Output], lines: LogStreamEncoder
+) -> AsyncGenerator[bytes, None]:
     async for output in flow:
         if data := lines.encode(output):
             yield data

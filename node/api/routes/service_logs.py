@@ -14,7 +14,7 @@ from ...services.task_container import container_spec
 from ...state.store_cache import StoreCache
 from ...state.view import View
 from .. import log_details
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..frames import LogStreamEncoder, encode_system_error
 from ..http import Answer, Request, StreamingResponse
 from ..log_options import parse_log_options, stream_content_type
@@ -26,7 +26,7 @@ LABEL = "com.docker.swarm."
 class ServiceLogRoutes:
     """Routes for the logs of services and tasks."""
 
-    def __init__(self, backend: Backend, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
         self._services = backend.services
         self._swarm = backend.swarm
         self._tasks = backend.tasks

@@ -14,11 +14,11 @@ from ...services.default_values import with_defaults
 from ...services.validate_service import template_warnings
 from .. import filters as by
 from .. import select_services as select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import services as service_json
 from ..http import Answer, Request, Response, json_response
-from ..parse_image import credentials_of
-from ..parse_service import parse_version_parameter, service_spec
+from ..parse_image import parse_registry_auth_header
+from ..parse_service import parse_service_spec, parse_version_parameter
 from ..router import route
 
 NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker pull on each host"
@@ -27,7 +27,7 @@ NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker
 class ServiceRoutes:
     """Routes for `docker service` and for tasks."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._services = backend.services
         self._swarm = backend.swarm
         self._tasks = backend.tasks
@@ -54,7 +54,7 @@ class ServiceRoutes:
     @route("POST", "/services/create")
     async def create(self, request: Request) -> Answer:
         """Create a service."""
-        spec = service_spec(request.json_body())
+        spec = parse_service_spec(request.json_body())
         warnings = self._spec_warnings(request, spec, _published_ports(spec))
         return json_response(
             {"ID": await self._services.create(spec, self._limit), "Warnings": warnings}, 201
@@ -69,14 +69,14 @@ class ServiceRoutes:
         hosts do not keep), and problems with the Go templates in the spec.
         """
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
-        private = [NO_CREDENTIALS] if credentials_of(request) != ANONYMOUS else []
+        private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
         closed = filter(None, map(self._outside.unavailable_reason, wanted))
         return [*closed, *private, *template_warnings(spec)] or None
 
     @route("POST", "/services/{id}/update")
     async def update_service(self, request: Request, term: str) -> Answer:
         """Update a service's spec, or roll it back to the previous one."""
-        version, spec = parse_version_parameter(request, "service"), service_spec(request.json_body())
+        version, spec = parse_version_parameter(request, "service"), parse_service_spec(request.json_body())
         if request.query_value("rollback") == "previous":
             await self._services.roll_back(term, version, self._limit)
             return json_response({"Warnings": None})

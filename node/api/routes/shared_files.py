@@ -10,11 +10,11 @@ from ...model.service import ConfigRecord, SecretRecord
 from ...services.shared_files import SecretOrConfigBackend, SharedFile
 from .. import filters as by
 from .. import select_services as select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import services as service_json
 from ..http import Answer, Request, Response, json_response
 from ..parse_service import normalize_driver, parse_version_parameter
-from ..read_struct import read_struct
+from ..read_struct import json_object_to_struct
 from ..router import route
 
 BODY_BYTES_MAX = 2 * 1024 * 1024
@@ -34,7 +34,7 @@ class _SecretOrConfigBody(msgspec.Struct, frozen=True, rename="pascal"):
 class SecretAndConfigRoutes:
     """Routes for secrets and configs, which share their handlers; the path selects the kind."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._files = {"secrets": backend.secrets, "configs": backend.configs}
 
     @route("GET", "/secrets", "/configs")
@@ -80,7 +80,7 @@ class SecretAndConfigRoutes:
 
 def _read_spec(request: Request) -> SharedFile:
     """Parse the request body into a secret or config record. Raises InvalidParameter."""
-    spec = read_struct(request.json_body(BODY_BYTES_MAX), _SecretOrConfigBody)
+    spec = json_object_to_struct(request.json_body(BODY_BYTES_MAX), _SecretOrConfigBody)
     common: dict[str, Any] = {
         "id": "",
         "created": "",

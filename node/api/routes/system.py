@@ -8,10 +8,10 @@ from typing import Any
 from ...errors import InvalidParameter
 from ...interfaces import Clock
 from ...model.event import EngineEvent
-from ...model.times import NANOSECONDS, rfc3339
+from ...model.times import NANOSECONDS, format_rfc3339
 from .. import filters as by
 from .. import select
-from ..backend import Backend, ItemStream
+from ..backend import ClosableAsyncStream, EngineApiBackend
 from ..docker_json import images as image_json
 from ..docker_json import swarm as swarm_json
 from ..docker_json import system as system_json
@@ -26,7 +26,7 @@ from ..timestamps import parse_timestamp
 class SystemRoutes:
     """Routes for ping, version, info, disk usage and events."""
 
-    def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
+    def __init__(self, backend: EngineApiBackend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
         self._inspector = inspector
         self._clock = clock
@@ -40,14 +40,14 @@ class SystemRoutes:
             "Pragma": "no-cache",
             "Content-Type": "text/plain; charset=utf-8",
             "Builder-Version": "1",
-            "Swarm": swarm_json.ping_header(self._backend.swarm.swarm_facts()),
+            "Swarm": swarm_json.swarm_status_header(self._backend.swarm.state_for_docker_info()),
         }
         return Response(200, b"" if request.method == "HEAD" else b"OK", headers)
 
     @route("GET", "/version")
     async def engine_version(self, _request: Request) -> Answer:
         """Return the versions of the engine and its API."""
-        return json_response(system_json.version_response(self._backend.system.node_facts()))
+        return json_response(system_json.version_response(self._backend.system.node_info()))
 
     @route("GET", "/info")
     async def get_system_info(self, request: Request) -> Answer:
@@ -56,12 +56,12 @@ class SystemRoutes:
         changing = {
             "Images": len(backend.images.list()),
             "NEventsListener": backend.events.listeners,
-            "SystemTime": rfc3339(self._clock.wall()),
-            "Swarm": swarm_json.swarm_info(backend.swarm.swarm_facts()),
+            "SystemTime": format_rfc3339(self._clock.wall()),
+            "Swarm": swarm_json.swarm_info(backend.swarm.state_for_docker_info()),
             **(system_json.FIREWALL if request.version >= system_json.FIREWALL_SINCE else {}),
         }
         return json_response(
-            system_json.info_response(backend.system.node_facts(), backend.containers.list(), changing)
+            system_json.info_response(backend.system.node_info(), backend.containers.list(), changing)
         )
 
     @route("GET", "/system/df")
@@ -115,7 +115,7 @@ class SystemRoutes:
     async def _stream_events(
         self,
         past: Sequence[EngineEvent],
-        flow: ItemStream[EngineEvent],
+        flow: ClosableAsyncStream[EngineEvent],
         filters: Filters,
         until: float | None,
     ) -> AsyncGenerator[bytes, None]:

@@ -9,13 +9,13 @@ from functools import partial
 from ... import errors
 from ...images.content import ReportProgress
 from ...model.image import unmapped_file_owner_warning
-from ...model.reference import parse_reference
+from ...model.reference import parse_image_reference
 from .. import parse_image
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..http import Answer, Request, StreamingResponse, json_response
 from ..parse_container import parse_container_spec
-from ..parse_image import credentials_of
-from ..progress import error_line, stream_progress, with_quiet_output
+from ..parse_image import parse_registry_auth_header
+from ..progress import error_as_progress_json, stream_progress, with_build_output_suppressed
 from ..router import route
 from .files import TAR_TYPE
 
@@ -25,7 +25,7 @@ ON_BUILT_IN = "[Warning] This image is based on the built-in image {}, so it can
 class ImageTransferRoutes:
     """Routes for pull, push, login, load, save, import, build and commit."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._transfers = backend.transfers
         self._builder = backend.builder
 
@@ -34,11 +34,11 @@ class ImageTransferRoutes:
         """Handle `docker pull`, or `docker import` if the request has the query parameter `fromSrc`."""
         if source := request.query_value("fromSrc"):
             archive = request.iter_body_chunks() if source == "-" else source
-            options = parse_image.commit_options(request)
+            options = parse_image.parse_commit_options(request)
             return await stream_progress(partial(self._builder.import_archive, archive, options))
         name, credentials = (
-            parse_reference(request.query_value("fromImage"), request.query_value("tag")),
-            credentials_of(request),
+            parse_image_reference(request.query_value("fromImage"), request.query_value("tag")),
+            parse_registry_auth_header(request),
         )
 
         async def work(report_progress: ReportProgress) -> None:
@@ -52,9 +52,11 @@ class ImageTransferRoutes:
     @route("POST", "/images/{name}/push")
     async def push_image(self, request: Request, name: str) -> Answer:
         """Push an image to its registry."""
-        reference = parse_reference(name, request.query_value("tag"))
+        reference = parse_image_reference(name, request.query_value("tag"))
         return await stream_progress(
-            lambda report_progress: self._transfers.push(reference, credentials_of(request), report_progress)
+            lambda report_progress: self._transfers.push(
+                reference, parse_registry_auth_header(request), report_progress
+            )
         )
 
     @route("GET", "/distribution/{name}/json")
@@ -62,7 +64,9 @@ class ImageTransferRoutes:
         """Look up an image's digest and platforms in its registry, as needed by `docker service create`."""
         try:
             return json_response(
-                await self._transfers.fetch_distribution_info(parse_reference(name), credentials_of(request))
+                await self._transfers.fetch_distribution_info(
+                    parse_image_reference(name), parse_registry_auth_header(request)
+                )
             )
         except errors.Unavailable as error:
             raise errors.Failed(str(error)) from None  # Docker returns 500 here
@@ -74,7 +78,7 @@ class ImageTransferRoutes:
         The host does not save them; the docker CLI does.
         """
         fields = request.json_field_reader()
-        registry = parse_image.registry_of(fields.read_string("serveraddress"))
+        registry = parse_image.registry_host_from_url(fields.read_string("serveraddress"))
         await self._transfers.log_in(registry, parse_image.parse_auth_config(fields))
         return json_response({"IdentityToken": "", "Status": "Login Succeeded"})
 
@@ -92,7 +96,9 @@ class ImageTransferRoutes:
                     for line in [f": {tag}" for tag in image.tags] or [f" ID: {image.id}"]:
                         await report_progress({"stream": f"Loaded image{line}\n"})
             except errors.InvalidParameter as error:
-                await report_progress(error_line(error))  # Docker has already sent status 200 by then
+                await report_progress(
+                    error_as_progress_json(error)
+                )  # Docker has already sent status 200 by then
 
         return await stream_progress(work)
 
@@ -113,9 +119,9 @@ class ImageTransferRoutes:
     @route("POST", "/build", streams=True)
     async def build(self, request: Request) -> Answer:
         """Build an image."""
-        options = parse_image.build_options(request)
+        options = parse_image.parse_build_options(request)
         work = partial(self._builder.build, request.iter_body_chunks(), options)
-        return await stream_progress(with_quiet_output(work) if request.query_bool("q") else work)
+        return await stream_progress(with_build_output_suppressed(work) if request.query_bool("q") else work)
 
     @route("POST", "/build/cancel", "/session", "/grpc")
     async def refuse_buildkit(self, _request: Request) -> Answer:
@@ -127,7 +133,7 @@ class ImageTransferRoutes:
         """Make an image of a container."""
         wanted, options = (
             parse_container_spec(request.json_field_reader()),
-            parse_image.commit_options(request),
+            parse_image.parse_commit_options(request),
         )
         return json_response(
             {"Id": await self._builder.commit_container(request.query_value("container"), wanted, options)},

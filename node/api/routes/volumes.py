@@ -6,7 +6,7 @@ from ...errors import Unavailable
 from ...model.mount import ANONYMOUS_LABEL, VolumeRecord, VolumeSpec
 from .. import filters as by
 from .. import select
-from ..backend import Backend
+from ..backend import EngineApiBackend
 from ..docker_json import volumes as volume_json
 from ..fields import JsonFieldReader
 from ..http import Answer, Request, Response, json_response
@@ -19,7 +19,7 @@ PRUNES_ANONYMOUS = (1, 42)
 class VolumeRoutes:
     """Routes for `docker volume`."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: EngineApiBackend) -> None:
         self._volumes = backend.volumes
 
     @route("GET", "/volumes")
@@ -29,19 +29,21 @@ class VolumeRoutes:
         found = [
             (volume, len(self._volumes.containers_using(volume.name))) for volume in self._volumes.list()
         ]
-        chosen = [volume_json.inspect_response(volume) for volume in select.matching_volumes(found, filters)]
+        chosen = [
+            volume_json.render_volume_inspect(volume) for volume in select.matching_volumes(found, filters)
+        ]
         return json_response({"Volumes": chosen, "Warnings": None})
 
     @route("GET", "/volumes/{name}")
     async def inspect_volume(self, _request: Request, name: str) -> Answer:
         """Return all data of one volume."""
-        return json_response(volume_json.inspect_response(self._volumes.find(name)))
+        return json_response(volume_json.render_volume_inspect(self._volumes.find(name)))
 
     @route("POST", "/volumes/create")
     async def create(self, request: Request) -> Answer:
         """Handle `docker volume create`. If the volume already exists, return it unchanged."""
-        volume = await self._volumes.create(volume_spec(request.json_field_reader()))
-        return json_response(volume_json.inspect_response(volume), 201)
+        volume = await self._volumes.create(parse_volume_spec(request.json_field_reader()))
+        return json_response(volume_json.render_volume_inspect(volume), 201)
 
     @route("PUT", "/volumes/{name}")
     async def refuse_update(self, _request: Request, _name: str) -> Answer:
@@ -61,7 +63,7 @@ class VolumeRoutes:
         If the `all` filter is set, unused named volumes are removed too.
         """
         filters = by.parse(request.query_value("filters"), select.VOLUME_PRUNE_FILTERS)
-        is_all = by.boolean_value(filters, "all") or request.version < PRUNES_ANONYMOUS
+        is_all = by.parse_boolean_filter(filters, "all") or request.version < PRUNES_ANONYMOUS
 
         def should_prune(volume: VolumeRecord) -> bool:
             is_included = is_all or ANONYMOUS_LABEL in volume.labels
@@ -71,7 +73,7 @@ class VolumeRoutes:
         return json_response({"VolumesDeleted": [*removed], "SpaceReclaimed": reclaimed})
 
 
-def volume_spec(body: JsonFieldReader) -> VolumeSpec:
+def parse_volume_spec(body: JsonFieldReader) -> VolumeSpec:
     """Read the body of POST /volumes/create. Raises InvalidParameter."""
     return VolumeSpec(
         name=body.read_string("Name"),

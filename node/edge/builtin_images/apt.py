@@ -33,13 +33,13 @@ class AptRunner:
     options: tuple[str, ...] = ()
 
     @staticmethod
-    def with_fresh_lists(state: Path) -> AptRunner:
+    def with_updated_package_lists(state: Path) -> AptRunner:
         """Run `apt-get update` into the folder ``state``, and return a runner that uses those lists."""
         apt = AptRunner(_prepare_state_folder(state))
         apt.run("apt-get", "update")
         return apt
 
-    def of_release(self, suite: str, state: Path) -> AptRunner:
+    def for_debian_release(self, suite: str, state: Path) -> AptRunner:
         """Return an apt runner for the Debian release ``suite``, which may differ from the machine's.
 
         The release's package lists are downloaded into the folder ``state``. The runner treats every package

@@ -100,11 +100,11 @@ def _make_world_readable(folder: Path) -> None:
 
 def cache_key(*parts: object) -> str:
     """Return a layer's cache key: a hash of its inputs and of this package's code."""
-    return hashlib.sha256(f"{_code_digest()} {parts!r}".encode()).hexdigest()[:12]
+    return hashlib.sha256(f"{_layer_builder_source_digest()} {parts!r}".encode()).hexdigest()[:12]
 
 
 @functools.cache
-def _code_digest() -> str:
+def _layer_builder_source_digest() -> str:
     """Hash the code that builds the layers, so that a new release rebuilds them."""
     files = sorted(Path(__file__).parent.glob("*.py"))
     return hashlib.sha256(b"".join(file.read_bytes() for file in files) + repr(ETC).encode()).hexdigest()

@@ -51,12 +51,12 @@ def etc_modification_times() -> Sequence[tuple[str, int]]:
     return [(path.name, path.lstat().st_mtime_ns) for path in paths]
 
 
-def mounted_folders() -> Sequence[Path]:
+def machine_folders_to_bind_mount() -> Sequence[Path]:
     """Return the machine's directories that are bind-mounted into containers."""
     return [path for name in READ_ONLY if (path := Path("/", name)).is_dir() and not path.is_symlink()]
 
 
-def write_machine_files(folder: Path) -> None:
+def copy_machine_files_into_image(folder: Path) -> None:
     """Copy the machine's top-level symlinks, such as /bin, and parts of its /etc into an image's folder.
 
     Also writes a minimal configuration for apt, dpkg and PAM.

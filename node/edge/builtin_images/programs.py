@@ -59,7 +59,7 @@ def find_installed_program(name: str) -> ProgramLocation | None:
     return ProgramLocation(Path(found)) if found else None
 
 
-def find_or_download(name: str, package: str, packages: DebianPackageCache) -> ProgramLocation:
+def find_or_download_program(name: str, package: str, packages: DebianPackageCache) -> ProgramLocation:
     """Find a program, or download its package.
 
     Raises Unavailable with the command that installs the package.
@@ -85,7 +85,9 @@ def find_init_program(cache: Path, *, downloads: bool = True) -> Path:
     It is statically linked, so it runs in every image. Raises Unavailable.
     """
     found = find_installed_program("docker-init") or find_installed_program("tini-static")
-    return (found or find_or_download("catatonit", "catatonit", DebianPackageCache(cache, downloads))).path
+    return (
+        found or find_or_download_program("catatonit", "catatonit", DebianPackageCache(cache, downloads))
+    ).path
 
 
 def _unpack_with_dependencies(packages: Sequence[str], folder: Path) -> None:

@@ -21,7 +21,7 @@ from pathlib import Path
 from shoal.machine.cache import cache_folder
 
 from ...errors import Failed, NodeError
-from ...model.image import ImageFiles
+from ...model.image import ImageBaseAndLayers
 from ...runtime import catalogue
 from ...runtime.catalogue import Image
 from . import machine, small_images
@@ -34,7 +34,7 @@ from .tools import (
     unpack_missing_network_tools,
     write_network_tools,
     write_python_links,
-    write_whoami,
+    write_whoami_server,
 )
 
 IMAGES_CACHE = cache_folder() / "images"
@@ -74,7 +74,7 @@ class RootFileSystemProvider:
         self.downloads = True
         """Whether apt may download a missing program. A node without the internet turns it off."""
 
-    async def for_image_files(self, files: ImageFiles) -> MountableRootFileSystem:
+    async def for_image_files(self, files: ImageBaseAndLayers) -> MountableRootFileSystem:
         """Return the layers and bind mounts that make up an image's root file system.
 
         If the image is based on a built-in image, the built-in image's layers are included at the bottom.
@@ -160,7 +160,7 @@ def _build_root_file_system(
     if image.name == "traefik/whoami":
         probed = probe_interpreter(Path(sys.executable).resolve())  # it needs no packages
         return _build_image_from_machine_programs(
-            image, cache, lambda new: write_whoami(new, probed), probed.folders, probed
+            image, cache, lambda new: write_whoami_server(new, probed), probed.folders, probed
         )
     if image.name == "nicolaka/netshoot":
         tools = try_unpack_missing_network_tools(packages)
@@ -188,11 +188,11 @@ def _build_image_from_machine_programs(
     ``add`` is called to write further files into the image's layer. The layer is cached, and is rebuilt when
     the value ``made_of`` changes.
     """
-    shown = (*machine.mounted_folders(), *folders)
+    shown = (*machine.machine_folders_to_bind_mount(), *folders)
 
     def write(new: Path) -> None:
         write_image_skeleton(new, image)
-        machine.write_machine_files(new)
+        machine.copy_machine_files_into_image(new)
         for folder in shown:
             (new / folder.relative_to("/")).mkdir(parents=True, exist_ok=True)
         add(new)

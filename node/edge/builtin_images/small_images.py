@@ -15,7 +15,7 @@ from .programs import (
     DebianPackageCache,
     copy_program,
     find_installed_program,
-    find_or_download,
+    find_or_download_program,
     list_busybox_applets,
 )
 
@@ -108,38 +108,38 @@ exec "$@"
 """As in the original image: bare options start the server, and protected mode is off."""
 
 
-def write_busybox(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+def write_busybox_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
     """Write an image that has BusyBox only."""
     write_image_skeleton(folder, image)
     for name in ("usr/bin", "usr/lib", "usr/lib64"):
         (folder / name).mkdir()
     for name, target in LINKS.items():
         (folder / name).symlink_to(target)
-    busybox = find_or_download("busybox", "busybox-static", packages)
+    busybox = find_or_download_program("busybox", "busybox-static", packages)
     copy_program(busybox, folder)
     for name in list_busybox_applets(busybox):
         (folder / "usr/bin" / name).symlink_to("busybox")
 
 
-def _write_alpine(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox(image, packages, folder)
+def _write_alpine_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+    write_busybox_image(image, packages, folder)
     message = "The built-in alpine has no packages. Get the original: docker pull alpine"
     write_executable(folder / "usr/bin/apk", f"#!/bin/sh\necho '{message}' >&2\nexit 1\n")
 
 
-def _write_hello(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox(image, packages, folder)
+def _write_hello_world_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+    write_busybox_image(image, packages, folder)
     write_executable(folder / "hello", HELLO)
 
 
-def _write_iperf3(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox(image, packages, folder)
-    copy_program(find_or_download("iperf3", "iperf3", packages), folder)
+def _write_iperf3_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+    write_busybox_image(image, packages, folder)
+    copy_program(find_or_download_program("iperf3", "iperf3", packages), folder)
 
 
-def _write_nginx(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox(image, packages, folder)
-    nginx = find_or_download("nginx", "nginx", packages)
+def _write_nginx_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+    write_busybox_image(image, packages, folder)
+    nginx = find_or_download_program("nginx", "nginx", packages)
     copy_program(nginx, folder)
     for name in ("bash", "curl"):  # people use them to look into the container, and in health checks
         if program := find_installed_program(name):
@@ -160,24 +160,24 @@ def _write_nginx(image: Image, packages: DebianPackageCache, folder: Path) -> No
     write_executable(folder / "docker-entrypoint.sh", '#!/bin/sh\nexec "$@"\n')
 
 
-def _write_redis(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox(image, packages, folder)
+def _write_redis_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
+    write_busybox_image(image, packages, folder)
     # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
-    server = find_installed_program("redis-server") or find_or_download(
+    server = find_installed_program("redis-server") or find_or_download_program(
         "redis-check-rdb", "redis-tools", packages
     )
     copy_program(server, folder, "redis-server")
     (folder / "usr/bin/redis-check-aof").symlink_to("redis-server")  # one program, which looks at its name
-    copy_program(find_or_download("redis-cli", "redis-tools", packages), folder)
+    copy_program(find_or_download_program("redis-cli", "redis-tools", packages), folder)
     (folder / "data").mkdir(exist_ok=True)
     write_executable(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
 
 
 WRITERS: Mapping[str, Writer] = {
-    "alpine": _write_alpine,
-    "busybox": write_busybox,
-    "hello-world": _write_hello,
-    "networkstatic/iperf3": _write_iperf3,
-    "nginx": _write_nginx,
-    "redis": _write_redis,
+    "alpine": _write_alpine_image,
+    "busybox": write_busybox_image,
+    "hello-world": _write_hello_world_image,
+    "networkstatic/iperf3": _write_iperf3_image,
+    "nginx": _write_nginx_image,
+    "redis": _write_redis_image,
 }

@@ -16,7 +16,7 @@ from .programs import (
     DebianPackageCache,
     copy_program,
     find_installed_program,
-    find_or_download,
+    find_or_download_program,
     list_busybox_applets,
 )
 
@@ -76,14 +76,14 @@ def write_network_tools(new: Path, packages: DebianPackageCache, unpacked: Path 
         command = f'LD_LIBRARY_PATH={":".join(folders)} exec /{program.relative_to(new)} "$@"'
         name = program.name.removesuffix(".openbsd")  # installed, nc would be a link to nc.openbsd
         write_executable(tools / "bin" / name, f"#!/bin/sh\n{command}\n")
-    busybox = find_or_download("busybox", "busybox-static", packages)
+    busybox = find_or_download_program("busybox", "busybox-static", packages)
     copy_program(busybox, tools)
     for name in list_busybox_applets(busybox):
         if not (tools / "bin" / name).exists():
             (tools / "bin" / name).symlink_to("../usr/bin/busybox")
 
 
-def write_whoami(new: Path, interpreter: PythonInterpreter) -> None:
+def write_whoami_server(new: Path, interpreter: PythonInterpreter) -> None:
     """Write /whoami, the web server of the image traefik/whoami, into the image folder ``new``."""
     shutil.copy(Path(__file__).with_name("whoami.py"), new / "whoami.py")
     python = shlex.quote(str(interpreter.executable))

@@ -175,12 +175,12 @@ class FastPathClient:
             return self._asked + 1
         permission = self._permitted = self._fast_path_policy.current_allowlist()
         self._asked += 1
-        statement = self._statements.build_plain_request(self._asked, permission)
+        statement = self._statements.build_lossless_request(self._asked, permission)
         if self._fast_path.has_ways:
             self._fast_path_policy.register_callbacks(
                 self._fetch_loss_counts, None if self._fast_path.limit else self._schedule_forwarding_request
             )
-            statement = self._statements.add_losses_and_connections(statement, permission)
+            statement = self._statements.add_loss_faults_and_connections(statement, permission)
         self._stated, self._asked_at = statement, time.monotonic()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
@@ -197,14 +197,14 @@ class FastPathClient:
         wanted = self._fast_path_policy.current_allowlist() if self._is_due else self._permitted
         if (
             wanted == self._permitted == self._applied
-            and self._fast_path_policy.connection_tracker.has_all_fast_path_flows
+            and self._fast_path_policy.connection_tracker.are_fast_path_flows_imported
         ):
             return
         self._awaited = number
         if self._giving_up is None and not self._wait_for_response(
             number
         ):  # a fast path that is late blocks only once
-            self._fast_path_policy.set_faults_bypassed(True)
+            self._fast_path_policy.set_frames_may_escape_faults(True)
             self._disconnect_at_deadline(timeouts.Deadline())
 
     def _fetch_loss_counts(self) -> None:
@@ -237,7 +237,7 @@ class FastPathClient:
         if self._giving_up is not None:
             self._giving_up.cancel()
             self._giving_up = None
-            self._fast_path_policy.set_faults_bypassed(False)
+            self._fast_path_policy.set_frames_may_escape_faults(False)
 
     def _receive_response(self) -> None:
         try:
@@ -270,7 +270,7 @@ class FastPathClient:
     def _poll_counters_and_policy(self) -> None:
         self._counting = self._loop.call_later(COUNT_S, self._poll_counters_and_policy)
         if self._wires.destinations:
-            self.count_bypassed_frames()
+            self.count_kernel_forwarded_frames()
         # There is no event when another node gets a network, so poll. Containers that only receive need it.
         if self._wires.ends and self._fast_path_policy.current_allowlist().allows_more_peers_than(
             self._permitted
@@ -279,7 +279,7 @@ class FastPathClient:
         if self._stated.lossy or (self._stated.connections and self._statements.should_request_idle_times):
             self._schedule_forwarding_request()  # its response has the counts
 
-    def count_bypassed_frames(self) -> None:
+    def count_kernel_forwarded_frames(self) -> None:
         """Update the node's traffic counters with the frames that the kernel forwarded on the fast path.
 
         The node never sees these frames, so it compares its own counts with the kernel's interface counters.

@@ -5,14 +5,14 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterable, Iterator
 
-from ..keeper.nftables import Nftables
+from ..keeper.nftables import NftCommandRunner
 
 BATCH_CHARACTERS = 24_000
 """A transaction must fit an ordinary user's netlink buffer of 208 KB, and is larger than its text."""
 ELEMENTS_MAX = 200
 
 
-def run_in_batches(packet_filter: Nftables, commands: Iterable[str]) -> None:
+def run_nft_commands_in_batches(packet_filter: NftCommandRunner, commands: Iterable[str]) -> None:
     """Run nft commands in order, batching them into as few transactions as possible. Raises OSError."""
     batch = ""
     for command in commands:
@@ -24,7 +24,7 @@ def run_in_batches(packet_filter: Nftables, commands: Iterable[str]) -> None:
         packet_filter.run_commands(batch)
 
 
-def map_element_commands(verb: str, name: str, listed: Iterable[str]) -> Iterator[str]:
+def nft_map_update_commands(verb: str, name: str, listed: Iterable[str]) -> Iterator[str]:
     """Yield the nft commands that add or delete the ``listed`` elements of an nftables map or set.
 
     ``verb`` is "add" or "delete". ``name`` is the table's name followed by the map's name.

@@ -18,8 +18,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from ..keeper import interfaces
-from ..keeper.nftables import Nftables
-from .commands import interface_exists, map_element_commands
+from ..keeper.nftables import NftCommandRunner
+from .commands import interface_exists, nft_map_update_commands
 from .ways import FastPathEntry, Ways
 
 MARKS = 1 << 16
@@ -62,13 +62,13 @@ _SETTINGS = {
 }
 
 
-class ServiceNat:
+class ServiceNatManager:
     """Maintains the kernel's NAT table and routes for fast path traffic to services.
 
     Creating it raises OSError if the kernel lacks a feature such as conntrack or NAT.
     """
 
-    def __init__(self, packet_filter: Nftables) -> None:
+    def __init__(self, packet_filter: NftCommandRunner) -> None:
         packet_filter.run_commands(_RULES)
         for name, value in _SETTINGS.items():
             Path("/proc/sys/net", name).write_text(str(value))
@@ -122,4 +122,4 @@ def nat_commands(verb: str, marks: Mapping[FastPathEntry, int]) -> Iterator[str]
         for name, value in values.items():
             maps.setdefault(name, []).append(f"{mark} : {value}" if verb == "add" else str(mark))
     for name, listed in maps.items():
-        yield from map_element_commands(verb, f"{_TABLE} {name}", listed)
+        yield from nft_map_update_commands(verb, f"{_TABLE} {name}", listed)

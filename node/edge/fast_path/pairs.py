@@ -33,7 +33,7 @@ class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     mac: Mac
 
 
-class RequestedForwarding(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class RequestedForwardingEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A node's request to use the fast path for frames sent from ``interface`` to the address ``mac``.
 
     ``node`` identifies the destination's node, which may be the same as the sender's.
@@ -75,7 +75,7 @@ class TcpPeer(msgspec.Struct, frozen=True, array_like=True):
     port: Short
 
 
-class ServiceConnection(msgspec.Struct, frozen=True, array_like=True):
+class LoadBalancedConnection(msgspec.Struct, frozen=True, array_like=True):
     """A load-balanced TCP connection to a swarm service, which a node wants the kernel to forward.
 
     ``task_node`` is the node that runs the task chosen by the balancer.
@@ -110,9 +110,9 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     ports: dict[Interface, Port] = {}
     nodes: dict[str, tuple[str, ...]] = {}
     """Maps each segment to the nodes with which its ports may exchange frames directly."""
-    wanted: tuple[RequestedForwarding, ...] = ()
+    wanted: tuple[RequestedForwardingEntry, ...] = ()
     lossy: tuple[LossyLink, ...] = ()
-    connections: tuple[ServiceConnection, ...] = ()
+    connections: tuple[LoadBalancedConnection, ...] = ()
     asks_idle_times: bool = False
     """Whether the response shall say for how long each connection has been idle."""
     asks_flows: bool = False
@@ -124,7 +124,9 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
         return {loss.id for link in self.lossy for loss in (*link.outgoing, *link.incoming)}
 
 
-def port_locations(statements: Mapping[str, ForwardingRequest]) -> dict[tuple[str, str], tuple[str, int]]:
+def interfaces_by_segment_and_mac(
+    statements: Mapping[str, ForwardingRequest],
+) -> dict[tuple[str, str], tuple[str, int]]:
     """Build an index for locating container interfaces, from the nodes' messages to the fast path.
 
     The index maps (Ethernet segment, MAC address) to (node, interface index).
@@ -136,13 +138,13 @@ def port_locations(statements: Mapping[str, ForwardingRequest]) -> dict[tuple[st
     }
 
 
-def permitted_plain_entries(statements: Mapping[str, ForwardingRequest]) -> Pairs:
+def permitted_lossless_entries(statements: Mapping[str, ForwardingRequest]) -> Pairs:
     """Return the requested lossless forwarding entries that the sending and the receiving node both permit.
 
     ``statements`` maps each node to its latest message. The result maps a source interface and a destination
     MAC address to the receiving interface.
     """
-    places = port_locations(statements)
+    places = interfaces_by_segment_and_mac(statements)
     pairs: dict[tuple[int, str], int] = {}
     for node, statement in statements.items():
         for wanted in statement.wanted:

@@ -25,8 +25,8 @@ from msgspec.structs import replace
 from shoal.linux import crun, namespaces, syscalls
 
 from ..keeper import messages, user_ids
-from .pairs import ForwardingRequest, permitted_plain_entries
-from .rules import ForwardingRules
+from .pairs import ForwardingRequest, permitted_lossless_entries
+from .rules import ForwardingRuleManager
 from .ways import permitted_loss_and_nat_entries
 
 SOCKET = "fabric.sock"
@@ -46,7 +46,7 @@ class FastPathController:
     def __init__(self, remedy: str) -> None:
         """Create the nftables table. The process must have its own network namespace. Raises OSError."""
         self._remedy = remedy
-        self._rules = ForwardingRules()
+        self._rules = ForwardingRuleManager()
         self._namespace_fds = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]
         self._number = 0
         self._nodes: dict[socket.socket, str] = {}
@@ -89,10 +89,10 @@ class FastPathController:
             self._update_rules()
         response: dict[str, Any] = {"number": statement.number}
         if losses := before.loss_fault_ids | statement.loss_fault_ids:
-            response["losses"] = self._rules.take_loss_counts(losses)
+            response["losses"] = self._rules.read_and_reset_loss_counts(losses)
             self._remove_unused_counters()
         if statement.asks_idle_times:
-            idle = self._rules.idle_times()
+            idle = self._rules.connection_idle_times()
             flows = (flow for connection in statement.connections for flow in connection.nftables_flow_keys)
             response["idle"] = {flow: idle[flow] for flow in flows if flow in idle}
         if statement.asks_flows:
@@ -111,7 +111,7 @@ class FastPathController:
 
     def _update_rules(self) -> None:
         awake = {node: statement for node, statement in self._statements.items() if node not in self._frozen}
-        self._rules.replace_entries(permitted_plain_entries(awake), permitted_loss_and_nat_entries(awake))
+        self._rules.replace_entries(permitted_lossless_entries(awake), permitted_loss_and_nat_entries(awake))
 
     def _remove_unused_counters(self) -> None:
         self._rules.remove_counters_except(
@@ -126,11 +126,13 @@ def _enter_namespaces(maps: namespaces.IdMaps) -> None:
         namespaces.enter_new_user_namespace(maps)
         namespaces.unshare(syscalls.CLONE_NEWNET)
 
-    if refusal := namespaces.try_in_child(unshare_directly):
+    if refusal := namespaces.try_in_forked_child(unshare_directly):
         try:
             made = crun.open_user_namespace(maps)
         except OSError as error:
-            raise OSError(namespaces.why_forbidden(os.strerror(refusal), str(error.strerror))) from None
+            raise OSError(
+                namespaces.why_user_namespaces_are_forbidden(os.strerror(refusal), str(error.strerror))
+            ) from None
         namespaces.join_user_namespace(made)
         os.close(made)
         namespaces.unshare(syscalls.CLONE_NEWNET)
@@ -177,14 +179,14 @@ class FastPathServer:
             if self._fast_path is None and "freeze" in message:
                 messages.send(connection, {}, ())  # no node has real containers
             else:
-                self._ensure_fast_path().answer(connection, message)
+                self._get_or_create_controller().answer(connection, message)
         except (OSError, msgspec.ValidationError, KeyError, ValueError) as error:
             with suppress(OSError):
                 messages.send(connection, {"error": str(error)}, ())
             return False
         return True
 
-    def _ensure_fast_path(self) -> FastPathController:
+    def _get_or_create_controller(self) -> FastPathController:
         """Return the object that manages the forwarding rules; on first use, create it and its namespaces.
 
         Raises OSError if the system does not allow the namespaces or the rules.

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from ...chaos.connections import IDLE_S
-from ..keeper.nftables import Nftables
+from ..keeper.nftables import NftCommandRunner
 
 FLOWS_MAX = 8192
 """The size of each set. A fault waits until all are listed."""
@@ -29,14 +29,14 @@ _ELEMENT = re.compile(
 )
 
 
-class RecentFlows:
+class RecentFlowTracker:
     """Records the non-TCP flows that the kernel forwards, in nftables sets.
 
     Creating it adds the sets to ``table``, along with a chain named `remember` that fills them. Raises
     OSError.
     """
 
-    def __init__(self, packet_filter: Nftables, table: str) -> None:
+    def __init__(self, packet_filter: NftCommandRunner, table: str) -> None:
         self._filter, self._table = packet_filter, table
         self._protocols: dict[str, int] = {}
         """Maps the name of each set to its IP protocol number."""

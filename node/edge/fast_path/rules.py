@@ -18,11 +18,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import count, cycle
 
-from ..keeper.nftables import Nftables
-from .commands import interface_exists, map_element_commands, run_in_batches
-from .nat import MARKS, ServiceNat, nat_commands
+from ..keeper.nftables import NftCommandRunner
+from .commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
+from .nat import MARKS, ServiceNatManager, nat_commands
 from .pairs import Loss, Pairs
-from .recent_flows import REMEMBER, RecentFlows
+from .recent_flows import REMEMBER, RecentFlowTracker
 from .ways import WAYS_MAX, FastPathEntry, Flow, Pair, Ways
 
 USED_S = 30
@@ -30,7 +30,7 @@ USED_S = 30
 BULK_MS = 100
 """After a super-frame under loss, its flow takes the switchboard for this long, so that it stays in order."""
 SLOWER = "the fast path does not carry traffic to"
-"""The beginning of each ForwardingRules.limit."""
+"""The beginning of each ForwardingRuleManager.limit."""
 
 _TABLE = "netdev shoal"
 _DRAWS = 1 << 31
@@ -71,14 +71,14 @@ _COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
 _USED = re.compile(r"([\d.]+ \. [\d.]+ \. \d+ \. \d+)(?: timeout \w+)? expires (?:(\d+)s)?(?:(\d+)ms)?")
 
 
-class ForwardingRules:
+class ForwardingRuleManager:
     """Maintains the fast path's nftables table, in a network namespace of its own.
 
     Creating it raises OSError if the kernel cannot forward frames.
     """
 
     def __init__(self) -> None:
-        self._filter = Nftables()
+        self._filter = NftCommandRunner()
         self._pairs: Pairs = {}
         self._ways: Ways = {}
         self._hooked: set[int] = set()
@@ -94,14 +94,14 @@ class ForwardingRules:
         loopback = socket.if_nametoindex("lo")
         unhook = f"delete chain {_TABLE} p{loopback}"
         self._run_commands([_DIRECT])
-        self.recent_flows = RecentFlows(self._filter, _TABLE)
+        self.recent_flows = RecentFlowTracker(self._filter, _TABLE)
         self._run_commands(_ingress_hook_commands(loopback, _FORWARD))
         self._run_commands([unhook])
         self.has_ways = True
         """Whether the kernel has the nftables features that both loss and NAT need."""
         self.limit = ""
         """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
-        self._nat: ServiceNat | None = None
+        self._nat: ServiceNatManager | None = None
         trial = FastPathEntry(_NAT, ((Loss(0, 0.5),),), 1500)
         try:
             self._run_commands(
@@ -117,7 +117,7 @@ class ForwardingRules:
             return
         self._run_commands([unhook, f"delete chain {_TABLE} w0", *_loss_counter_commands(0, "delete")])
         try:
-            self._nat = ServiceNat(self._filter)
+            self._nat = ServiceNatManager(self._filter)
         except OSError as error:
             self.limit = f"{SLOWER} services, which needs conntrack and NAT in the kernel: {error}"
 
@@ -146,14 +146,14 @@ class ForwardingRules:
         }
         self._run_commands(
             [
-                *map_element_commands(
+                *nft_map_update_commands(
                     "delete", f"{_TABLE} direct", map(_format_key, self._pairs.keys() - kept_pairs.keys())
                 ),
-                *map_element_commands(
+                *nft_map_update_commands(
                     "delete", f"{_TABLE} paired", map(_format_key, self._pairs.keys() - kept_pairs.keys())
                 ),
                 *_loss_and_nat_map_commands("delete", dict.fromkeys(ended, "")),
-                *map_element_commands(
+                *nft_map_update_commands(
                     "delete", f"{_TABLE} marks", (_format_key(key) for key in ended if len(key) == 5)
                 ),
                 *(f"delete chain {_TABLE} w{number}" for number in chains),
@@ -193,18 +193,18 @@ class ForwardingRules:
                 *(line for loss in losses for line in _loss_counter_commands(loss)),
                 *nat_commands("add", marks),
                 *(line for way, number in chains.items() for line in _add_chain_commands(number, way)),
-                *map_element_commands("add", f"{_TABLE} marks", new_marks),
-                *map_element_commands(
+                *nft_map_update_commands("add", f"{_TABLE} marks", new_marks),
+                *nft_map_update_commands(
                     "add", f"{_TABLE} paired", map(_format_key, pairs.keys() - self._pairs.keys())
                 ),
-                *map_element_commands("add", f"{_TABLE} direct", new_pairs),
+                *nft_map_update_commands("add", f"{_TABLE} direct", new_pairs),
                 *_loss_and_nat_map_commands("add", new_ways),
             ]
         )
         self._counted |= {loss: Counter() for loss in losses}
         self._pairs, self._ways = pairs, ways
 
-    def take_loss_counts(self, losses: Collection[int]) -> list[tuple[int, int, int]]:
+    def read_and_reset_loss_counts(self, losses: Collection[int]) -> list[tuple[int, int, int]]:
         """Read and reset the kernel's counters for the packet loss faults with the given ids.
 
         Returns a tuple (fault id, frames matched, frames dropped) for each fault.
@@ -226,7 +226,7 @@ class ForwardingRules:
         for loss in ended:
             del self._counted[loss]
 
-    def idle_times(self) -> dict[str, float]:
+    def connection_idle_times(self) -> dict[str, float]:
         """Return how many seconds each service connection on the fast path has been idle.
 
         Each direction of a connection has its own entry, keyed by its addresses and ports in nftables
@@ -236,7 +236,7 @@ class ForwardingRules:
         return {flow: USED_S - int(seconds or 0) - int(ms or 0) / 1000 for flow, seconds, ms in found}
 
     def _run_commands(self, commands: list[str]) -> None:
-        run_in_batches(self._filter, commands)
+        run_nft_commands_in_batches(self._filter, commands)
 
 
 def _format_key(key: Pair | Flow) -> str:
@@ -262,7 +262,7 @@ def _nat_mark_key(way: FastPathEntry) -> FastPathEntry:
 def _loss_and_nat_map_commands(verb: str, values: Mapping[Pair | Flow, str]) -> Iterator[str]:
     for name, fields in (("lossy", 2), ("connections", 5)):
         listed = (_format_key(key) + value for key, value in values.items() if len(key) == fields)
-        yield from map_element_commands(verb, f"{_TABLE} {name}", listed)
+        yield from nft_map_update_commands(verb, f"{_TABLE} {name}", listed)
 
 
 def _loss_counter_commands(loss: int, verb: str = "add") -> list[str]:

@@ -18,7 +18,15 @@ from ...chaos.connections import FlowId
 from ...chaos.fast_path_policy import FastPathAllowlist, FastPathPolicy, OffloadedConnection
 from ...model.address import parse_ip
 from ..veth.wire import VethFrameRelay
-from .pairs import ForwardingRequest, Loss, LossyLink, Port, RequestedForwarding, ServiceConnection, TcpPeer
+from .pairs import (
+    ForwardingRequest,
+    LoadBalancedConnection,
+    Loss,
+    LossyLink,
+    Port,
+    RequestedForwardingEntry,
+    TcpPeer,
+)
 
 DESTINATIONS_MAX = 4096
 """Limit per node. A full table is cleared, and its entries are learned again."""
@@ -51,7 +59,7 @@ class ForwardingRequestBuilder:
         """
         return (monotonic() - self._idle_times_asked) * max(1.0, self._policy.clock_rate()) >= IDLE_TIMES_S
 
-    def build_plain_request(self, number: int, permission: FastPathAllowlist) -> ForwardingRequest:
+    def build_lossless_request(self, number: int, permission: FastPathAllowlist) -> ForwardingRequest:
         """Build a message for the fast path process, with the sequence number ``number``.
 
         The message lists the ports that may bypass the switchboard, and requests a forwarding entry for each
@@ -70,7 +78,7 @@ class ForwardingRequestBuilder:
             elif interface not in ports or mac[0] & 1:
                 continue  # the policy excludes this port, or the address is multicast
             elif node := self._policy.destination_node_address(ends[interface].port, mac):
-                wanted.append(RequestedForwarding(interface, mac.hex(":"), node))
+                wanted.append(RequestedForwardingEntry(interface, mac.hex(":"), node))
             else:  # unknown destination: a program that invents addresses must not fill the table
                 del destinations[interface, mac]
         self._flows_asked_for = self._policy.connection_tracker.newest_fault
@@ -79,10 +87,10 @@ class ForwardingRequestBuilder:
             ports={interface: Port(segment, mac.hex(":")) for interface, (segment, mac) in ports.items()},
             nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
             wanted=tuple(wanted),
-            asks_flows=not self._policy.connection_tracker.has_all_fast_path_flows,
+            asks_flows=not self._policy.connection_tracker.are_fast_path_flows_imported,
         )
 
-    def add_losses_and_connections(
+    def add_loss_faults_and_connections(
         self, statement: ForwardingRequest, permission: FastPathAllowlist
     ) -> ForwardingRequest:
         """Return a copy of a forwarding request with the node's loss faults and service connections added.
@@ -100,7 +108,7 @@ class ForwardingRequestBuilder:
             for (segment, node), link in permission.lossy.items()
             if segment in statement.nodes
         )
-        connections = tuple(map(_describe_connection, self._policy.connections_to_offload()))
+        connections = tuple(map(_to_load_balanced_connection, self._policy.connections_to_offload()))
         if asks := bool(connections) and self.should_request_idle_times:
             self._idle_times_asked = monotonic()
         return replace(statement, lossy=tuple(lossy), connections=connections, asks_idle_times=asks)
@@ -115,26 +123,26 @@ class ForwardingRequestBuilder:
         connections.
         """
         for loss, matched, hits in response.get("losses", ()):
-            self._policy.count_losses(loss % (1 << _FAULT_BITS), matched, hits)
+            self._policy.record_kernel_packet_losses(loss % (1 << _FAULT_BITS), matched, hits)
         if "flows" in response:
             flows = (
                 (FlowId(protocol, parse_ip(source), parse_ip(destination), *ports), idle_s)
                 for protocol, source, destination, *ports, idle_s in response["flows"]
             )
-            self._policy.add_flows(flows, self._flows_asked_for)
+            self._policy.track_fast_path_flows(flows, self._flows_asked_for)
         if "idle" in response:
             rate = self._policy.clock_rate()
             for offload in list(self._policy.connections_to_offload()):
                 idle_s = min(
                     response["idle"].get(flow, math.inf)
-                    for flow in _describe_connection(offload).nftables_flow_keys
+                    for flow in _to_load_balanced_connection(offload).nftables_flow_keys
                 )
                 offload.sandbox.balancer.extend_connection_timeout(
                     offload.connection, idle_s * rate, offload.sandbox.clock.now()
                 )
 
 
-def _describe_connection(offload: OffloadedConnection) -> ServiceConnection:
+def _to_load_balanced_connection(offload: OffloadedConnection) -> LoadBalancedConnection:
     original, reply = offload.connection.original, offload.connection.reply
     client, balancer, task = (mac.hex(":") for mac in offload.macs)
     peers = (
@@ -143,4 +151,4 @@ def _describe_connection(offload: OffloadedConnection) -> ServiceConnection:
         TcpPeer(balancer, inet_ntoa(reply.destination[0]), reply.destination[1]),
         TcpPeer(task, inet_ntoa(reply.source[0]), reply.source[1]),
     )
-    return ServiceConnection(offload.segment, offload.task_node, peers)
+    return LoadBalancedConnection(offload.segment, offload.task_node, peers)

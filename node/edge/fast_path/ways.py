@@ -15,12 +15,12 @@ from typing import NamedTuple, TypeAlias
 from .pairs import (
     PAIRS_MAX,
     ForwardingRequest,
+    LoadBalancedConnection,
     Loss,
-    RequestedForwarding,
-    ServiceConnection,
+    RequestedForwardingEntry,
     TcpPeer,
+    interfaces_by_segment_and_mac,
     permits_lossless_forwarding,
-    port_locations,
 )
 
 WAYS_MAX = PAIRS_MAX // 8
@@ -76,7 +76,7 @@ def permitted_loss_and_nat_entries(statements: Mapping[str, ForwardingRequest]) 
 class _ForwardingEntryFinder:
     def __init__(self, statements: Mapping[str, ForwardingRequest]) -> None:
         self._statements = statements
-        self._places = port_locations(statements)
+        self._places = interfaces_by_segment_and_mac(statements)
         self._wanted = {wanted for statement in statements.values() for wanted in statement.wanted}
         self._lossy = {
             (node, link.segment, link.node): link
@@ -113,16 +113,16 @@ class _ForwardingEntryFinder:
         return FastPathEntry(interface, losses, min((link.mtu for link in (out, back) if link), default=0))
 
     def _nat_entries_for_connection(
-        self, node: str, connection: ServiceConnection
+        self, node: str, connection: LoadBalancedConnection
     ) -> Iterator[tuple[Flow, FastPathEntry]]:
         client, service, balancer, task = connection.peers
         there = self._entry_if_permitted(node, connection.segment, task.mac, connection.task_node)
         back = there and self._entry_if_permitted(connection.task_node, connection.segment, client.mac, node)
         if there is None or back is None:
             return
-        if RequestedForwarding(back.to, service.mac, node) in self._wanted:
+        if RequestedForwardingEntry(back.to, service.mac, node) in self._wanted:
             yield _nat_entry(back.to, (client, service), (balancer, task), there)
-        if RequestedForwarding(there.to, balancer.mac, node) in self._wanted:
+        if RequestedForwardingEntry(there.to, balancer.mac, node) in self._wanted:
             yield _nat_entry(there.to, (task, balancer), (service, client), back)
 
 

@@ -12,7 +12,7 @@ import grpc
 from shoal.machine import timeouts
 
 from ...interfaces import Clock
-from ..tls.credentials import Credentials
+from ..tls.credentials import ReloadingTlsCredentials
 
 CHANNELS_MAX = 128
 """Connections kept open; only connections in use may exceed this number."""
@@ -36,7 +36,7 @@ PING_S = 5.0
 
 def grpc_options(ping_s: float = PING_S) -> tuple[tuple[str, int], ...]:
     """Return the gRPC options for a channel or server, with a keepalive timeout of ``ping_s`` seconds."""
-    ping_ms = round(ping_s * timeouts.factor() * 1000)
+    ping_ms = round(ping_s * timeouts.timeout_scale_factor() * 1000)
     # Without the second, gRPC waits a minute despite the first.
     return (*OPTIONS, ("grpc.keepalive_timeout_ms", ping_ms), ("grpc.http2.ping_timeout_ms", ping_ms))
 
@@ -62,7 +62,7 @@ class _CachedChannel:
 class GrpcChannelPool:
     """Keeps a limited number of open gRPC connections."""
 
-    def __init__(self, clock: Clock, credentials: Credentials | None = None) -> None:
+    def __init__(self, clock: Clock, credentials: ReloadingTlsCredentials | None = None) -> None:
         self._clock = clock
         self._credentials = credentials
         self._kept: dict[tuple[str, Any], _CachedChannel] = {}

@@ -17,8 +17,8 @@ from ...interfaces import Clock, Telemetry, Timer
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
 from ..keeper.clocks import kernel_supports_clock_faults
-from .errors import errors_as_status
-from .messages import active_fault_message, fault_count_message, injection
+from .errors import convert_errors_to_grpc_status
+from .messages import active_fault_to_protobuf, fault_count_to_protobuf, injection
 
 IN_FORCE_S = 2.0
 """How long Inject and Heal wait for the fast path to apply the change. Clients wait 3 s (client.py)."""
@@ -62,11 +62,11 @@ class ChaosService:
 
     async def Inject(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = chaos_pb2.InjectResponse()
-        async with errors_as_status(context):
+        async with convert_errors_to_grpc_status(context):
             fault = self._table.inject_fault(injection(request), self._clock.now())
             response.fault_id = fault.id
             if fault.is_hidden:
-                if not await self._wait_until_in_force(fault):
+                if not await self._wait_until_fault_applies(fault):
                     response.warning = BYPASSED
                 return response
             self._telemetry.emit(
@@ -83,10 +83,10 @@ class ChaosService:
             warning = describe_unaffected_containers(
                 fault, self._containers(), can_skew=kernel_supports_clock_faults()
             )
-            response.warning = warning if await self._wait_until_in_force(fault) else BYPASSED
+            response.warning = warning if await self._wait_until_fault_applies(fault) else BYPASSED
         return response
 
-    async def _wait_until_in_force(self, fault: Fault) -> bool:
+    async def _wait_until_fault_applies(self, fault: Fault) -> bool:
         """Wait until a newly injected fault also applies to fast path traffic. Returns False on timeout."""
         needs_kernel = {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes} or needs_connection_tracking(
             fault.kind
@@ -105,9 +105,9 @@ class ChaosService:
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         counts = self._table.fault_counts(self._clock.now())  # it also updates the hits of _visible_faults()
         return chaos_pb2.ListResponse(
-            faults=[active_fault_message(seen) for seen in self._visible_faults()],
+            faults=[active_fault_to_protobuf(seen) for seen in self._visible_faults()],
             counts=[
-                fault_count_message(count)
+                fault_count_to_protobuf(count)
                 for count in counts
                 if request.with_counts and not is_hidden(count.id)
             ],

@@ -15,7 +15,7 @@ from ...chaos.changes import FaultChange
 from ...chaos.faults import FaultInjectionRequest
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import TimedOut
-from ...interfaces import Unreachable
+from ...interfaces import NodeUnreachable
 from ...model.capture import CapturedFrames, CaptureFilter
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, NodeStatus, SegmentTables
@@ -27,11 +27,11 @@ from ...rpc.v1 import (
     log_pb2,
     log_pb2_grpc,
 )
-from ..tls.credentials import Credentials
+from ..tls.credentials import ReloadingTlsCredentials
 from .channels import PING_S, connect
-from .errors import status_as_errors
+from .errors import convert_grpc_status_to_errors
 from .messages import (
-    injection_message,
+    fault_injection_to_protobuf,
     parse_active_fault,
     parse_checker_state,
     parse_fault_changes,
@@ -63,7 +63,7 @@ class NodeClient:
         self,
         address: str,
         timeout_s: float = TIMEOUT_S,
-        credentials: Credentials | None = None,
+        credentials: ReloadingTlsCredentials | None = None,
         is_up: Callable[[], bool] | None = None,
     ) -> None:
         """Create a gRPC client for the node at ``address``.
@@ -95,7 +95,7 @@ class NodeClient:
         await self._channel.close()
 
     async def _call_rpc(self, method: Callable[..., Awaitable[Any]], request: Any) -> Any:
-        with status_as_errors(self.address):
+        with convert_grpc_status_to_errors(self.address):
             async with self._call_timeout():
                 return await method(request)
 
@@ -105,13 +105,13 @@ class NodeClient:
             async with timeouts.timeout(self._timeout_s, is_working=self.is_up):
                 yield
         except TimeoutError:
-            raise Unreachable(f"no node answers at {self.address} in time") from None
+            raise NodeUnreachable(f"no node answers at {self.address} in time") from None
 
     # -- chaos ------------------------------------------------------------------------------------
 
     async def inject_fault(self, injection: FaultInjectionRequest) -> InjectionResult:
         """Inject a fault. Raises InvalidParameter, Conflict, Unavailable."""
-        request = injection_message(injection)
+        request = fault_injection_to_protobuf(injection)
         response = await self._call_rpc(self._chaos.Inject, request)
         return InjectionResult(response.fault_id, response.warning)
 
@@ -133,7 +133,7 @@ class NodeClient:
         """End all faults and return their ids."""
         return await self._heal_and_wait(chaos_pb2.HealRequest(all=True))
 
-    async def withdraw_fault(self, fault_id: str) -> None:
+    async def roll_back_fault(self, fault_id: str) -> None:
         """Roll back a fault whose injection partly failed.
 
         Unlike a normal heal, this does not keep waiting until the kernel has stopped applying the fault.
@@ -158,7 +158,7 @@ class NodeClient:
         response = await self._call_rpc(self._log.SetLevel, log_pb2.SetLevelRequest(level=level))
         return str(response.before)
 
-    async def sync_output(self) -> None:
+    async def flush_container_output(self) -> None:
         """Make the node write all pending container output to its journal files, from which testbeds read."""
         await self._call_rpc(self._log.SyncOutput, log_pb2.SyncOutputRequest())
 
@@ -203,21 +203,21 @@ class NodeClient:
         """
         call = self._inspection.Capture(struct_to_protobuf(inspection_pb2.CaptureRequest, wanted))
         try:
-            await self._wait_until_accepted(call)
-            yield _captured_batches(call, self.address)
+            await self._wait_until_stream_accepted(call)
+            yield _read_captured_frame_batches(call, self.address)
         finally:
             call.cancel()
 
-    async def _wait_until_accepted(self, call: Any) -> None:
+    async def _wait_until_stream_accepted(self, call: Any) -> None:
         """Wait until the node has accepted a streaming gRPC call; raise its error if it refuses."""
         async with self._call_timeout():
-            with status_as_errors(self.address):
+            with convert_grpc_status_to_errors(self.address):
                 await call.wait_for_connection()
 
 
-async def _captured_batches(
+async def _read_captured_frame_batches(
     call: Any, address: str
 ) -> AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]:
-    with status_as_errors(address):
+    with convert_grpc_status_to_errors(address):
         async for response in call:
             yield protobuf_to_struct(CapturedFrames, response), parse_fault_changes(response)

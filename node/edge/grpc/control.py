@@ -10,10 +10,10 @@ import grpc
 
 from shoal.machine import timeouts
 
-from ...chaos.control import CallDropped
-from ...interfaces import Clock, ConnectionRefused, ControlRpcHandler, Telemetry, Unreachable
+from ...chaos.control import RpcDroppedByFault
+from ...interfaces import Clock, ConnectionRefused, ControlRpcHandler, NodeUnreachable, Telemetry
 from ...rpc.v1 import node_pb2, node_pb2_grpc
-from ..tls.credentials import Credentials
+from ..tls.credentials import ReloadingTlsCredentials
 from ..tls.handshake_errors import diagnose_handshake
 from .channels import GrpcChannelPool
 
@@ -24,7 +24,7 @@ LOOKS_APART_S = 10.0
 """Minimum time between two diagnoses of a failed call: each makes a new TLS handshake."""
 
 
-class GrpcControl:
+class GrpcControlTransport:
     """Sends control messages to other nodes over gRPC, and holds the handler for incoming ones.
 
     ``credentials`` turn on mutual TLS. If either side rejects the other's certificate, an event is emitted to
@@ -32,7 +32,10 @@ class GrpcControl:
     """
 
     def __init__(
-        self, clock: Clock, credentials: Credentials | None = None, telemetry: Telemetry | None = None
+        self,
+        clock: Clock,
+        credentials: ReloadingTlsCredentials | None = None,
+        telemetry: Telemetry | None = None,
     ) -> None:
         self.clock = clock
         self.answers: ControlRpcHandler | None = None
@@ -67,7 +70,7 @@ class GrpcControl:
                 async for response in call:
                     yield response.lines
             except TimeoutError:
-                raise Unreachable(f"no answer from {address} within {timeout_s:g} s") from None
+                raise NodeUnreachable(f"no answer from {address} within {timeout_s:g} s") from None
             except grpc.aio.AioRpcError as error:
                 raise await self._unreachable_error(address, error) from error
             finally:
@@ -89,10 +92,10 @@ class GrpcControl:
             except grpc.aio.AioRpcError as error:
                 raise await self._unreachable_error(address, error) from error
 
-    async def _unreachable_error(self, address: str, error: Any) -> Unreachable:
+    async def _unreachable_error(self, address: str, error: Any) -> NodeUnreachable:
         code = error.code().name.lower().replace("_", " ")
         await self._report_certificate_failure(address, error)
-        kind = ConnectionRefused if "Connection refused" in (error.details() or "") else Unreachable
+        kind = ConnectionRefused if "Connection refused" in (error.details() or "") else NodeUnreachable
         return kind(f"no answer from {address}: {code}: {error.details()}")
 
     async def _report_certificate_failure(self, address: str, error: Any) -> None:
@@ -112,15 +115,15 @@ class GrpcControl:
 class NodeService:
     """Answers the calls of other nodes (proto/node/rpc/v1/node.proto)."""
 
-    def __init__(self, control: GrpcControl) -> None:
+    def __init__(self, control: GrpcControlTransport) -> None:
         self._control = control
 
     async def Probe(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         answers = await self._handler_for_sender(request.sender, context)
         try:
             answers.on_probe(request.sender)
-        except Unreachable as fault:
-            await self._abort_for_fault(fault, context)
+        except NodeUnreachable as fault:
+            await self._abort_call_blocked_by_fault(fault, context)
         return node_pb2.ProbeResponse()
 
     async def Announce(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
@@ -128,16 +131,16 @@ class NodeService:
         revision = 0
         try:
             revision = answers.on_revision_announced(request.sender, request.revision)
-        except Unreachable as fault:
-            await self._abort_for_fault(fault, context)
+        except NodeUnreachable as fault:
+            await self._abort_call_blocked_by_fault(fault, context)
         return node_pb2.AnnounceResponse(revision=revision)
 
     async def ReadLog(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802 - likewise
         answers = await self._handler_for_sender(request.sender, context)
         try:
             pieces = answers.on_log_request(request.sender, request.wanted)
-        except Unreachable as fault:
-            await self._abort_for_fault(fault, context)
+        except NodeUnreachable as fault:
+            await self._abort_call_blocked_by_fault(fault, context)
             return
         await context.send_initial_metadata(())
         async with contextlib.aclosing(pieces):
@@ -152,12 +155,12 @@ class NodeService:
         assert self._control.answers is not None
         return self._control.answers
 
-    async def _abort_for_fault(self, fault: Unreachable, context: Any) -> None:
+    async def _abort_call_blocked_by_fault(self, fault: NodeUnreachable, context: Any) -> None:
         """Fail an incoming gRPC call that an injected fault blocks.
 
         If the fault drops calls silently, first wait for the caller's deadline. Otherwise fail at once.
         """
-        if isinstance(fault, CallDropped):
+        if isinstance(fault, RpcDroppedByFault):
             remaining_s = context.time_remaining()
             await self._control.clock.sleep(
                 UNANSWERED_S_MAX if remaining_s is None else min(remaining_s, UNANSWERED_S_MAX)

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 
 from ...errors import Conflict, Failed, InvalidParameter, NodeError, NotFound, Unavailable
-from ...interfaces import Unreachable
+from ...interfaces import NodeUnreachable
 
 # UNAVAILABLE is not here: gRPC itself uses it for a node that it cannot reach.
 CODES: dict[type[NodeError], grpc.StatusCode] = {
@@ -31,7 +31,7 @@ def _status_code_of(error: NodeError) -> grpc.StatusCode:
 
 
 @asynccontextmanager
-async def errors_as_status(context: Any) -> AsyncIterator[None]:
+async def convert_errors_to_grpc_status(context: Any) -> AsyncIterator[None]:
     """End a call with a status code and message when its handler raises a NodeError."""
     try:
         yield
@@ -40,11 +40,11 @@ async def errors_as_status(context: Any) -> AsyncIterator[None]:
 
 
 @contextmanager
-def status_as_errors(address: str) -> Iterator[None]:
-    """Convert the status of a failed call to Unreachable or a NodeError."""
+def convert_grpc_status_to_errors(address: str) -> Iterator[None]:
+    """Convert the status of a failed call to NodeUnreachable or a NodeError."""
     try:
         yield
     except grpc.aio.AioRpcError as error:
         if error.code() in _UNREACHABLE:
-            raise Unreachable(f"no node answers at {address}: {error.details()}") from error
+            raise NodeUnreachable(f"no node answers at {address}: {error.details()}") from error
         raise _KINDS.get(error.code(), Failed)(error.details() or error.code().name) from error

@@ -22,15 +22,15 @@ from ...model.capture import CaptureFilter
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount
 from ...observe.captures import FRESH_S, Capture, PacketCaptureManager
-from ...observe.status import StatusReader
+from ...observe.status import NodeStatusReader
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...rpc.v1 import log_pb2
-from ..telemetry.event_log import LogTelemetry
-from .errors import errors_as_status
+from ..telemetry.event_log import TelemetryEventLogger
+from .errors import convert_errors_to_grpc_status
 from .messages import (
-    active_fault_message,
-    capture_response,
-    checker_state_message,
+    active_fault_to_protobuf,
+    build_capture_response,
+    checker_state_to_protobuf,
     protobuf_to_struct,
     struct_to_protobuf,
 )
@@ -53,7 +53,7 @@ OVERRUN = "underlay_overrun"
 class InspectionService:
     """Answers calls about the node's state; inspection.proto describes each call."""
 
-    _status: StatusReader
+    _status: NodeStatusReader
     _checker_state: Callable[[], Awaitable[CheckerState]]
     _faults: FaultTable
     _clock: Clock
@@ -66,7 +66,7 @@ class InspectionService:
     async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         now = self._clock.now()
         faults = [
-            active_fault_message(active)
+            active_fault_to_protobuf(active)
             for active in self._faults.list_active_faults(now)
             if not active.fault.is_hidden
         ]
@@ -80,7 +80,7 @@ class InspectionService:
 
     async def Tables(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = rpc.TablesResponse()
-        async with errors_as_status(context):
+        async with convert_errors_to_grpc_status(context):
             segments = self._status.forwarding_tables(request.segment)
             response.segments.extend(struct_to_protobuf(rpc.SegmentTables, segment) for segment in segments)
         return response
@@ -94,30 +94,30 @@ class InspectionService:
 
     async def CheckerState(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         try:
-            return checker_state_message(await self._checker_state())
+            return checker_state_to_protobuf(await self._checker_state())
         except StoreError as error:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
 
     async def Capture(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802
-        async with errors_as_status(context):
+        async with convert_errors_to_grpc_status(context):
             self._check_observer_limit()
             capture = await self._captures.start_capture(protobuf_to_struct(CaptureFilter, request))
         self._observers += 1
         try:
             if not request.passive:
-                async with errors_as_status(context):
+                async with convert_errors_to_grpc_status(context):
                     await self._wait_for_fast_path()
             await context.send_initial_metadata(())
             left_out, pauses, told_until = dict[str, int](), SILENT_PAUSES_MAX, 0.0
             faults = FaultChangeDetector(self._faults)
             while True:
                 now = self._clock.now()
-                caught, changes = capture.take_frames(), faults.take_new_changes(now)
+                caught, changes = capture.take_frames(), faults.changes_since_last_call(now)
                 told_until = told_until if capture.has_unread_frames else now
                 has_changed = caught.where or caught.interfaces or changes or caught.left_out != left_out
                 if has_changed or pauses >= SILENT_PAUSES_MAX:
                     left_out, pauses = caught.left_out, 0
-                    yield capture_response(caught, changes, told_until)
+                    yield build_capture_response(caught, changes, told_until)
                 if request.passive:
                     await _wait_for_frame(capture)
                     await self._clock.sleep(CAPTURE_PAUSE_S)  # one batch for each pause bounds its cost
@@ -169,19 +169,19 @@ def resident_bytes() -> int:
 class LogService:
     """The gRPC service that sets a node's log level and flushes its containers' output (log.proto)."""
 
-    _log: LogTelemetry
+    _log: TelemetryEventLogger
     _telemetry: Telemetry
     _sync_output: Callable[[], None] | None = None
 
     async def SetLevel(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = log_pb2.SetLevelResponse()
-        async with errors_as_status(context):
+        async with convert_errors_to_grpc_status(context):
             response.before = self._log.set_level(request.level)
             self._telemetry.emit("log.level", level_from=response.before, level_to=request.level)
         return response
 
     async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        async with errors_as_status(context):
+        async with convert_errors_to_grpc_status(context):
             if self._sync_output is None:
                 raise Unavailable("a simulated node has no output journals")
             self._sync_output()

@@ -67,10 +67,12 @@ def _fields_as_dict(message: Any) -> dict[str, Any]:
     return values
 
 
-def capture_response(caught: CapturedFrames, changes: tuple[FaultChange, ...], told_until: float) -> Any:
+def build_capture_response(
+    caught: CapturedFrames, changes: tuple[FaultChange, ...], told_until: float
+) -> Any:
     """Convert captured frames and fault changes to a CaptureResponse."""
     faults = [
-        rpc.FaultChange(fault=active_fault_message(change.seen), at=change.at, is_over=change.is_over)
+        rpc.FaultChange(fault=active_fault_to_protobuf(change.seen), at=change.at, is_over=change.is_over)
         for change in changes
     ]
     return struct_to_protobuf(rpc.CaptureResponse, caught, faults=faults, told_until=told_until)
@@ -83,13 +85,13 @@ def parse_fault_changes(message: Any) -> tuple[FaultChange, ...]:
     )
 
 
-def checker_state_message(state: CheckerState) -> Any:
+def checker_state_to_protobuf(state: CheckerState) -> Any:
     """Convert a CheckerState to a CheckerStateResponse."""
     return struct_to_protobuf(
         rpc.CheckerStateResponse,
         state,
-        zones=_dns_zones_message(state.zones),
-        back_ends=_dns_zones_message(state.back_ends),
+        zones=_dns_zones_to_protobuf(state.zones),
+        back_ends=_dns_zones_to_protobuf(state.back_ends),
         endpoints=[encode(endpoint) for endpoint in state.endpoints],
         taken=[rpc.NodePort(protocol=protocol, number=number) for protocol, number in state.taken],
         published=[rpc.NodePort(protocol=protocol, number=number) for protocol, number in state.published],
@@ -109,7 +111,7 @@ def parse_checker_state(message: Any) -> CheckerState:
     )
 
 
-def _dns_zones_message(zones: Mapping[str, Mapping[str, tuple[str, ...]]]) -> list[dict[str, Any]]:
+def _dns_zones_to_protobuf(zones: Mapping[str, Mapping[str, tuple[str, ...]]]) -> list[dict[str, Any]]:
     return [
         {
             "network": network,
@@ -123,13 +125,13 @@ def _parse_dns_zones(message: Any) -> dict[str, dict[str, list[str]]]:
     return {zone.network: {row.name: [*row.addresses] for row in zone.names} for zone in message}
 
 
-def injection_message(injection: FaultInjectionRequest) -> Any:
+def fault_injection_to_protobuf(injection: FaultInjectionRequest) -> Any:
     """Convert the description of a fault to inject into a protobuf InjectRequest."""
     return chaos_pb2.InjectRequest(
         fault_id=injection.id,
         duration_s=injection.duration_s,
-        scope=_scope_message(injection.scope),
-        **_fault_kind_field(injection.kind),
+        scope=_fault_scope_to_protobuf(injection.scope),
+        **_fault_kind_to_protobuf_field(injection.kind),
     )
 
 
@@ -137,18 +139,18 @@ def injection(message: Any) -> FaultInjectionRequest:
     """Parse a protobuf InjectRequest into the description of a fault to inject. Raises InvalidParameter."""
     kind = _parse_fault_kind(message)
     return FaultInjectionRequest(
-        kind, _parse_scope(message.scope, kind), message.duration_s, message.fault_id
+        kind, _parse_fault_scope(message.scope, kind), message.duration_s, message.fault_id
     )
 
 
-def active_fault_message(seen: ActiveFault) -> Any:
+def active_fault_to_protobuf(seen: ActiveFault) -> Any:
     """Convert an active fault to a Fault message."""
     return chaos_pb2.Fault(
         fault_id=seen.fault.id,
         remaining_s=seen.remaining_s,
-        scope=_scope_message(seen.fault.scope),
+        scope=_fault_scope_to_protobuf(seen.fault.scope),
         hits=seen.hits,
-        **_fault_kind_field(seen.fault.kind),
+        **_fault_kind_to_protobuf_field(seen.fault.kind),
     )
 
 
@@ -158,11 +160,11 @@ def parse_active_fault(message: Any) -> ActiveFault:
     The fault's times are relative to now: it starts at 0, and ends after its remaining seconds.
     """
     kind = _parse_fault_kind(message)
-    fault = Fault(message.fault_id, kind, _parse_scope(message.scope, kind), 0.0, message.remaining_s)
+    fault = Fault(message.fault_id, kind, _parse_fault_scope(message.scope, kind), 0.0, message.remaining_s)
     return ActiveFault(fault, message.remaining_s, message.hits)
 
 
-def fault_count_message(count: FaultCount) -> Any:
+def fault_count_to_protobuf(count: FaultCount) -> Any:
     """Convert the counts of a fault to a FaultCount message."""
     return chaos_pb2.FaultCount(
         fault_id=count.id,
@@ -181,7 +183,7 @@ def parse_fault_count(message: Any) -> FaultCount:
     return FaultCount(message.fault_id, message.hits, message.matched, message.is_over, message.number, *own)
 
 
-def _scope_message(scope: Scope) -> Any:
+def _fault_scope_to_protobuf(scope: Scope) -> Any:
     return chaos_pb2.Scope(
         peers=scope.peers,
         direction=_enum_number(scope.direction),
@@ -195,7 +197,7 @@ def _scope_message(scope: Scope) -> Any:
     )
 
 
-def _parse_scope(message: Any, kind: Kind) -> Scope:
+def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
     planes = tuple(_enum_member(Plane, number) for number in dict.fromkeys(message.planes))
     direction = _enum_member(Direction, message.direction) if message.direction else Direction.BOTH
     unknown = next((name for name in message.protocols if name not in list(IpProtocol)), None)
@@ -209,7 +211,7 @@ def _parse_scope(message: Any, kind: Kind) -> Scope:
     )
 
 
-def _fault_kind_field(kind: Kind) -> dict[str, Any]:
+def _fault_kind_to_protobuf_field(kind: Kind) -> dict[str, Any]:
     """Convert a fault's kind, such as loss, to the keyword argument for an InjectRequest or Fault message."""
     values = {field.name: getattr(kind, field.name) for field in fields(kind)}
     numbers = {name: _enum_number(value) for name, value in values.items() if isinstance(value, StrEnum)}
@@ -230,7 +232,7 @@ def _parse_fault_kind(message: Any) -> Kind:
         values[field.name] = _enum_member(type(default), value) if isinstance(default, StrEnum) else value
     if name == "loss" and kind_message.rate < 1:
         # Older recordings and clients can ask for more than the bursts allow. This is what they always got.
-        values["rate"] = min(kind_message.rate, kinds.Loss.rate_max(kind_message.burst))
+        values["rate"] = min(kind_message.rate, kinds.Loss.max_rate_for_burst_length(kind_message.burst))
     return _KINDS[name](**values)
 
 

@@ -56,7 +56,7 @@ class RpcServer:
         admission = self._admission
         limits = (
             ("grpc.max_allowed_incoming_connections", CONNECTIONS_MAX),
-            ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * timeouts.factor() * 1000)),
+            ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * timeouts.timeout_scale_factor() * 1000)),
         )
         server = grpc.aio.server(
             options=OPTIONS + limits,

@@ -33,11 +33,11 @@ from ...api.http import (
 )
 from ...errors import Forbidden, InvalidParameter
 from ..sockets import unix_socket
-from ..tls.authorization import check_engine_client
+from ..tls.authorization import authorize_engine_api_client
 from ..tls.transport import TlsTransport
 from . import access_control
 from .access_control import tls_server_context
-from .hijack import AlreadySentResponse, hijack
+from .hijack import AlreadySentResponse, hijack_connection
 
 BODY_BYTES_MAX = 4 * 1024 * 1024
 HEADER_LINE_BYTES_MAX = 32 * 1024
@@ -186,7 +186,7 @@ class HttpServer:
         return await self._respond_to_request(request, replace(asked, body=body))
 
     async def _respond_to_request(self, request: web.BaseRequest, asked: Request) -> web.StreamResponse:
-        answer = await self._call_app(asked)
+        answer = await self._run_request_handler(asked)
         if isinstance(answer, Response):
             return web.Response(status=answer.status, body=answer.body, headers=answer.headers)
         try:
@@ -195,13 +195,13 @@ class HttpServer:
                 await self._run_until_stopped(_serve_websocket(websocket, answer))
                 return websocket
             if isinstance(answer, HijackResponse):
-                await self._run_until_stopped(hijack(request, answer))
+                await self._run_until_stopped(hijack_connection(request, answer))
                 return AlreadySentResponse()
             return await self._send_stream(request, answer)
         finally:
             answer.close()
 
-    async def _call_app(self, request: Request) -> Answer:
+    async def _run_request_handler(self, request: Request) -> Answer:
         """Run the Engine API's handler for a request, and return its response.
 
         The handler runs to its end even if the client disconnects.
@@ -285,7 +285,9 @@ def _check_client_certificate(request: web.BaseRequest) -> None:
     """Raise Forbidden if a request comes over TLS with a certificate that may not use the Engine API."""
     connection = request.get_extra_info("ssl_object")
     if connection is not None:
-        check_engine_client(ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True)).encode())
+        authorize_engine_api_client(
+            ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True)).encode()
+        )
 
 
 def _error_response(status: int, text: str) -> web.Response:

@@ -167,7 +167,7 @@ async def _wait_until_headers_read(client: object) -> None:
         await asyncio.sleep(HEAD_PAUSE_ELSEWHERE_S - HEAD_PAUSE_S)
 
 
-async def hijack(request: web.BaseRequest, answer: HijackResponse) -> None:
+async def hijack_connection(request: web.BaseRequest, answer: HijackResponse) -> None:
     """Take an HTTP connection over from aiohttp, and let ``answer`` use it as a raw stream until it ends."""
     handler, transport = request.protocol, request.transport
     if transport is None:

@@ -17,7 +17,7 @@ from shoal.versions.stored_formats import JOINED_SWARM, UnknownFormat
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from ...errors import InvalidParameter, Unavailable
-from ...model.join_token import fingerprint, parse
+from ...model.join_token import ca_certificate_fingerprint, parse
 from ...model.member import Role
 from ...swarm.joining import JoinRequest, JoinResponse
 
@@ -42,7 +42,7 @@ async def ensure_joined(config: NodeConfig) -> NodeConfig:
         return config
     certificates = config.directory / "certificates"
     if not kept.exists():
-        response = await _join(config, certificates)
+        response = await _request_to_join_swarm(config, certificates)
         draft = kept.with_suffix(".new")
         draft.write_bytes(
             JOINED_SWARM.add_version_field(
@@ -61,7 +61,7 @@ async def ensure_joined(config: NodeConfig) -> NodeConfig:
     return msgspec.structs.replace(config, store=swarm.store, role=swarm.role, certificates=certificates)
 
 
-async def _join(config: NodeConfig, certificates: Path) -> JoinResponse:
+async def _request_to_join_swarm(config: NodeConfig, certificates: Path) -> JoinResponse:
     from ..tls import x509  # slow to import, and needed only to join
 
     token = parse(config.join_token)
@@ -73,12 +73,12 @@ async def _join(config: NodeConfig, certificates: Path) -> JoinResponse:
         async with aiohttp.ClientSession(f"https://{config.join}", timeout=timeout) as session:
             async with session.get("/authority", ssl=False) as answer:
                 authority = await _read_body(answer)
-            if fingerprint(authority) != expected:
+            if ca_certificate_fingerprint(authority) != expected:
                 raise InvalidParameter(
                     f"remote CA does not match fingerprint. Expected: {int(expected, 36):064x}"
                 )
-            key = x509.new_key()
-            signing_request = x509.signing_request(key, config.name).decode()
+            key = x509.new_private_key()
+            signing_request = x509.new_certificate_signing_request(key, config.name).decode()
             request = JoinRequest(secret, config.name, config.underlay_address, signing_request)
             context = ssl.create_default_context(cadata=authority.decode())
             async with session.post(

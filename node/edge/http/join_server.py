@@ -19,7 +19,7 @@ from aiohttp import web
 from ...config import AUTHORITIES, AUTHORITY_KEY, NodeConfig
 from ...errors import Conflict, InvalidParameter, NodeError, Unavailable
 from ...interfaces import Clock, Telemetry
-from ...model.join_token import fingerprint
+from ...model.join_token import ca_certificate_fingerprint
 from ...swarm.joining import JoinRequest, JoinResponse
 from ...swarm.swarm import Swarm
 from ...tasks import start_task
@@ -69,7 +69,9 @@ class JoinServer:
         """Create the join tokens if there are none, retrying until the store is writable."""
         while True:
             try:
-                return await self._swarm.ensure_join_tokens(fingerprint(self._authority.certificate))
+                return await self._swarm.ensure_join_tokens(
+                    ca_certificate_fingerprint(self._authority.certificate)
+                )
             except Unavailable:
                 await self._clock.sleep(OFFER_AGAIN_S)
 
@@ -102,7 +104,7 @@ class JoinServer:
         except _RateLimitExceeded as error:
             return _error_response(429, str(error))
         except (NodeError, TimeoutError) as error:
-            self._count_refusal(caller)
+            self._record_failed_join(caller)
             self._telemetry.emit("join.refused", caller=caller, reason=str(error) or "too slow")
             return _error_response(
                 409 if isinstance(error, Conflict) else 400, str(error) or "the request came too slowly"
@@ -110,16 +112,16 @@ class JoinServer:
         self._telemetry.emit("join.welcomed", caller=caller, name=asked.name, role=welcome.role)
         return web.Response(body=msgspec.json.encode(welcome), content_type="application/json")
 
-    def _recent_refusals(self, caller: str) -> list[float]:
+    def _recent_failed_join_times(self, caller: str) -> list[float]:
         now = self._clock.now()
         return [at for at in self._refusals.get(caller, ()) if now - at < REFUSALS_S]
 
     def _check_rate_limit(self, caller: str) -> None:
-        if len(self._recent_refusals(caller)) >= REFUSALS_MAX:
+        if len(self._recent_failed_join_times(caller)) >= REFUSALS_MAX:
             raise _RateLimitExceeded(f"too many wrong attempts from {caller}: wait a minute")
 
-    def _count_refusal(self, caller: str) -> None:
-        refusals = [*self._recent_refusals(caller), self._clock.now()]
+    def _record_failed_join(self, caller: str) -> None:
+        refusals = [*self._recent_failed_join_times(caller), self._clock.now()]
         self._refusals.pop(caller, None)
         while len(self._refusals) >= CALLERS_MAX:
             del self._refusals[next(iter(self._refusals))]
@@ -130,7 +132,7 @@ class JoinServer:
         role = self._swarm.validate_join_request(asked)
         try:
             IPv4Address(asked.address)
-            subject = x509.Subject(asked.name, role, (), (asked.address,))
+            subject = x509.CertificateSubject(asked.name, role, (), (asked.address,))
             certificate = x509.sign_certificate(
                 self._authority, asked.signing_request.encode(), subject, self._clock.wall()
             )

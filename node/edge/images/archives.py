@@ -13,11 +13,11 @@ import msgspec
 
 from ...errors import InvalidParameter
 from ...model.image import ImageRecord, digest_of, parse_image_document, short_digest
-from ...model.reference import parse_reference
+from ...model.reference import parse_image_reference
 from .compression import read_chunks
-from .manifests import INDEX_TYPE, Descriptor, Manifest, manifest_of
+from .manifests import INDEX_TYPE, Descriptor, Manifest, image_manifest_and_blobs
 from .store import LayerStore
-from .workspace import ImageWorkspace, regular_file_in
+from .workspace import ImageOperationWorkspace, resolve_file_within_folder
 
 LIST_BYTES_MAX = 4 << 20
 
@@ -30,7 +30,7 @@ class _ManifestEntry(msgspec.Struct, rename="pascal"):
     layers: list[str] | None = None
 
 
-async def load(work: ImageWorkspace, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
+async def load(work: ImageOperationWorkspace, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
     """Import a `docker save` archive into the layer store, and return its images.
 
     Raises NodeError, OSError.
@@ -49,17 +49,19 @@ async def load(work: ImageWorkspace, archive: AsyncIterator[bytes]) -> Sequence[
             )
         layers = [
             work.find_and_lock_layer(identity)
-            or await work.add_layer(_required_file(folder, path), f"layer {short_digest(identity)}", identity)
+            or await work.add_layer(
+                _require_file_in_archive(folder, path), f"layer {short_digest(identity)}", identity
+            )
             for identity, path in zip(ids, paths, strict=True)
         ]
-        names = [parse_reference(tag) for tag in entry.repo_tags or ()]
+        names = [parse_image_reference(tag) for tag in entry.repo_tags or ()]
         tags = tuple(str(name) for name in names if not name.digest)  # only a registry proves a digest
         images.append(ImageRecord(id=digest_of(document), document=document, layers=tuple(layers), tags=tags))
     return images
 
 
-def _required_file(folder: Path, name: str) -> Path:
-    if (path := regular_file_in(folder, name)) is None:
+def _require_file_in_archive(folder: Path, name: str) -> Path:
+    if (path := resolve_file_within_folder(folder, name)) is None:
         raise InvalidParameter(
             f"the archive has no file {name[:200]!r}: docker load reads what docker save writes, and "
             "docker import what docker export writes"
@@ -69,7 +71,7 @@ def _required_file(folder: Path, name: str) -> Path:
 
 
 def _read_file(folder: Path, name: str) -> bytes:
-    with _required_file(folder, name).open("rb") as file:
+    with _require_file_in_archive(folder, name).open("rb") as file:
         return file.read(LIST_BYTES_MAX)
 
 
@@ -78,7 +80,7 @@ async def save(store: LayerStore, images: Sequence[ImageRecord]) -> AsyncGenerat
     files: dict[str, bytes | Path] = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
     entries, described = [], []
     for image in images:
-        manifest, blobs = await manifest_of(image, store)
+        manifest, blobs = await image_manifest_and_blobs(image, store)
         data = msgspec.json.encode(manifest)
         files |= {_blob_path(image.id): image.document, _blob_path(digest_of(data)): data}
         files |= {_blob_path(digest): blob for digest, blob in blobs.items()}
@@ -111,7 +113,7 @@ def _blob_path(digest: str) -> str:
 
 
 def _tag_annotations(tag: str) -> dict[str, str] | None:
-    name = parse_reference(tag)
+    name = parse_image_reference(tag)
     return {
         "io.containerd.image.name": f"{name.registry}/{name.path}:{name.tag}",
         "org.opencontainers.image.ref.name": name.tag,

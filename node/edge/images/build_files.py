@@ -10,28 +10,28 @@ from pathlib import Path
 
 from ...builder.dockerfile import InstructionError
 from ...errors import InvalidParameter, NotFound
-from ...images.content import CachedBuildStep, FileSelection, Folder, Notify, Permissions
-from ...model.image import ImageFiles, Layer, digest_of
+from ...images.content import CachedBuildStep, FilesToCopyIntoImage, Folder, Notify, Permissions
+from ...model.image import ImageBaseAndLayers, Layer, digest_of
 from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.archives import ContainerRootSpec
+from ..keeper.archives import ContainerRootfsSpec
 from ..keeper.layer_requests import LayerRequestHandlers
 from ..keeper_client.connection import KeeperError
 from .manifests import file_digest
-from .workspace import DISK_FULL, ImageWorkspace, regular_file_in
+from .workspace import DISK_FULL, ImageOperationWorkspace, resolve_file_within_folder
 
 SMALL_FILE_BYTES_MAX = 1 << 20
 LOCK_POLL_S = 0.1
 
 
 @dataclass(frozen=True, slots=True)
-class DiskBuildFiles:
+class DiskBuildFileManager:
     """Manages a Docker build's files on disk: the build context, COPY and ADD, RUN mounts and the cache.
 
-    It implements BuildFiles (node/images/content.py).
+    It implements BuildFileManager (node/images/content.py).
     """
 
-    work: ImageWorkspace
-    tree: Callable[[ImageFiles], Awaitable[MountableRootFileSystem]]
+    work: ImageOperationWorkspace
+    tree: Callable[[ImageBaseAndLayers], Awaitable[MountableRootFileSystem]]
     fetch: Callable[[str, Notify], AsyncIterator[bytes]]
     cache_prefix: str
     """Separates the cached steps and cache mounts of these builds from others."""
@@ -40,7 +40,7 @@ class DiskBuildFiles:
         return str(await self.work.unpack_stream(archive, "the build context"))
 
     def read(self, folder: Folder, path: str) -> bytes | None:
-        file = regular_file_in(Path(folder), path)
+        file = resolve_file_within_folder(Path(folder), path)
         if file is not None and file.stat().st_size > SMALL_FILE_BYTES_MAX:
             raise InvalidParameter(f"{path} has more than {SMALL_FILE_BYTES_MAX} bytes")
         return None if file is None else file.read_bytes()
@@ -60,7 +60,7 @@ class DiskBuildFiles:
         file.rename(file.parent / name).chmod(0o600)
         return str(file.parent), digest
 
-    async def _root_spec(self, source: Folder | ImageFiles) -> ContainerRootSpec:
+    async def _root_file_system_spec(self, source: Folder | ImageBaseAndLayers) -> ContainerRootfsSpec:
         tree = (
             MountableRootFileSystem((Path(source),), ())
             if isinstance(source, str)
@@ -85,17 +85,17 @@ class DiskBuildFiles:
 
     async def collect_matching_files(
         self,
-        source: Folder | ImageFiles,
+        source: Folder | ImageBaseAndLayers,
         pattern: str,
         *,
         extracts: bool,
         parents: bool = False,
         excludes: Sequence[str] = (),
-    ) -> FileSelection:
-        place = await self._root_spec(source)
+    ) -> FilesToCopyIntoImage:
+        place = await self._root_file_system_spec(source)
         archive = f"{place['directory']}/selected"
         try:
-            found = await self.work.ask_keeper(
+            found = await self.work.run_keeper_request(
                 LayerRequestHandlers.select_files,
                 root=place,
                 archive=archive,
@@ -107,12 +107,12 @@ class DiskBuildFiles:
             if error.number in (errno.ENOENT, errno.ENOTDIR):
                 raise NotFound(str(error)) from None
             raise _as_build_error(error) from None
-        return FileSelection(archive, *found)
+        return FilesToCopyIntoImage(archive, *found)
 
     async def copy_into_layer(
         self,
-        onto: ImageFiles,
-        selections: Sequence[FileSelection],
+        onto: ImageBaseAndLayers,
+        selections: Sequence[FilesToCopyIntoImage],
         destination: str,
         owner: str,
         mode: Permissions,
@@ -123,15 +123,15 @@ class DiskBuildFiles:
 
     async def _copy_into_overlay(
         self,
-        onto: ImageFiles,
-        selections: Sequence[FileSelection],
+        onto: ImageBaseAndLayers,
+        selections: Sequence[FilesToCopyIntoImage],
         destination: str,
         owner: str,
         mode: Permissions,
     ) -> Path:
-        place = await self._root_spec(onto)
+        place = await self._root_file_system_spec(onto)
         try:
-            await self.work.ask_keeper(
+            await self.work.run_keeper_request(
                 LayerRequestHandlers.copy_files,
                 root=place,
                 sources=[selection.archive for selection in selections],
@@ -143,8 +143,9 @@ class DiskBuildFiles:
             raise _as_build_error(error) from None
         return Path(place["directory"])
 
-    async def prepare_bind_mount(self, selection: FileSelection) -> str:
-        return f"{await self._copy_into_overlay(ImageFiles(), [selection], '/files', '', None)}/upper/files"
+    async def prepare_bind_mount(self, selection: FilesToCopyIntoImage) -> str:
+        overlay = await self._copy_into_overlay(ImageBaseAndLayers(), [selection], "/files", "", None)
+        return f"{overlay}/upper/files"
 
     async def prepare_cache_mount(self, name: str, owner: str, mode: int, *, is_shared: bool) -> str:
         """Lock and return the directory for a `RUN --mount=type=cache`, creating it if necessary.
@@ -159,7 +160,8 @@ class DiskBuildFiles:
                 await asyncio.sleep(LOCK_POLL_S)
             else:
                 self.work.move_into_store(
-                    await self._copy_into_overlay(ImageFiles(), (), "/files/", owner, mode) / "upper", folder
+                    await self._copy_into_overlay(ImageBaseAndLayers(), (), "/files/", owner, mode) / "upper",
+                    folder,
                 )
         return f"{folder}/files"
 
@@ -167,7 +169,7 @@ class DiskBuildFiles:
         step = self.work.store.find_cached_step(self._prefixed_cache_key(key))
         return step if step and (step.layer is None or self.work.find_and_lock_layer(step.layer.id)) else None
 
-    def cache_step(self, key: str, step: CachedBuildStep) -> None:
+    def save_step_in_cache(self, key: str, step: CachedBuildStep) -> None:
         self.work.store.cache_build_step(self._prefixed_cache_key(key), step)
 
     def _prefixed_cache_key(self, key: str) -> str:

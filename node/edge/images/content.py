@@ -14,23 +14,30 @@ from yarl import URL
 from ...config import NodeConfig
 from ...containers.defaults import BUILD_LABEL
 from ...errors import Failed, Forbidden, NodeError, Unavailable
-from ...images.content import ANONYMOUS, Credentials, Notify, ReportProgress, TemporaryFailure, UnusedContent
+from ...images.content import (
+    ANONYMOUS,
+    Notify,
+    RegistryCredentials,
+    ReportProgress,
+    TemporaryRegistryFailure,
+    UnusedImageCacheEntry,
+)
 from ...model.container import ContainerRecord
 from ...model.ids import short
 from ...model.image import ImageRecord, Layer
-from ...model.reference import DOCKER_HUB, Reference, is_loopback
+from ...model.reference import DOCKER_HUB, ImageReference, is_loopback
 from ..builtin_images.root_trees import IMAGES_CACHE
 from ..keeper import user_ids
 from ..keeper.requests import FileRequestHandlers
 from ..oci.runtime import CrunRuntime
 from ..oci.seccomp import GO_ARCHITECTURES
 from . import archives, retries, web
-from .build_files import DiskBuildFiles
+from .build_files import DiskBuildFileManager
 from .pull import pull
 from .push import push
 from .registry import RegistryClient
 from .store import LayerStore, ManifestAndConfigCache, NewerFormatError
-from .workspace import DISK_FULL, ImageWorkspace
+from .workspace import DISK_FULL, ImageOperationWorkspace
 
 DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
 NO_INTERNET = "this cluster was started with --no-internet"
@@ -85,18 +92,18 @@ class DiskImageStorage:
             raise error if isinstance(error, NodeError) else Failed(str(error)) from None
 
     @contextlib.asynccontextmanager
-    async def open_layer_lease(self) -> AsyncIterator[DiskImageSession]:
-        work = ImageWorkspace(self._store, await self.runtime.get_or_start_keeper())
+    async def open_operation_runner(self) -> AsyncIterator[DiskImageOperationRunner]:
+        work = ImageOperationWorkspace(self._store, await self.runtime.get_or_start_keeper())
         with self._convert_disk_errors():
             self._store.create_directories()
             try:
-                yield DiskImageSession(self, work)
+                yield DiskImageOperationRunner(self, work)
             finally:
                 await asyncio.shield(work.close())
 
     @contextlib.asynccontextmanager
     async def connect_to_registry(
-        self, name: Reference, credentials: Credentials, *, pushes: bool = False
+        self, name: ImageReference, credentials: RegistryCredentials, *, pushes: bool = False
     ) -> AsyncIterator[RegistryClient]:
         """Connect to the registry of the image ``name``, and yield a client for it.
 
@@ -117,7 +124,7 @@ class DiskImageStorage:
         elif is_insecure:
             addresses.append(f"http://{name.registry}")
         named = [address for address in addresses if not self.check or address == config.registry_mirror]
-        async with web.new_session(named, verifies=not is_insecure) as session:
+        async with web.new_http_session(named, verifies=not is_insecure) as session:
             client = RegistryClient(
                 session, name, credentials, ManifestAndConfigCache(self._store, name.repository_name)
             )
@@ -126,7 +133,11 @@ class DiskImageStorage:
                 try:
                     yield client
                 except (*web.BROKEN, ValueError) as error:
-                    kind = Failed if isinstance(error, web.RequestBlocked | ValueError) else TemporaryFailure
+                    kind = (
+                        Failed
+                        if isinstance(error, web.RequestBlocked | ValueError)
+                        else TemporaryRegistryFailure
+                    )
                     raise kind(
                         f"the registry {name.registry} has failed: {web.describe_connection_error(error)}"
                     ) from None
@@ -143,10 +154,10 @@ class DiskImageStorage:
         with self._convert_disk_errors():
             self._store.retain_layers(layers)
 
-    async def list_unused_content(self) -> Sequence[UnusedContent]:
+    async def list_unused_content(self) -> Sequence[UnusedImageCacheEntry]:
         return [entry for entry, _ in await self._list_unused_entries_and_folders()]
 
-    async def _list_unused_entries_and_folders(self) -> list[tuple[UnusedContent, Path]]:
+    async def _list_unused_entries_and_folders(self) -> list[tuple[UnusedImageCacheEntry, Path]]:
         found = []
         with self._convert_disk_errors():
             for identity, folder in self._store.unneeded_folders():
@@ -158,10 +169,10 @@ class DiskImageStorage:
                         size = await (await self.runtime.get_or_start_keeper()).run_request(
                             FileRequestHandlers.measure, str(folder)
                         )
-                    found.append((UnusedContent(identity, size, folder.stat().st_mtime), folder))
+                    found.append((UnusedImageCacheEntry(identity, size, folder.stat().st_mtime), folder))
         return found
 
-    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedContent]:
+    async def delete_unused_content(self, ids: Collection[str]) -> Sequence[UnusedImageCacheEntry]:
         chosen = (
             [
                 (entry, folder)
@@ -173,20 +184,20 @@ class DiskImageStorage:
         )
         if not chosen and not self._store.has_abandoned_temporary_files():
             return ()
-        async with self.open_layer_lease():  # closing the lease deletes the files
+        async with self.open_operation_runner():  # closing the lease deletes the files
             return [entry for entry, folder in chosen if self._store.mark_for_deletion(entry.id, folder)]
 
 
-class DiskImageSession:
+class DiskImageOperationRunner:
     """Pulls, pushes, loads, saves and commits images, while protecting their layers from deletion.
 
-    It implements ImageLayerLease (node/images/content.py).
+    It implements ImageOperationRunner (node/images/content.py).
     """
 
-    def __init__(self, content: DiskImageStorage, work: ImageWorkspace) -> None:
+    def __init__(self, content: DiskImageStorage, work: ImageOperationWorkspace) -> None:
         self._content, self._work = content, work
         self._native = f"linux/{content.architecture}"
-        self.build_files = DiskBuildFiles(
+        self.build_files = DiskBuildFileManager(
             work, content.runtime.trees.for_image_files, content.download_url, content.cache_prefix
         )
 
@@ -198,7 +209,11 @@ class DiskImageSession:
             raise Failed(f"the files of {name} are gone: pull, load or build it again")
 
     async def pull_image(
-        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+        self,
+        name: ImageReference,
+        platform: str,
+        credentials: RegistryCredentials,
+        report_progress: ReportProgress,
     ) -> ImageRecord:
         async with self._content.connect_to_registry(name, credentials) as registry:
             wanted = "" if platform == "linux" else platform
@@ -210,7 +225,7 @@ class DiskImageSession:
             self._work.store.record_pulled_image(reference, wanted or self._native, image)
         return image
 
-    def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
+    def find_last_pulled_image(self, name: ImageReference, platform: str) -> ImageRecord | None:
         if self._content.check:
             return None
         image = self._work.store.last_pulled_image(
@@ -223,7 +238,11 @@ class DiskImageSession:
         )
 
     async def push_image(
-        self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
+        self,
+        image: ImageRecord,
+        name: ImageReference,
+        credentials: RegistryCredentials,
+        report_progress: ReportProgress,
     ) -> str:
         self.protect_image_layers(image)
         async with self._content.connect_to_registry(name, credentials, pushes=True) as registry:
@@ -243,7 +262,7 @@ class DiskImageSession:
 
     async def commit_container_changes(self, container: ContainerRecord) -> Layer | None:
         """Create an image layer from the files that a container has changed, ignoring empty mount points."""
-        directory = self._content.runtime.directory_of(short(container.id))
+        directory = self._content.runtime.container_directory(short(container.id))
         places = [mount.destination for mount in container.mounts]
         if places and container.files and BUILD_LABEL in container.spec.labels:
             layers = (await self._content.runtime.trees.for_image_files(container.files)).layers

@@ -69,7 +69,7 @@ async def file_digest(path: Path) -> str:
     return await asyncio.to_thread(compute)
 
 
-async def manifest_of(image: ImageRecord, store: LayerStore) -> tuple[Manifest, dict[str, Path]]:
+async def image_manifest_and_blobs(image: ImageRecord, store: LayerStore) -> tuple[Manifest, dict[str, Path]]:
     """Return the manifest of a stored image, and its layers' blobs by digest. Raises OSError."""
     layers, blobs = [], {}
     for layer in image.layers:

@@ -14,7 +14,7 @@ from ...model.reference import is_loopback
 _WITH_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 
 
-class BadProxy(ValueError):
+class InvalidProxySetting(ValueError):
     """Raised if HTTP_PROXY or HTTPS_PROXY has an unusable value.
 
     The error message does not include the value, because it may contain a password.
@@ -22,7 +22,10 @@ class BadProxy(ValueError):
 
 
 def proxy_for(url: URL) -> str | None:
-    """Return the proxy for a URL according to HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Raises BadProxy."""
+    """Return the proxy for a URL according to HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+
+    Raises InvalidProxySetting.
+    """
     proxy = _environment_variable(name := f"{url.scheme.upper()}_PROXY")
     exceptions = (entry.strip().lower() for entry in _environment_variable("NO_PROXY").split(","))
     if (
@@ -35,7 +38,7 @@ def proxy_for(url: URL) -> str | None:
     with contextlib.suppress(ValueError):
         if URL(proxy).scheme in ("http", "https") and URL(proxy).host:
             return proxy
-    raise BadProxy(f"{name} must be HOST:PORT, or a URL with http:// or https://")
+    raise InvalidProxySetting(f"{name} must be HOST:PORT, or a URL with http:// or https://")
 
 
 def _environment_variable(name: str) -> str:

@@ -17,11 +17,11 @@ from pathlib import Path
 from ...errors import Failed, InvalidParameter, NotFound
 from ...images.content import ReportProgress
 from ...model.image import ImageRecord, Layer, Platform, digest_of, parse_image_document, short_digest
-from ...model.visible import escape_controls
+from ...model.visible import escape_control_characters
 from . import retries, web
 from .manifests import CONFIG_TYPES, Descriptor, Manifest, file_digest
 from .registry import RegistryClient
-from .workspace import ImageWorkspace
+from .workspace import ImageOperationWorkspace
 
 LAYERS_AT_ONCE = 3
 MANIFESTS_MAX = 16
@@ -32,7 +32,7 @@ _ALSO_RUNS = {"linux/amd64": "linux/386", "linux/arm64": "linux/arm/v8"}
 
 async def pull(
     registry: RegistryClient,
-    work: ImageWorkspace,
+    work: ImageOperationWorkspace,
     platform: str,
     native: str,
     report_progress: ReportProgress,
@@ -52,7 +52,9 @@ async def pull(
     description, blobs = parse_image_document(document), manifest.layers or ()
     image_platform = description.platform
     if not image_platform.runs_on_platform(platform or "linux"):
-        raise NotFound(f"{name} is for {escape_controls(str(image_platform))}, not for {platform or 'linux'}")
+        raise NotFound(
+            f"{name} is for {escape_control_characters(str(image_platform))}, not for {platform or 'linux'}"
+        )
     if description.base:
         raise InvalidParameter(f"{name} is refused: it asks for the programs of this machine")
     if len(blobs) != len(ids := description.rootfs.diff_ids):
@@ -84,14 +86,14 @@ async def _manifest_for_platform(
     (image-spec, image-index.md).
     """
     offered = [child.platform for child in index.manifests if child.platform]
-    entries = _candidate_entries(index, wanted)
+    entries = _index_entries_for_platforms(index, wanted)
     for _ in range(MANIFESTS_MAX):
         if not entries:
             break
         _, manifest = await registry.fetch_manifest((entry := entries.pop(0)).digest)
         if manifest.manifests:
             offered += [child.platform for child in manifest.manifests if child.platform]
-            entries[:0] = _candidate_entries(manifest, wanted)
+            entries[:0] = _index_entries_for_platforms(manifest, wanted)
         elif entry.platform:
             return manifest
         elif manifest.config and manifest.config.media_type in (
@@ -109,11 +111,11 @@ async def _manifest_for_platform(
     unread = f"; only {MANIFESTS_MAX} entries were read" if entries else ""
     raise NotFound(
         f"no matching manifest for {wanted[0]} in the manifest list entries: "
-        f"there is {escape_controls(others[:500]) or 'no image'}{unread}"
+        f"there is {escape_control_characters(others[:500]) or 'no image'}{unread}"
     )
 
 
-def _candidate_entries(index: Manifest, wanted: Sequence[str]) -> list[Descriptor]:
+def _index_entries_for_platforms(index: Manifest, wanted: Sequence[str]) -> list[Descriptor]:
     """Return the index entries for the wanted platforms, best first, then the entries without a platform."""
     entries = []
     for platform in wanted:
@@ -131,7 +133,7 @@ class _LayerDownload:
     """Downloads one layer into the store, resuming after broken connections."""
 
     registry: RegistryClient
-    work: ImageWorkspace
+    work: ImageOperationWorkspace
     blob: Descriptor
     identity: str
     report_progress: ReportProgress
@@ -148,7 +150,7 @@ class _LayerDownload:
             return found
         await self._report_status("Pulling fs layer")
         async with turns:
-            file = await self._claim_blob_file()
+            file = await self._lock_download_path()
             try:
                 layer = self.work.find_and_lock_layer(self.identity) or await self._download_and_unpack(file)
             except web.BROKEN as error:
@@ -165,7 +167,7 @@ class _LayerDownload:
         await self._report_status("Pull complete")
         return layer
 
-    async def _claim_blob_file(self) -> Path:
+    async def _lock_download_path(self) -> Path:
         """Return the path to download this layer to, after locking it against concurrent pulls.
 
         If another pull is already downloading the layer, wait for it. If that pull stalls, return a separate

@@ -11,7 +11,7 @@ import msgspec
 from ...images.content import Notify, ReportProgress
 from ...model.image import ImageRecord, digest_of, short_digest
 from .compression import read_chunks
-from .manifests import manifest_of
+from .manifests import image_manifest_and_blobs
 from .registry import Body, RegistryClient
 from .retries import call_with_retries
 from .store import LayerStore
@@ -24,7 +24,7 @@ async def push(
     """Upload an image, and return the digest of its manifest."""
     registry.actions = "pull,push"
     registry.notify = lambda text: report_progress({"status": text})
-    manifest, blobs = await manifest_of(image, store)
+    manifest, blobs = await image_manifest_and_blobs(image, store)
     for digest, path in blobs.items():
         await _push_layer(registry, digest, path, path.stat().st_size, report_progress)
     upload = partial(

@@ -21,14 +21,14 @@ from yarl import URL
 from shoal.machine import timeouts
 
 from ...errors import Failed, NodeError, NotFound, Unauthorized
-from ...images.content import Credentials, Notify, RegistryUnreachable, TemporaryFailure
+from ...images.content import Notify, RegistryCredentials, RegistryUnreachable, TemporaryRegistryFailure
 from ...model.image import digest_of, parse_image_document
-from ...model.reference import Reference
-from ...model.visible import escape_controls
+from ...model.reference import ImageReference
+from ...model.visible import escape_control_characters
 from . import retries
 from .manifests import ACCEPTED, Descriptor, Manifest, read_manifest
 from .proxies import proxy_for
-from .store import ManifestAndConfigCache, RegistryDocument
+from .store import ManifestAndConfigCache, RawManifestOrConfig
 from .web import BROKEN, describe_connection_error
 
 ANSWER_BYTES_MAX = 4 << 20
@@ -68,8 +68,8 @@ class RegistryClient:
     def __init__(
         self,
         session: aiohttp.ClientSession,
-        name: Reference,
-        credentials: Credentials,
+        name: ImageReference,
+        credentials: RegistryCredentials,
         documents: ManifestAndConfigCache,
     ) -> None:
         self.name = name
@@ -203,7 +203,7 @@ class RegistryClient:
         if is_redirected:
             status = f"redirects to {response.url.host_port_subcomponent}, which {status}"
             detail = f"{name.registry} {status}: {detail}".removesuffix(": ")
-        detail = escape_controls((detail or f"{name.registry} {status}")[:MESSAGE_CHARACTERS_MAX])
+        detail = escape_control_characters((detail or f"{name.registry} {status}")[:MESSAGE_CHARACTERS_MAX])
         if response.status in (401, 403) and not is_redirected:
             if not name.path or self.actions != "pull":
                 return Unauthorized(detail)
@@ -214,7 +214,7 @@ class RegistryClient:
         if response.status == 404 and "/manifests/" in response.url.path:
             return NotFound(f"manifest for {name} not found: {detail}")
         if response.status in retries.TEMPORARY or response.status >= 500:
-            return TemporaryFailure(detail, retries.retry_after_s(response))
+            return TemporaryRegistryFailure(detail, retries.retry_after_s(response))
         return Failed(detail)
 
     async def _http_get(
@@ -223,7 +223,7 @@ class RegistryClient:
         async with self.request("GET", path, headers) as response:
             return response, await self._read_body(response)
 
-    async def _current_digest(self, version: str) -> str:
+    async def _fetch_manifest_digest(self, version: str) -> str:
         """Ask the registry for the digest of a manifest, with a HEAD request.
 
         Returns "" if the request fails or gives no digest. The caller then falls back to GET.
@@ -231,7 +231,7 @@ class RegistryClient:
         try:
             async with self.request("HEAD", f"manifests/{version}", _ACCEPT) as response:
                 return version if ":" in version else response.headers.get("Docker-Content-Digest", "")
-        except TemporaryFailure as error:
+        except TemporaryRegistryFailure as error:
             if 0 < (error.retry_after_s or 0) <= retries.PAUSES_S_MAX:
                 raise
         except (Failed, NotFound, aiohttp.ClientResponseError, aiohttp.ServerDisconnectedError):
@@ -245,10 +245,10 @@ class RegistryClient:
         """
 
         async def fetch_once() -> tuple[Descriptor, Manifest]:
-            document = stored = self._documents.get(await self._current_digest(version))
+            document = stored = self._documents.get(await self._fetch_manifest_digest(version))
             if document is None:
                 response, data = await self._http_get(f"manifests/{version}", _ACCEPT)
-                document = RegistryDocument(data, response.content_type)
+                document = RawManifestOrConfig(data, response.content_type)
             if ":" in version and digest_of(document.data) != version:
                 raise Failed(f"manifest verification failed for digest {version}")
             manifest = read_manifest(document.data, self.name.registry)
@@ -269,7 +269,7 @@ class RegistryClient:
         )
         if digest_of(data) != config.digest:
             raise Failed(f"image config verification failed for digest {config.digest}")
-        self._documents.put(RegistryDocument(data, config.media_type))
+        self._documents.put(RawManifestOrConfig(data, config.media_type))
         return data
 
     async def log_in(self) -> None:

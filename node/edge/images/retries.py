@@ -14,7 +14,7 @@ from typing import TypeVar
 
 import aiohttp
 
-from ...images.content import Notify, TemporaryFailure
+from ...images.content import Notify, TemporaryRegistryFailure
 
 TEMPORARY = (408, 429, 500, 502, 503, 504)
 """The HTTP statuses after which a request is repeated."""
@@ -57,16 +57,18 @@ async def call_with_retries(
     while True:
         try:
             return await attempt()
-        except (TemporaryFailure, aiohttp.ClientError, TimeoutError) as error:
+        except (TemporaryRegistryFailure, aiohttp.ClientError, TimeoutError) as error:
             if done_bytes() > most:
                 failures, paused_s, most = 0, 0.0, done_bytes()
-            asked_s = error.retry_after_s if isinstance(error, TemporaryFailure) else None
+            asked_s = error.retry_after_s if isinstance(error, TemporaryRegistryFailure) else None
             pause_s = BACKOFF_S * 2**failures if asked_s is None else asked_s
             failures, paused_s = failures + 1, paused_s + pause_s
             is_spent = failures == ATTEMPTS_MAX or paused_s > PAUSES_S_MAX or next(attempts) == CUTS_MAX
             if is_spent or not _is_temporary(error):
                 raise
-            reason = error.reason if isinstance(error, TemporaryFailure) else "the connection has failed"
+            reason = (
+                error.reason if isinstance(error, TemporaryRegistryFailure) else "the connection has failed"
+            )
             seconds = math.ceil(pause_s)
             unit = "second" if seconds == 1 else "seconds"
             await notify(f"Retrying in {seconds} {unit}: {reason}")
@@ -79,7 +81,8 @@ def _is_temporary(error: Exception) -> bool:
             error.os_error, PermissionError
         )
     return isinstance(
-        error, TemporaryFailure | TimeoutError | aiohttp.ClientConnectionError | aiohttp.ClientPayloadError
+        error,
+        TemporaryRegistryFailure | TimeoutError | aiohttp.ClientConnectionError | aiohttp.ClientPayloadError,
     )
 
 
@@ -113,13 +116,13 @@ async def response_timeout(limit_s: float, notify: Notify) -> AsyncIterator[Call
         if is_open and not timeout.expired():  # an upload may outlive an early response
             timeout.reschedule(since + limit_s)
 
-    async def report_silence() -> None:
+    async def report_waiting_periodically() -> None:
         while True:
             await asyncio.sleep(NOTICE_S)
             if (silent_s := now() - since) > NOTICE_S / 2:
                 await notify(f"Waiting for an answer: {silent_s:.0f} of at most {limit_s:.0f} s")
 
-    reporting = asyncio.create_task(report_silence())
+    reporting = asyncio.create_task(report_waiting_periodically())
     try:
         async with timeout:
             yield restart

@@ -45,7 +45,7 @@ class StoredLayer(msgspec.Struct, frozen=True):
     """The blob's compression: "", "gzip" or "zstd"."""
 
 
-class RegistryDocument(msgspec.Struct, frozen=True):
+class RawManifestOrConfig(msgspec.Struct, frozen=True):
     """A manifest or an image's configuration, as a registry has sent it."""
 
     data: bytes
@@ -212,15 +212,17 @@ class ManifestAndConfigCache:
     def __init__(self, store: LayerStore, repository: str) -> None:
         self._store, self._repository = store, repository
 
-    def get(self, digest: str) -> RegistryDocument | None:
+    def get(self, digest: str) -> RawManifestOrConfig | None:
         """Return the cached manifest or image configuration with this digest; None if missing or damaged."""
         try:
-            found = msgspec.json.decode(_read_store_file(self._document_path(digest)), type=RegistryDocument)
+            found = msgspec.json.decode(
+                _read_store_file(self._document_path(digest)), type=RawManifestOrConfig
+            )
         except (FileNotFoundError, msgspec.DecodeError, NewerFormatError):
             return None
         return found if digest_of(found.data) == digest else None
 
-    def put(self, document: RegistryDocument) -> None:
+    def put(self, document: RawManifestOrConfig) -> None:
         """Cache a manifest or image configuration, unless it exceeds the size limit. Raises OSError."""
         if len(document.data) <= DOCUMENT_BYTES_MAX:
             self._store.create_directories()

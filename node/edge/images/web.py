@@ -18,7 +18,7 @@ from ...images.content import Notify
 from ...model.reference import is_loopback
 from ..sockets.internet import OWN_ADDRESS, require_remote_address
 from . import retries
-from .proxies import BadProxy, proxy_for
+from .proxies import InvalidProxySetting, proxy_for
 
 CONNECT_S = 10.0
 BROKEN = (aiohttp.ClientError, TimeoutError)
@@ -45,7 +45,7 @@ def _tls_context_with_system_cas() -> ssl.SSLContext:
     return context
 
 
-def new_session(named: Sequence[str] = (), *, verifies: bool = True) -> aiohttp.ClientSession:
+def new_http_session(named: Sequence[str] = (), *, verifies: bool = True) -> aiohttp.ClientSession:
     """Create an HTTP session for talking to registries and downloading files.
 
     For safety, it refuses to connect to this machine, except for the user-supplied URLs in ``named``. It does
@@ -112,7 +112,7 @@ def parse_url_verbatim(text: str) -> URL:
 
 def describe_connection_error(error: BaseException) -> str:
     """Return a short message for a failed connection."""
-    if isinstance(error, RequestBlocked | BadProxy | retries.NoResponseError):
+    if isinstance(error, RequestBlocked | InvalidProxySetting | retries.NoResponseError):
         return str(error)
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return "its name is not found"
@@ -143,7 +143,7 @@ async def download(
     """
     try:
         place = parse_url_verbatim(url)
-        async with new_session() as session:
+        async with new_http_session() as session:
             async with retries.response_timeout(retries.FIRST_BYTE_S, notify):
                 response = await session.get(place, proxy=proxy_for(place), raise_for_status=True)
             async with response:

@@ -31,7 +31,7 @@ from .store import LayerStore, StoredLayer, encode_store_file, lock
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
-class ImageWorkspace:
+class ImageOperationWorkspace:
     """Holds the temporary files and the layer locks of one image pull, load or build.
 
     Its methods raise NodeError and OSError.
@@ -73,14 +73,14 @@ class ImageWorkspace:
             else None
         )
 
-    async def ask_keeper(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run_keeper_request(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Send a request to the keeper, and wait for the result without a timeout.
 
         The request runs to its end even if the calling task is cancelled.
         """
-        return (await asyncio.shield(self._start_request(request, (), *args, **kwargs)))[0]
+        return (await asyncio.shield(self._start_keeper_request(request, (), *args, **kwargs)))[0]
 
-    def _start_request(
+    def _start_keeper_request(
         self, request: Request[T, P], fds: Sequence[int], /, *args: P.args, **kwargs: P.kwargs
     ) -> asyncio.Task[tuple[T, list[int]]]:
         task = asyncio.create_task(self._keeper.call_with_descriptors(request, fds, None, *args, **kwargs))
@@ -104,7 +104,7 @@ class ImageWorkspace:
         os.set_blocking(write, False)
         with contextlib.suppress(PermissionError):  # the user's limit for pipe buffers is reached
             fcntl.fcntl(write, syscalls.F_SETPIPE_SZ, PIECE_BYTES)
-        unpacking = self._start_request(
+        unpacking = self._start_keeper_request(
             LayerRequestHandlers.unpack_layer, [read], directory=str(folder), is_layer=is_layer
         )
         try:
@@ -165,7 +165,7 @@ class ImageWorkspace:
         if not (upper := directory / "upper").exists():
             return None
         blob = self.new_folder() / "blob"
-        packed = await self.ask_keeper(
+        packed = await self.run_keeper_request(
             LayerRequestHandlers.pack_layer, directory=str(upper), archive=str(blob), left_out=list(left_out)
         )
         return await self.add_layer(blob, "the new layer") if packed else None
@@ -187,7 +187,7 @@ class ImageWorkspace:
                 os.close(opened)
 
 
-def regular_file_in(folder: Path, name: str) -> Path | None:
+def resolve_file_within_folder(folder: Path, name: str) -> Path | None:
     """Safely resolve the path of the file ``name`` in a folder that holds an unpacked archive.
 
     Returns None if it is not a regular file, or if it resolves to a path outside the folder.

@@ -25,7 +25,7 @@ Change = Literal["changed", "added", "deleted"]
 KERNEL_FOLDERS = ("/dev", "/proc", "/sys")
 
 
-class ContainerRootSpec(TypedDict):
+class ContainerRootfsSpec(TypedDict):
     """Tells the keeper where to find a container's root file system.
 
     For a running container, ``process`` is its main PID. Otherwise it is 0, and ``layers`` and ``binds`` must
@@ -50,7 +50,7 @@ def enter_container_root(
     root = f"/proc/{process}/root"
     if not process:
         syscalls.unshare(syscalls.CLONE_NEWNS)
-        files.mount_root(directory, layers)
+        files.mount_container_rootfs(directory, layers)
         root = f"{directory}/root"
         opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
         for source, destination, is_read_only in binds:

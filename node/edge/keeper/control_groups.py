@@ -62,7 +62,7 @@ def available_controllers() -> list[str]:
     return _read_cgroup_file(f"{PLACE}/cgroup.subtree_control").split()
 
 
-def oom_kills(name: str) -> int:
+def oom_kill_count(name: str) -> int:
     """Return how many processes of this container the OOM killer has killed."""
     counts = dict(line.split() for line in _read_cgroup_file(f"{PLACE}/{name}/memory.events").splitlines())
     return int(counts.get("oom_kill", 0))

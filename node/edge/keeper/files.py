@@ -29,7 +29,7 @@ Without "volatile", each container's exit would wait until the whole file system
 """
 
 
-def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
+def mount_container_rootfs(directory: str, layers: list[str]) -> dict[str, str]:
     """Mount a container's root file system at DIRECTORY/root with overlayfs.
 
     ``layers`` are the image's directories, topmost first. The container's changes go to DIRECTORY/upper.
@@ -49,7 +49,7 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
         syscalls.mount(
             "overlay", root, "overlay", options=f"userxattr,volatile,lowerdir={':'.join(short)},{own}"
         )
-    return read_users(directory)
+    return read_passwd_and_group(directory)
 
 
 def check_overlayfs(directory: str) -> None:
@@ -59,7 +59,7 @@ def check_overlayfs(directory: str) -> None:
     """
     try:
         os.makedirs(f"{directory}/layer")
-        mount_root(directory, [f"{directory}/layer"])
+        mount_container_rootfs(directory, [f"{directory}/layer"])
         syscalls.unmount_if_mounted(f"{directory}/root")
     except OSError as error:
         raise OSError(error.errno, error.strerror, "overlay") from None
@@ -67,7 +67,7 @@ def check_overlayfs(directory: str) -> None:
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def read_users(directory: str) -> dict[str, str]:
+def read_passwd_and_group(directory: str) -> dict[str, str]:
     """Read /etc/passwd and /etc/group of a mounted container."""
     return {name: read(f"{directory}/root", name) for name in USER_FILES}
 
@@ -99,7 +99,7 @@ def walk(directory: str, *, into_mounts: bool = True) -> Iterator[os.DirEntry[st
                     folders.append(entry.path)
 
 
-def tree_size(directory: str) -> int:
+def directory_size_bytes(directory: str) -> int:
     """Return the total size of the files in a directory tree, in bytes."""
     total = 0
     for entry in walk(directory):

@@ -6,8 +6,8 @@ import io
 import os
 
 from . import archives
-from .archives import ContainerRootSpec
-from .messages import Reply
+from .archives import ContainerRootfsSpec
+from .messages import ReplySender
 from .programs import ContainerProcessManager
 
 # The methods import what they need: a keeper that runs only built-in images stays small.
@@ -19,7 +19,7 @@ class LayerRequestHandlers:
     def __init__(self, programs: ContainerProcessManager) -> None:
         self._programs = programs
 
-    def unpack_layer(self, reply: Reply[tuple[int, bool]], directory: str, is_layer: bool) -> None:
+    def unpack_layer(self, reply: ReplySender[tuple[int, bool]], directory: str, is_layer: bool) -> None:
         """Extract a tar stream into a new directory, from the pipe that came with the request.
 
         Replies with the total size of the files, and whether any uid or gid was too high for containers.
@@ -34,7 +34,7 @@ class LayerRequestHandlers:
 
         self._programs.run_in_child(work, reply)
 
-    def pack_layer(self, reply: Reply[int], directory: str, archive: str, left_out: list[str]) -> None:
+    def pack_layer(self, reply: ReplySender[int], directory: str, archive: str, left_out: list[str]) -> None:
         """Write a container's changes as a tar archive; reply with the number of files."""
         from . import layers
 
@@ -47,8 +47,8 @@ class LayerRequestHandlers:
 
     def select_files(
         self,
-        reply: Reply[tuple[str, int, bool]],
-        root: ContainerRootSpec,
+        reply: ReplySender[tuple[str, int, bool]],
+        root: ContainerRootfsSpec,
         archive: str,
         patterns: tuple[str, list[str]],
         extracts: bool,
@@ -72,8 +72,8 @@ class LayerRequestHandlers:
 
     def copy_files(
         self,
-        reply: Reply[None],
-        root: ContainerRootSpec,
+        reply: ReplySender[None],
+        root: ContainerRootfsSpec,
         sources: list[str],
         destination: str,
         owner_and_mode: tuple[str, int | str | None],

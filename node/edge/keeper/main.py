@@ -72,7 +72,7 @@ class Keeper:
             for ready, _ in poll.poll(control_groups.OOM_POLL_S * 1000 if has_memory else None):
                 if ready == woken:
                     if signal.SIGCONT in os.read(woken, 4096):
-                        self._programs.resume_after_freeze()
+                        self._programs.resume_after_node_freeze()
                     self._programs.reap_exited_children()
                 elif not self._handle_next_request():
                     self._programs.shut_down()
@@ -90,7 +90,7 @@ class Keeper:
 
         try:
             (handler,) = (getattr(part, verb) for part in self._requests if hasattr(part, verb))
-            handler(messages.Reply(answer, opened), *request["args"], **request["kwargs"])
+            handler(messages.ReplySender(answer, opened), *request["args"], **request["kwargs"])
         except Exception as error:  # noqa: BLE001 - also a bug: it must not end all containers
             answer(messages.error_response(error), [])
         for file in opened:
@@ -114,9 +114,9 @@ def main(directory: str, place: str) -> None:
             namespaces.add_cgroup_namespace()
         elif "node" in (found := json.loads(place)):
             node = found["node"]
-            namespaces.join_fast_path(found["user"], found["network"])
+            namespaces.join_fast_path_namespaces(found["user"], found["network"])
         else:
-            namespaces.create_all(found)
+            namespaces.create_keeper_namespaces(found)
         namespaces.mount_private_file_systems()
         syscalls.join_session_keyring()
         files.check_overlayfs(f"{directory}/keeper")

@@ -24,7 +24,7 @@ P = ParamSpec("P")
 
 
 @dataclass(slots=True)
-class Reply(Generic[T]):
+class ReplySender(Generic[T]):
     """The handle with which a keeper's request handler sends its response to the node, at once or later.
 
     ``T`` is the type of the request's result.
@@ -40,7 +40,7 @@ class Reply(Generic[T]):
         self.transmit({"result": result}, fds)
 
 
-Request = Callable[Concatenate[Any, Reply[T], P], None]
+Request = Callable[Concatenate[Any, ReplySender[T], P], None]
 """A method in requests.py or layer_requests.py. Clients pass it, so that mypy checks arguments and result."""
 
 

@@ -24,7 +24,7 @@ _PACKETS = ("not ipproto udp", "ipproto udp sport 1-65534", "ipproto udp dport 1
 """
 
 
-class DeviceSpec(TypedDict):
+class NetworkDeviceSpec(TypedDict):
     """Describes a network device of an emulated host, which `--network host` containers should see.
 
     ``master`` names the bridge to which the device is attached, or is empty. Addresses are in CIDR notation.
@@ -40,7 +40,7 @@ class DeviceSpec(TypedDict):
     """For a veth, the `iflink` of its container's interface. The keeper adds it."""
 
 
-class HostDeviceMirror:
+class HostNetworkDeviceMirror:
     """Creates stand-ins for an emulated host's network devices, for `--network host` containers to see.
 
     Most stand-ins are veth devices. Their other ends are hidden in a separate network namespace, whose file
@@ -49,18 +49,18 @@ class HostDeviceMirror:
 
     def __init__(self, peers: int) -> None:
         self.peers = peers
-        self.wanted: list[DeviceSpec] = []
-        self._shown: dict[str, DeviceSpec] = {}
+        self.wanted: list[NetworkDeviceSpec] = []
+        self._shown: dict[str, NetworkDeviceSpec] = {}
         self._made = 0
         self._has_bridges = self._has_rules = False
 
-    def sync_devices(self, wanted: list[DeviceSpec], ends: list[tuple[str, int]]) -> None:
+    def sync_devices(self, wanted: list[NetworkDeviceSpec], ends: list[tuple[str, int]]) -> None:
         """Add and remove stand-in devices in the current network namespace, so that they match ``wanted``.
 
         ``wanted`` must list each bridge before its ports. ``ends`` gives the MAC address of each container
         interface, and the interface index of its veth peer. Raises OSError.
         """
-        self.wanted, wanted = wanted, _with_veth_indexes(wanted, ends)
+        self.wanted, wanted = wanted, _assign_veth_indexes(wanted, ends)
         if not self._made:
             self._made = 1
             self._has_bridges = _try_ip_commands("link add name probe type bridge", "link delete dev probe")
@@ -89,7 +89,7 @@ class HostDeviceMirror:
             syscalls.setns(here, syscalls.CLONE_NEWNET)
             os.close(here)
 
-    def _commands_to_add_device(self, device: DeviceSpec) -> list[str]:
+    def _commands_to_add_device(self, device: NetworkDeviceSpec) -> list[str]:
         kind = "bridge"
         if not (device["is_bridge"] and self._has_bridges):
             kind = f"veth peer name peer{self._made} netns /proc/{os.getpid()}/fd/{self.peers}"
@@ -97,7 +97,7 @@ class HostDeviceMirror:
         name = f"{device['name']} index {device['index']}" if "index" in device else device["name"]
         return [f"link add name {name} address {device['mac']} mtu {device['mtu']} type {kind}"]
 
-    def _commands_to_configure_device(self, device: DeviceSpec) -> list[str]:
+    def _commands_to_configure_device(self, device: NetworkDeviceSpec) -> list[str]:
         name = device["name"]
         master = f" master {device['master']}" if device["master"] and self._has_bridges else ""
         lines = [f"link set dev {name}{master} up"]
@@ -111,7 +111,9 @@ class HostDeviceMirror:
         return lines
 
 
-def _with_veth_indexes(wanted: list[DeviceSpec], ends: list[tuple[str, int]]) -> list[DeviceSpec]:
+def _assign_veth_indexes(
+    wanted: list[NetworkDeviceSpec], ends: list[tuple[str, int]]
+) -> list[NetworkDeviceSpec]:
     """Assign interface indexes to a host's stand-in veth devices, and return the updated device list.
 
     Each veth gets the index that its container sees as the peer index, so the two appear to be a pair.
@@ -127,7 +129,7 @@ def _with_veth_indexes(wanted: list[DeviceSpec], ends: list[tuple[str, int]]) ->
     ]
 
 
-def _commands_to_remove_device(device: DeviceSpec) -> list[str]:
+def _commands_to_remove_device(device: NetworkDeviceSpec) -> list[str]:
     routes = [f"route delete {IPv4Interface(text).network} table {TABLE}" for text in device["addresses"]]
     return [*routes, f"link delete dev {device['name']}"]
 

@@ -11,7 +11,7 @@ from typing import TypedDict
 from shoal.linux import syscalls
 
 from . import archives, files
-from .messages import Reply
+from .messages import ReplySender
 from .programs import ContainerProcessManager
 
 
@@ -38,7 +38,7 @@ class MountRequestHandlers:
         """The running containers of each mounted tmpfs volume, by its path."""
 
     def prepare_sources(
-        self, reply: Reply[None], directory: str, sources: list[MountSource], is_limited: bool
+        self, reply: ReplySender[None], directory: str, sources: list[MountSource], is_limited: bool
     ) -> None:
         """Prepare a container's volumes and bind mounts before it starts.
 
@@ -72,7 +72,7 @@ class MountRequestHandlers:
             else:
                 reply.send(None)
 
-    def release_sources(self, reply: Reply[None], directory: str) -> None:
+    def release_sources(self, reply: ReplySender[None], directory: str) -> None:
         """Release the tmpfs volumes of the exited container in ``directory``.
 
         A volume that no other running container uses is unmounted, which discards its files.

@@ -13,7 +13,7 @@ from shoal.linux import namespaces, syscalls
 from . import control_groups, files
 
 
-def create_all(maps: namespaces.IdMaps) -> None:
+def create_keeper_namespaces(maps: namespaces.IdMaps) -> None:
     """Create the keeper's Linux namespaces, and fork a child that becomes PID 1 in them.
 
     This function returns only in the child. The parent exits.
@@ -24,7 +24,7 @@ def create_all(maps: namespaces.IdMaps) -> None:
     _unshare_and_fork(syscalls.CLONE_NEWNET, control_group)
 
 
-def join_fast_path(user: int, network: int) -> None:
+def join_fast_path_namespaces(user: int, network: int) -> None:
     """Join the fast path's user and network namespaces, given as descriptors, and create the other kinds.
 
     Execution continues in a forked child, which is PID 1. The calling process exits.
@@ -32,7 +32,7 @@ def join_fast_path(user: int, network: int) -> None:
     control_group = control_groups.delegated_cgroup()
     namespaces.join_user_namespace(user)
     namespaces.become_root()
-    with namespaces.label_errors(namespaces.OTHERS_STEP):
+    with namespaces.label_os_errors_with_step(namespaces.OTHERS_STEP):
         syscalls.setns(network, syscalls.CLONE_NEWNET)
     _unshare_and_fork(0, control_group)
 
@@ -43,7 +43,7 @@ def add_cgroup_namespace() -> None:
     This is needed when crun, rather than the keeper itself, has created the other namespaces.
     """
     if control_group := control_groups.delegated_cgroup():
-        with namespaces.label_errors("control groups"):
+        with namespaces.label_os_errors_with_step("control groups"):
             syscalls.unshare(syscalls.CLONE_NEWCGROUP)
             control_groups.move_to_child_cgroup(control_group)
 
@@ -56,7 +56,7 @@ def _unshare_and_fork(more: int, control_group: str) -> None:
     kinds = syscalls.CLONE_NEWNS | syscalls.CLONE_NEWPID | syscalls.CLONE_NEWIPC | syscalls.CLONE_NEWUTS
     namespaces.unshare(kinds | syscalls.CLONE_NEWCGROUP | more)
     if control_group:
-        with namespaces.label_errors("control groups"):
+        with namespaces.label_os_errors_with_step("control groups"):
             control_groups.move_to_child_cgroup(control_group)
     if os.fork():
         os._exit(0)

@@ -22,8 +22,8 @@ from shoal.linux import syscalls
 
 from . import interfaces as devices
 from . import offloads
-from .mirrors import DeviceSpec, HostDeviceMirror
-from .nftables import Nftables
+from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
+from .nftables import NftCommandRunner
 
 NAME_SERVER = "127.0.0.11"
 SETTINGS = {
@@ -77,7 +77,7 @@ class ContainerNetworkNamespace:
     routes: list[list[str]] = field(default_factory=list)
     outer: dict[str, int] = field(default_factory=dict)
     """The index of each interface's outer veth end."""
-    mirrors: HostDeviceMirror | None = None
+    mirrors: HostNetworkDeviceMirror | None = None
 
 
 def _bring_up_commands(interface: InterfaceSpec) -> list[str]:
@@ -118,7 +118,7 @@ class NetworkNamespaceManager:
         devices.write_sysctls(WITHOUT_IPV6)
         devices.check_veth_support(f"n{node}")
         try:
-            self._filter: Nftables | None = Nftables()
+            self._filter: NftCommandRunner | None = NftCommandRunner()
             self._filter.run_commands("add table ip shoal; delete table ip shoal")
         except OSError:
             self._filter = None  # without DNAT, the name server binds port 53 itself
@@ -242,7 +242,7 @@ class NetworkNamespaceManager:
                 reason = (error.strerror or "").lower()
                 raise OSError(f"unable to write to '{path}': write {path}: {reason}") from None
 
-    def mirror_host_devices(self, name: str, wanted: list[DeviceSpec]) -> None:
+    def mirror_host_devices(self, name: str, wanted: list[NetworkDeviceSpec]) -> None:
         """Create stand-ins for an emulated host's bridges, veths and VLANs. Raises OSError.
 
         ``name`` is the network namespace of the containers with `--network host`, which see these devices.
@@ -252,7 +252,7 @@ class NetworkNamespaceManager:
             syscalls.unshare(syscalls.CLONE_NEWNET)
             try:
                 devices.write_sysctls(WITHOUT_IPV6)
-                network.mirrors = HostDeviceMirror(os.open("/proc/self/ns/net", os.O_RDONLY))
+                network.mirrors = HostNetworkDeviceMirror(os.open("/proc/self/ns/net", os.O_RDONLY))
             finally:
                 syscalls.setns(self._home, syscalls.CLONE_NEWNET)
         ends = [

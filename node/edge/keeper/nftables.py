@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 
 
-class Nftables:
+class NftCommandRunner:
     """Runs nft(8) commands in the current network namespace, using libnftables.
 
     The constructor raises OSError if libnftables is not installed.

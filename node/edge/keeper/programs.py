@@ -23,7 +23,7 @@ from shoal.linux import syscalls
 
 from . import control_groups, messages
 from .files import PLACE
-from .messages import Reply, T
+from .messages import ReplySender, T
 
 STATE = f"{PLACE}/state"
 UNKNOWN_EXITS_MAX = 100
@@ -34,12 +34,12 @@ FINISH_S = 30
 
 
 @dataclass(slots=True)
-class PendingStart:
+class PendingProgramStart:
     """A crun command that is still starting its program."""
 
     name: str
     """The name of the container, or of a `docker exec` command."""
-    reply: Reply[int]
+    reply: ReplySender[int]
     listener: socket.socket | None
     """The console socket, on which crun sends the pty master."""
 
@@ -55,9 +55,9 @@ class ContainerProcessManager:
         self._crun = copy_to_sealed_memfd("crun")
         manager = "cgroupfs" if control_groups.available_controllers() else "disabled"
         self._flags = (f"--cgroup-manager={manager}", "--root", STATE)
-        self._starting: dict[int, PendingStart] = {}
+        self._starting: dict[int, PendingProgramStart] = {}
         self._running: dict[int, str] = {}
-        self._working: dict[int, tuple[int, Reply[Any]]] = {}
+        self._working: dict[int, tuple[int, ReplySender[Any]]] = {}
         self._ended: dict[int, tuple[int, float]] = {}
         """Exit codes and CPU times of processes that exited before crun had reported their PID."""
         self._oom_kills: dict[str, int] = {}
@@ -70,7 +70,7 @@ class ContainerProcessManager:
         name: str,
         command: list[str],
         streams: list[int],
-        reply: Reply[int],
+        reply: ReplySender[int],
         *files: int,
         terminal: bool,
     ) -> None:
@@ -99,9 +99,9 @@ class ContainerProcessManager:
                 start_new_session=True,
             )
         crun.returncode = 0  # _reap waits for it, so Popen must not
-        self._starting[crun.pid] = PendingStart(name, reply, listener)
+        self._starting[crun.pid] = PendingProgramStart(name, reply, listener)
 
-    def run_in_child(self, work: Callable[[], T], reply: Reply[T]) -> None:
+    def run_in_child(self, work: Callable[[], T], reply: ReplySender[T]) -> None:
         """Run ``work`` in a child process, and reply with its result or its exception."""
         results = syscalls.memfd_create("results")
         process = os.fork()
@@ -160,7 +160,7 @@ class ContainerProcessManager:
         for process in self._working:
             os.waitpid(process, 0)
 
-    def _on_crun_exited(self, start: PendingStart, code: int) -> None:
+    def _on_crun_exited(self, start: PendingProgramStart, code: int) -> None:
         base = f"{PLACE}/{start.name}"
         terminal = []
         if start.listener is not None:
@@ -189,7 +189,7 @@ class ContainerProcessManager:
         if name in self._oom_kills:  # the end itself reports only a container's first kill
             self.report_oom_kills(name)
             del self._oom_kills[name]
-        full = control_groups.oom_kills(name) > 0
+        full = control_groups.oom_kill_count(name) > 0
         self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full, "cpu_s": cpu_s})
 
     def report_oom_kills(self, *names: str) -> None:
@@ -198,11 +198,11 @@ class ContainerProcessManager:
         Checks the containers in ``names``, or all running containers if no names are given.
         """
         for name in names or self._running.values():
-            if (kills := control_groups.oom_kills(name)) > self._oom_kills.get(name, 0):
+            if (kills := control_groups.oom_kill_count(name)) > self._oom_kills.get(name, 0):
                 self._oom_kills[name] = kills
                 self._notify({"event": "oom", "name": name})
 
-    def update_resource_limits(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
+    def update_resource_limits(self, name: str, resources: dict[str, Any], reply: ReplySender[None]) -> None:
         """Change the limits of a running container; ``resources`` are as in its config.json."""
 
         def work() -> None:
@@ -235,10 +235,10 @@ class ContainerProcessManager:
         self._paused.discard(process)
         _send_signal_to(container_pids(process), signal.SIGCONT)
 
-    def resume_after_freeze(self) -> None:
+    def resume_after_node_freeze(self) -> None:
         """Resume a frozen node's containers by sending SIGCONT. Paused containers stay paused."""
         self._paused &= self._running.keys()
-        others = {os.getpid()}  # SIGCONT to the keeper would trigger resume_after_freeze() again
+        others = {os.getpid()}  # SIGCONT to the keeper would trigger resume_after_node_freeze() again
         others |= {pid for process in self._paused for pid in container_pids(process)}
         _send_signal_to([pid for pid in all_pids() if pid not in others], signal.SIGCONT)
 
@@ -261,7 +261,7 @@ def copy_to_sealed_memfd(program: str) -> str:
     copy = syscalls.memfd_create(program)
     with open(shutil.which(program) or program, "rb") as original, open(copy, "wb", closefd=False) as file:
         shutil.copyfileobj(original, file)
-    syscalls.seal(copy)
+    syscalls.seal_memfd(copy)
     return f"/proc/{os.getpid()}/fd/{copy}"
 
 

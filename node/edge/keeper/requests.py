@@ -11,11 +11,11 @@ from typing import Any
 from shoal.linux import syscalls
 
 from . import archives, clocks, control_groups, files
-from .archives import Change, ContainerRootSpec
+from .archives import Change, ContainerRootfsSpec
 from .files import PLACE
 from .interfaces import open_packet_sockets
-from .messages import Reply
-from .mirrors import DeviceSpec
+from .messages import ReplySender
+from .mirrors import NetworkDeviceSpec
 from .networks import InterfaceSpec, NetworkNamespaceManager
 from .programs import ContainerProcessManager, docker_top_rows, has_signal_handler, kill_leftover_processes
 
@@ -26,13 +26,13 @@ class NetworkRequestHandlers:
     def __init__(self, networks: NetworkNamespaceManager) -> None:
         self._networks = networks
 
-    def open_packet_sockets(self, reply: Reply[None]) -> None:
+    def open_packet_sockets(self, reply: ReplySender[None]) -> None:
         """Open the packet sockets that receive the containers' frames, and pass the sockets to the node."""
         reply.send(None, open_packet_sockets(self._networks.node))
 
     def configure_network(
         self,
-        reply: Reply[list[tuple[str, int]]],
+        reply: ReplySender[list[tuple[str, int]]],
         name: str,
         interfaces: list[InterfaceSpec],
         routes: list[list[str]],
@@ -51,7 +51,7 @@ class NetworkRequestHandlers:
             raise
         reply.send(ends, sockets)
 
-    def end_direct_traffic(self, reply: Reply[None]) -> None:
+    def end_direct_traffic(self, reply: ReplySender[None]) -> None:
         """Remove the fast path's nftables rules after its process has died.
 
         All frames then go through the switchboard again.
@@ -59,25 +59,25 @@ class NetworkRequestHandlers:
         self._networks.flush_fast_path_rules()
         reply.send(None)
 
-    def set_sysctl(self, reply: Reply[None], name: str, path: str, value: str) -> None:
+    def set_sysctl(self, reply: ReplySender[None], name: str, path: str, value: str) -> None:
         """Write one of an interface's sysctls."""
         self._networks.set_sysctl(name, path, value)
         reply.send(None)
 
-    def mirror(self, reply: Reply[None], name: str, devices: list[DeviceSpec]) -> None:
+    def mirror(self, reply: ReplySender[None], name: str, devices: list[NetworkDeviceSpec]) -> None:
         """Create stand-ins for a host's bridges, veths and VLANs in the namespace of `--network host`."""
         self._networks.mirror_host_devices(name, devices)
         reply.send(None)
 
-    def open_socket(self, reply: Reply[None], name: str, kind: int, family: int) -> None:
+    def open_socket(self, reply: ReplySender[None], name: str, kind: int, family: int) -> None:
         """Reply with a new socket in the container's network namespace."""
         reply.send(None, [self._networks.open_socket(name, kind, family)])
 
-    def listening(self, reply: Reply[list[tuple[str, str, int]]], name: str) -> None:
+    def listening(self, reply: ReplySender[list[tuple[str, str, int]]], name: str) -> None:
         """Reply with the protocol, address and port of each listening socket in a network namespace."""
         reply.send(self._networks.listening_sockets(name))
 
-    def remove_network(self, reply: Reply[None], name: str) -> None:
+    def remove_network(self, reply: ReplySender[None], name: str) -> None:
         """Release a network namespace."""
         self._networks.release_namespace(name)
         reply.send(None)
@@ -89,24 +89,24 @@ class FileRequestHandlers:
     def __init__(self, programs: ContainerProcessManager) -> None:
         self._programs = programs
 
-    def mount_root(self, reply: Reply[dict[str, str]], directory: str, layers: list[str]) -> None:
+    def mount_root(self, reply: ReplySender[dict[str, str]], directory: str, layers: list[str]) -> None:
         """Mount a container's root file system; reply with its passwd and group files."""
-        reply.send(files.mount_root(directory, layers))
+        reply.send(files.mount_container_rootfs(directory, layers))
 
-    def read_users(self, reply: Reply[dict[str, str]], directory: str) -> None:
+    def read_users(self, reply: ReplySender[dict[str, str]], directory: str) -> None:
         """Reply with the container's current passwd and group files."""
-        reply.send(files.read_users(directory))
+        reply.send(files.read_passwd_and_group(directory))
 
-    def measure(self, reply: Reply[int], directory: str) -> None:
+    def measure(self, reply: ReplySender[int], directory: str) -> None:
         """Reply with the total size of the files in a directory tree, in bytes."""
-        self._programs.run_in_child(lambda: files.tree_size(directory), reply)
+        self._programs.run_in_child(lambda: files.directory_size_bytes(directory), reply)
 
-    def write_private(self, reply: Reply[None], name: str, private: list[dict[str, Any]]) -> None:
+    def write_private(self, reply: ReplySender[None], name: str, private: list[dict[str, Any]]) -> None:
         """Write a container's Docker secrets and configs to the keeper's tmpfs, ready to be mounted."""
         files.write_secrets(name, private)
         reply.send(None)
 
-    def delete(self, reply: Reply[None], directory: str) -> None:
+    def delete(self, reply: ReplySender[None], directory: str) -> None:
         """Delete a directory tree, whose files may be owned by containers' users."""
         gone = f"{directory}.{time.monotonic_ns()}"  # frees the name at once for a new volume
         with contextlib.suppress(FileNotFoundError):
@@ -115,7 +115,10 @@ class FileRequestHandlers:
         self._programs.run_in_child(lambda: os.execvp("rm", command), reply)  # noqa: S606 - there is no shell
 
     def describe(
-        self, reply: Reply[tuple[str, int, int, float, str] | None], path: str, root: ContainerRootSpec
+        self,
+        reply: ReplySender[tuple[str, int, int, float, str] | None],
+        path: str,
+        root: ContainerRootfsSpec,
     ) -> None:
         """Reply with lstat(2) data of a path in a container, or None (archives.stat_path)."""
 
@@ -126,7 +129,7 @@ class FileRequestHandlers:
         self._programs.run_in_child(work, reply)
 
     def archive(
-        self, reply: Reply[None], path: str, packs: bool, root: ContainerRootSpec, user: str = ""
+        self, reply: ReplySender[None], path: str, packs: bool, root: ContainerRootfsSpec, user: str = ""
     ) -> None:
         """Copy files out of or into a container, as a tar stream on the pipe that came with the request.
 
@@ -144,7 +147,7 @@ class FileRequestHandlers:
 
         self._programs.run_in_child(work, reply)
 
-    def differences(self, reply: Reply[dict[str, Change]], upper: str, layers: list[str]) -> None:
+    def differences(self, reply: ReplySender[dict[str, Change]], upper: str, layers: list[str]) -> None:
         """Reply with the paths that a container has added, changed or deleted."""
         self._programs.run_in_child(lambda: archives.list_changed_paths(upper, layers), reply)
 
@@ -156,7 +159,7 @@ class ProgramRequestHandlers:
         self._networks = networks
         self._programs = programs
 
-    def run(self, reply: Reply[int], name: str, terminal: bool, bundle: str, network: str) -> None:
+    def run(self, reply: ReplySender[int], name: str, terminal: bool, bundle: str, network: str) -> None:
         """Start a container with crun, in the network namespace ``network``, and reply with its main PID.
 
         ``bundle`` is the directory that has the container's config.json.
@@ -171,9 +174,11 @@ class ProgramRequestHandlers:
             reply.transmit(message, fds)
 
         command = ["run", "--no-new-keyring", "--bundle", bundle, name]
-        self._programs.start(name, command, reply.received_fds, Reply(on_started, []), terminal=terminal)
+        self._programs.start(
+            name, command, reply.received_fds, ReplySender(on_started, []), terminal=terminal
+        )
 
-    def exec(self, reply: Reply[int], name: str, terminal: bool, container: str) -> None:
+    def exec(self, reply: ReplySender[int], name: str, terminal: bool, container: str) -> None:
         """Start another process in a running container, for `docker exec`, and reply with its PID.
 
         The first file descriptor that came with the request holds the OCI process spec.
@@ -182,26 +187,26 @@ class ProgramRequestHandlers:
         command = ["exec", "--process", f"/proc/self/fd/{described}", container]
         self._programs.start(name, command, streams, reply, described, terminal=terminal)
 
-    def kill(self, reply: Reply[None], pid: int, signal: int) -> None:
+    def kill(self, reply: ReplySender[None], pid: int, signal: int) -> None:
         """Send a signal to a program."""
         self._programs.send_signal(pid, signal)
         reply.send(None)
 
-    def limit(self, reply: Reply[None], name: str, resources: dict[str, Any]) -> None:
+    def limit(self, reply: ReplySender[None], name: str, resources: dict[str, Any]) -> None:
         """Change the limits of a running container."""
         self._programs.update_resource_limits(name, resources, reply)
 
-    def pause(self, reply: Reply[None], pid: int) -> None:
+    def pause(self, reply: ReplySender[None], pid: int) -> None:
         """Freeze all processes of a container."""
         self._programs.pause_container(pid)
         reply.send(None)
 
-    def resume(self, reply: Reply[None], pid: int) -> None:
+    def resume(self, reply: ReplySender[None], pid: int) -> None:
         """Resume all processes of a paused container."""
         self._programs.resume_container(pid)
         reply.send(None)
 
-    def set_clock(self, reply: Reply[int], pid: int, rate: float, ahead_s: float) -> None:
+    def set_clock(self, reply: ReplySender[int], pid: int, rate: float, ahead_s: float) -> None:
         """Set the speed and the offset of a container's clock, for a clock fault.
 
         Replies with how often the container has used its clock since the last such request, or 0 if it has
@@ -212,18 +217,18 @@ class ProgramRequestHandlers:
         except ProcessLookupError:
             reply.send(0)
 
-    def handles_signal(self, reply: Reply[bool], pid: int, signal: int) -> None:
+    def handles_signal(self, reply: ReplySender[bool], pid: int, signal: int) -> None:
         """Reply whether a container's main program has installed a handler for a signal.
 
         This matters because a program that is PID 1 ignores signals for which it has no handler.
         """
         reply.send(has_signal_handler(pid, signal))
 
-    def controllers(self, reply: Reply[list[str]]) -> None:
+    def controllers(self, reply: ReplySender[list[str]]) -> None:
         """Reply with the cgroup controllers that are available to containers."""
         reply.send(control_groups.available_controllers())
 
-    def clean_up(self, reply: Reply[None], name: str, directory: str) -> None:
+    def clean_up(self, reply: ReplySender[None], name: str, directory: str) -> None:
         """Clean up after a container has exited: leftover processes, mounts, secrets and crun's state."""
         kill_leftover_processes(f"{directory}/root")
         syscalls.unmount_if_mounted(f"{directory}/root")
@@ -232,6 +237,6 @@ class ProgramRequestHandlers:
         self._programs.remove_container_state(name)
         reply.send(None)
 
-    def processes(self, reply: Reply[list[dict[str, Any]]], pid: int) -> None:
+    def processes(self, reply: ReplySender[list[dict[str, Any]]], pid: int) -> None:
         """List the processes of a container."""
         reply.send(docker_top_rows(pid))

@@ -55,12 +55,12 @@ class KeeperStartFailure:
     words: str
 
 
-def is_keeper_of(directory: Path, arguments: Sequence[str]) -> bool:
+def is_keeper_command_for_node(directory: Path, arguments: Sequence[str]) -> bool:
     """Whether a process with these arguments is the keeper of the node with this directory."""
     return _PROGRAM in arguments and str(directory) in arguments
 
 
-def explain_failure(failure: KeeperStartFailure, kernel: Path, crun_error: str = "") -> str:
+def explain_keeper_start_failure(failure: KeeperStartFailure, kernel: Path, crun_error: str = "") -> str:
     """Explain to the user why the keeper could not start, and how to fix that.
 
     ``kernel`` is the path of /proc/sys, whose settings may forbid namespaces.
@@ -76,7 +76,7 @@ def explain_failure(failure: KeeperStartFailure, kernel: Path, crun_error: str =
         )
     if failure.errno not in namespaces.FORBIDDEN:
         return f"the keeper did not start: {failure.words}"
-    return namespaces.why_forbidden(failure.words, crun_error, str(kernel))
+    return namespaces.why_user_namespaces_are_forbidden(failure.words, crun_error, str(kernel))
 
 
 async def start_in_fast_path_namespaces(
@@ -115,7 +115,7 @@ async def start(directory: Path) -> tuple[socket.socket, str]:
         if isinstance(second, socket.socket):
             return second, ids.remedy
         result, crun_error = second if second.step in _STEPS_INSIDE else result, second.words
-    raise Unavailable(explain_failure(result, Path("/proc/sys"), crun_error))
+    raise Unavailable(explain_keeper_start_failure(result, Path("/proc/sys"), crun_error))
 
 
 async def _start_without_crun(

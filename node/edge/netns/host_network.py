@@ -13,26 +13,26 @@ from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 
 from ...datapath.counters import Counters
-from ...datapath.drops import Drop
+from ...datapath.drops import DropReason
 from ...model.address import format_ipv4, format_mac
 from ...stack.interface import LOOPBACK
-from ...stack.sandbox import Sandbox, attach_kernel_peer
+from ...stack.sandbox import Sandbox, attach_real_namespace
 from ...wire import arp, ethernet, ipv4
 from ...wire.ipv4 import Packet
-from ...wire.malformed import Malformed
-from ...wire.super_frame import strip_header
-from ..keeper.mirrors import DeviceSpec
+from ...wire.malformed import MalformedPacket
+from ...wire.super_frame import strip_outer_header
+from ..keeper.mirrors import NetworkDeviceSpec
 from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
-from .host_ports import HostModePortMirror, ListeningPort
-from .sandbox import KernelSandbox
+from .host_ports import HostNetworkPortSynchronizer, ListeningPort
+from .sandbox import NetworkNamespaceSandbox
 
 INTERFACE = "eth0"
 ROUTER_MAC = bytes.fromhex("020000000001")
 """The MAC address in every ARP reply to real programs, so that all their packets go to the host's stack."""
 
 
-class HostModeSandbox(KernelSandbox):
+class HostNetworkModeSandbox(NetworkNamespaceSandbox):
     """The network sandbox shared by all real containers on a host that run with `--network host`."""
 
     def __init__(
@@ -53,11 +53,11 @@ class HostModeSandbox(KernelSandbox):
         address = f"{format_ipv4(first.address)}/{first.prefix}"
         self.add_interface(INTERFACE, format_mac(lan.mac), lan.mtu, self._handle_kernel_frame, address)
         self.stack.routes.add("default", None, INTERFACE)
-        self._link = attach_kernel_peer(host, self._deliver_to_kernel)
+        self._link = attach_real_namespace(host, self._deliver_to_kernel)
         self._host = host
         self._listener = self._on_links_changed
         host.link_listeners.append(self._listener)
-        self._ports: list[HostModePortMirror] = []
+        self._ports: list[HostNetworkPortSynchronizer] = []
         """Empty until the first start, then one element. All sandboxes in this network share the list."""
 
     def _deliver_to_kernel(self, packet: Packet, now: float) -> None:
@@ -70,22 +70,24 @@ class HostModeSandbox(KernelSandbox):
             if frame[12:14] == ethernet.ARP:
                 self._answer_arp(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
             else:
-                self._link.send_through_stack(ipv4.parse(strip_header(frame, ethernet.HEADER_BYTES)), now)
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET)
+                self._link.send_through_emulated_stack(
+                    ipv4.parse(strip_outer_header(frame, ethernet.HEADER_BYTES)), now
+                )
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET)
 
-    def _answer_arp(self, question: arp.Arp, now: float) -> None:
+    def _answer_arp(self, question: arp.ArpPacket, now: float) -> None:
         if question.operation == arp.REQUEST and question.sender_ip != question.target_ip:
             answer = arp.reply(question, ROUTER_MAC)
             self._to_kernel(self._mac + ROUTER_MAC + ethernet.ARP + answer.emit(), now)
 
-    def _device_specs(self) -> list[DeviceSpec]:
+    def _device_specs(self) -> list[NetworkDeviceSpec]:
         """Describe the host's bridges, VLANs and veths for `--network host` containers, without IPv6."""
         bridges, devices, ports = self._host.bridges, [], []
         for name, interface in self._host.stack.interfaces.items():
             if name in (LOOPBACK, INTERFACE):
                 continue
-            device = DeviceSpec(
+            device = NetworkDeviceSpec(
                 name=name,
                 mac=format_mac(interface.mac),
                 mtu=interface.mtu,
@@ -100,7 +102,7 @@ class HostModeSandbox(KernelSandbox):
             devices.append(device)
             for veth, mac in bridges.get(name, {}).items():
                 ports.append(
-                    DeviceSpec(
+                    NetworkDeviceSpec(
                         name=veth, mac=mac, mtu=interface.mtu, addresses=[], is_bridge=False, master=name
                     )
                 )
@@ -124,7 +126,7 @@ class HostModeSandbox(KernelSandbox):
         )
         if not self._ports and self.expose is not None:
             self._ports.append(
-                HostModePortMirror(self._host, self._open_socket, self._listening_ports, self.expose)
+                HostNetworkPortSynchronizer(self._host, self._open_socket, self._listening_ports, self.expose)
             )
 
     async def _listening_ports(self) -> list[ListeningPort]:

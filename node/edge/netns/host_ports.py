@@ -32,7 +32,7 @@ ListeningPort = tuple[str, str, int]
 Listening = Callable[[], Awaitable[list[ListeningPort]]]
 
 
-class HostModePortMirror:
+class HostNetworkPortSynchronizer:
     """Keeps listening ports in sync between an emulated host and its real `--network host` containers.
 
     The callback ``listening`` returns the ports on which the real programs listen.
@@ -60,7 +60,7 @@ class HostModePortMirror:
             with contextlib.suppress(OSError):  # the keeper has ended: the containers end, too
                 await self._reserve_vxlan_port()
                 await self._forward_to_stub_programs()
-                await self._expose_real_programs()
+                await self._expose_real_program_ports()
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), LOOK_S)
 
@@ -94,7 +94,7 @@ class HostModePortMirror:
             self._inward[port] = TcpForwarder(lambda called: self._host.connect_tcp(*called))
             self._inward[port].serve([listener])
 
-    async def _expose_real_programs(self) -> None:
+    async def _expose_real_program_ports(self) -> None:
         served = {
             endpoint
             for endpoint in await self._listening()

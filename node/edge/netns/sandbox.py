@@ -31,7 +31,7 @@ from .name_sockets import KernelDnsSockets
 _numbers = itertools.count(1)
 
 
-class KernelSandbox(Sandbox):
+class NetworkNamespaceSandbox(Sandbox):
     """A Sandbox backed by a network namespace. The files for /etc are written below ``directory``.
 
     Changes reach the kernel only when ``apply_pending_changes`` is called.
@@ -63,9 +63,9 @@ class KernelSandbox(Sandbox):
         self._made: list[KeeperClient] = []
         """The keeper that made the namespace; empty until then. Sandboxes that share it share this list."""
 
-    def share_namespace(self, name: str) -> KernelSandbox:
+    def share_namespace(self, name: str) -> NetworkNamespaceSandbox:
         other = super().share_namespace(name)
-        assert isinstance(other, KernelSandbox), "a copy has the same class"
+        assert isinstance(other, NetworkNamespaceSandbox), "a copy has the same class"
         other._directory = self._directory.parent / name
         return other
 

@@ -48,9 +48,9 @@ class BindMountChecker:
     async def check_source_paths(self, mounts: Sequence[MountPoint]) -> None:
         """Raise InvalidParameter for a source path that does not exist, or that no container may mount."""
         if mounts:
-            await asyncio.to_thread(self.check_now, mounts)
+            await asyncio.to_thread(self.check_source_paths_blocking, mounts)
 
-    def check_now(self, mounts: Sequence[MountPoint]) -> None:
+    def check_source_paths_blocking(self, mounts: Sequence[MountPoint]) -> None:
         """Raise InvalidParameter if a mount's source is missing or forbidden. This blocks on file I/O."""
         for mount in mounts:
             path = Path(mount.source)
@@ -59,7 +59,7 @@ class BindMountChecker:
             if not mount.follows_links and os.path.realpath(path) != mount.source:  # the keeper enforces it
                 raise InvalidParameter(f"{path} cannot be mounted: {NO_LINKS}")
             try:
-                reason = self._describe_danger(path, path.resolve(), read_only=mount.read_only)
+                reason = self._unsafe_mount_reason(path, path.resolve(), read_only=mount.read_only)
                 is_missing = not mount.create_source and not path.exists()
             except (OSError, RuntimeError) as error:  # RuntimeError: a symlink loop
                 raise InvalidParameter(f"{path} cannot be mounted: {error}") from None
@@ -79,7 +79,7 @@ class BindMountChecker:
             is_direct and path.match("*/volumes/*/_data") and path.parents[3:4] == (self._directory.parent,)
         )
 
-    def _describe_danger(self, path: Path, real: Path, *, read_only: bool) -> str:
+    def _unsafe_mount_reason(self, path: Path, real: Path, *, read_only: bool) -> str:
         """Explain why it is unsafe to bind-mount a path into a container, or return "" if it is safe.
 
         ``real`` is the same path with symlinks resolved.

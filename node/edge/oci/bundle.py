@@ -23,10 +23,10 @@ from .confinement import ContainerSecuritySettings, compute_security_settings
 from .host_files import resolve_host_paths
 from .machine import MachineProperties
 from .settings import (
+    build_oci_rlimits,
     cgroup_limits,
     device_mappings,
     pid_limit_hooks,
-    resource_limits,
     validated_sysctls,
 )
 
@@ -40,7 +40,7 @@ _QUIET = ["nosuid", "noexec", "nodev"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PreparedContainer:
+class OciConfigInputs:
     """The files, user and machine properties that the node has prepared for a container's config.json."""
 
     machine: MachineProperties
@@ -52,7 +52,7 @@ class PreparedContainer:
     """The program that `--init` starts as PID 1; None without the option."""
 
 
-def build_config(program: ProgramSpec, prepared: PreparedContainer) -> dict[str, Any]:
+def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[str, Any]:
     """Build config.json. Raises InvalidParameter, Failed."""
     spec, directory = program.container.spec, prepared.directory
     host = spec.host_config
@@ -63,12 +63,15 @@ def build_config(program: ProgramSpec, prepared: PreparedContainer) -> dict[str,
         "hostname": program.hostname,
         **({"domainname": spec.domainname} if spec.domainname else {}),
         "root": {"path": f"{directory}/root", "readonly": bool(host.get("ReadonlyRootfs"))},
-        "process": process_section(program, prepared, rights),
+        "process": build_oci_process_section(program, prepared, rights),
         "mounts": [
             *_system_mounts(host, rights, prepared.machine),
             *_image_bind_mounts(prepared.tree),
             *_etc_mounts(program, directory),
-            *map(_user_mount, redirect_dev_shm(resolve_host_paths(program.container.mounts, directory))),
+            *map(
+                _entry_for_requested_mount,
+                redirect_dev_shm(resolve_host_paths(program.container.mounts, directory)),
+            ),
             *_secret_mounts(program, directory),
             *(_mount_entry(there, "bind", here, ["bind"]) for here, there in device_mappings(host)),
             *([_mount_entry(INIT, "bind", str(prepared.init), ["bind", "ro"])] if prepared.init else []),
@@ -103,8 +106,8 @@ def _pid_namespace(program: ProgramSpec) -> list[dict[str, str]]:
     return [{"type": "pid", **({"path": f"/proc/{other.pid}/ns/pid"} if other is not None else {})}]
 
 
-def process_section(
-    program: ProgramSpec, prepared: PreparedContainer, rights: ContainerSecuritySettings
+def build_oci_process_section(
+    program: ProgramSpec, prepared: OciConfigInputs, rights: ContainerSecuritySettings
 ) -> dict[str, Any]:
     """Build the "process" section of config.json, for the container's main program."""
     spec, user = program.container.spec, prepared.user
@@ -113,18 +116,18 @@ def process_section(
     return {
         "terminal": spec.tty,
         **({"consoleSize": {"height": size[0], "width": size[1]}} if spec.tty and len(size) == 2 else {}),
-        "user": user_section(user),
+        "user": build_oci_user_section(user),
         "args": [*([INIT, "--"] if prepared.init else []), *program.container.arguments],
         "env": merge_environment([*own, *prepared.tree.environment, *program.environment], user.home),
         "cwd": posixpath.normpath(f"/{spec.working_directory.lstrip('/')}"),
         "capabilities": capability_sets(rights.capabilities),
-        "rlimits": resource_limits(spec.host_config, prepared.machine),
+        "rlimits": build_oci_rlimits(spec.host_config, prepared.machine),
         "noNewPrivileges": rights.no_new_privileges,
         **({"oomScoreAdj": score} if (score := spec.host_config.get("OomScoreAdj")) else {}),
     }
 
 
-def user_section(user: User) -> dict[str, Any]:
+def build_oci_user_section(user: User) -> dict[str, Any]:
     """Build the "user" section of a container's config.json.
 
     As in Docker, the user's primary group is also listed among the supplementary groups.
@@ -207,7 +210,7 @@ def _secret_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any]
     ]
 
 
-def _user_mount(point: MountPoint) -> dict[str, Any]:
+def _entry_for_requested_mount(point: MountPoint) -> dict[str, Any]:
     """Build the entry for one of the user's mounts. Bind mounts are always nosuid and nodev."""
     access = "ro" if point.read_only else "rw"
     if point.type == "tmpfs":

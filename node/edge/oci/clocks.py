@@ -34,7 +34,7 @@ async def apply_clock_faults(clock: FaultyClock, task: RealContainerProcess, kee
                 rate, ahead_s = 0 if is_right else pace.rate, clock.seconds_ahead() + pace.offset_s
                 readings = await keeper.run_request(ProgramRequestHandlers.set_clock, task.pid, rate, ahead_s)
                 for fault in known.causes:
-                    fault.count_hit(is_own=False, times=readings)
+                    fault.count_fault_hit(is_own=False, times=readings)
             known, is_right = pace, True
             wait_s = min(COUNT_S, pace.until - time.monotonic()) if pace.causes else None
             with contextlib.suppress(TimeoutError):

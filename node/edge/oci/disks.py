@@ -20,7 +20,7 @@ WATCHED_MAX = 64
 """The most watched volumes of a host. Each has a process."""
 
 
-class DataFolderVolumes:
+class DataFolderFuseMounter:
     """Mounts a fault-injecting FUSE file system over each of a node's volumes that holds a data folder.
 
     Once a volume has been used for a data folder, it is always mounted this way. ``directory`` is the node's
@@ -38,10 +38,10 @@ class DataFolderVolumes:
         Call this before accessing the volumes, because mounting applies any data loss from a power failure.
         """
         for mount in container.mounts:
-            if (volume := self._plain_volume_directory(mount)) is not None and (
+            if (volume := self._local_volume_directory(mount)) is not None and (
                 volume / status.DISK
             ).exists():
-                await self._mount_shielded(keeper, volume)
+                await self._mount_despite_cancellation(keeper, volume)
 
     async def mount_data_folders(self, keeper: KeeperClient, container: ContainerRecord) -> None:
         """Mount a FUSE server for disk faults on each volume at or below a container's data folders.
@@ -50,7 +50,7 @@ class DataFolderVolumes:
         """
         for folder in filter(None, container.spec.labels.get(DATA_LABEL, "").split(":")):
             if not any(
-                mount.destination == folder and self._plain_volume_directory(mount)
+                mount.destination == folder and self._local_volume_directory(mount)
                 for mount in container.mounts
             ):
                 raise InvalidParameter(
@@ -58,9 +58,9 @@ class DataFolderVolumes:
                 )
             for mount in container.mounts:
                 if PurePosixPath(mount.destination).is_relative_to(folder) and (
-                    volume := self._plain_volume_directory(mount)
+                    volume := self._local_volume_directory(mount)
                 ):
-                    await self._mount_shielded(keeper, volume)
+                    await self._mount_despite_cancellation(keeper, volume)
 
     async def unmount(self, volume: Path) -> None:
         """Unmount the FUSE server of a volume that is being removed, if it has one."""
@@ -72,16 +72,16 @@ class DataFolderVolumes:
         for volume, keeper in self._mounted.items():
             try:
                 if not (keeper.is_closed or status.pending_power_cut(volume)):
-                    status.mark_stopped(volume)
+                    status.mark_clean_shutdown(volume)
             except OSError as error:
                 sys.stderr.write(f"the volume {volume.name} may lose unsynced data: {error}\n")
 
-    def _plain_volume_directory(self, mount: MountPoint) -> Path | None:
+    def _local_volume_directory(self, mount: MountPoint) -> Path | None:
         """Return the directory of a mount's volume; None for a bind mount, tmpfs or another node's volume."""
         volume = self._volumes / mount.name
         return volume if mount.name and mount.source == str(volume / "_data") and not mount.options else None
 
-    async def _mount_shielded(self, keeper: KeeperClient, volume: Path) -> None:
+    async def _mount_despite_cancellation(self, keeper: KeeperClient, volume: Path) -> None:
         await asyncio.shield(
             self._mount_unless_mounted(keeper, volume)
         )  # a second server would wait for the first

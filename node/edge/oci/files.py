@@ -15,11 +15,11 @@ from ...model.container import ContainerRecord
 from ...model.mount import VolumeRecord
 from ...runtime.runtime import Change, PathStat
 from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.archives import ContainerRootSpec
+from ..keeper.archives import ContainerRootfsSpec
 from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .bind_sources import redirect_dev_shm
-from .disks import DataFolderVolumes
+from .disks import DataFolderFuseMounter
 from .streams import read_pipe_chunks, write_input
 
 NewKeeper = Callable[[], Awaitable[KeeperClient]]
@@ -31,10 +31,10 @@ def _make_public_folder(directory: Path) -> None:
     directory.chmod(0o755)
 
 
-class VolumeDirectories:
-    """Creates, removes and measures the directories of volumes (VolumeFiles in node/runtime/runtime.py)."""
+class VolumeDirectoryManager:
+    """Creates, removes and measures the directories of volumes (VolumeStorage in node/runtime/runtime.py)."""
 
-    def __init__(self, keeper: NewKeeper, watched: DataFolderVolumes) -> None:
+    def __init__(self, keeper: NewKeeper, watched: DataFolderFuseMounter) -> None:
         self._keeper, self._watched = keeper, watched
 
     async def create(self, volume: VolumeRecord) -> None:
@@ -67,7 +67,7 @@ class VolumeDirectories:
 class RealContainerFiles:
     """Accesses a real container's files through the keeper, for `docker cp`, `diff` and `export`.
 
-    It implements ContainerFiles (node/runtime/runtime.py).
+    It implements ContainerFileSystem (node/runtime/runtime.py).
     """
 
     container: ContainerRecord
@@ -76,12 +76,12 @@ class RealContainerFiles:
     keeper: NewKeeper
     tree: Callable[[], Awaitable[MountableRootFileSystem]]
     """Finds the files of the image."""
-    watched: DataFolderVolumes
+    watched: DataFolderFuseMounter
     listeners: list[Callable[[], None]]
     process: int = 0
     """The PID of the container's main process; 0 while none runs."""
 
-    async def _root_spec(self) -> ContainerRootSpec:
+    async def _root_file_system_spec(self) -> ContainerRootfsSpec:
         await self.watched.mount_known_data_volumes(await self.keeper(), self.container)
         tree = await self.tree()
         binds = [(str(bind.source), bind.destination, True) for bind in tree.binds]
@@ -97,7 +97,7 @@ class RealContainerFiles:
 
     async def stat(self, path: str) -> PathStat | None:
         found = await (await self.keeper()).run_request(
-            FileRequestHandlers.describe, path=path, root=await self._root_spec()
+            FileRequestHandlers.describe, path=path, root=await self._root_file_system_spec()
         )
         return PathStat(*found) if found else None
 
@@ -107,7 +107,7 @@ class RealContainerFiles:
         )
 
     async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes, None]:
-        keeper, place = await self.keeper(), await self._root_spec()
+        keeper, place = await self.keeper(), await self._root_file_system_spec()
         read, write = os.pipe()
         os.set_blocking(read, False)
         packing = asyncio.get_running_loop().create_task(
@@ -126,7 +126,7 @@ class RealContainerFiles:
             packing.cancel()
 
     async def extract_archive(self, path: str, archive: AsyncIterator[bytes], user: str = "") -> None:
-        keeper, place = await self.keeper(), await self._root_spec()
+        keeper, place = await self.keeper(), await self._root_file_system_spec()
         read, write = os.pipe()
         os.set_blocking(write, False)
         unpacking = asyncio.get_running_loop().create_task(

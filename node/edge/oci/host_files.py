@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 from msgspec.structs import replace
 
 from ...errors import Failed, InvalidParameter
-from ...model.access import is_below
+from ...model.access import is_path_in_folders
 from ...model.container import ContainerRecord
 from ...model.mount import DEVICES, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET, VOLUMES_ROOT, MountPoint
 from ...observe.system import OPERATING_SYSTEM
@@ -52,9 +52,9 @@ def resolve_host_paths(mounts: Sequence[MountPoint], directory: Path) -> Iterato
         elif path in (RUN, SOCKET):
             yield replace(mount, source=f"{run}{path.removeprefix(RUN)}", read_only=True)
         else:
-            if not is_below(path, VOLUMES_ROOT):
+            if not is_path_in_folders(path, VOLUMES_ROOT):
                 yield replace(mount, source=f"{root}{path}", read_only=True)
-            if is_below(path, VOLUMES_ROOT) or is_below(VOLUMES_ROOT, path):
+            if is_path_in_folders(path, VOLUMES_ROOT) or is_path_in_folders(VOLUMES_ROOT, path):
                 yield from _volume_mounts(mount, directory.parent.parent / "volumes")
 
 
@@ -104,7 +104,7 @@ def _make_mount_points(mounts: Sequence[MountPoint], folder: Path) -> None:
 
 
 @dataclass(slots=True)
-class EmulatedHostFiles:
+class EmulatedHostFileProvider:
     """Provides an emulated host's files, such as /etc/hostname and docker.sock, for containers to mount."""
 
     name: str
@@ -127,7 +127,11 @@ class EmulatedHostFiles:
 
     def _write_host_root_directory(self, directory: Path, paths: set[str]) -> None:
         root = directory / "host/root"
-        asked = [path for path in paths if is_below(path, DOCKER_ROOT) and not is_below(path, VOLUMES_ROOT)]
+        asked = [
+            path
+            for path in paths
+            if is_path_in_folders(path, DOCKER_ROOT) and not is_path_in_folders(path, VOLUMES_ROOT)
+        ]
         for path in (*FOLDERS, *asked):
             _make_folders(root, PurePosixPath(path).relative_to("/"))
         (directory.parent.parent / "volumes").mkdir(exist_ok=True)

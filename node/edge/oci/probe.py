@@ -37,7 +37,7 @@ async def probe_limitable_resources(directory: Path, cache: Path) -> Sequence[Li
         await runtime.close()
 
 
-async def probe_data_folder(directory: Path, cache: Path) -> None:
+async def check_data_folder_support(directory: Path, cache: Path) -> None:
     """Check that data folders work on this machine, by mounting one with FUSE and writing to it.
 
     The trial volume is created below ``directory``. Raises NodeError, which says what the machine lacks.
@@ -61,7 +61,7 @@ async def probe_data_folder(directory: Path, cache: Path) -> None:
         await runtime.close()
 
 
-async def probe_container(directory: Path, cache: Path) -> str:
+async def check_real_container_support(directory: Path, cache: Path) -> str:
     """Check that real containers work on this machine, by running `true` in one below ``directory``.
 
     Returns a warning if containers can have no user but root, else "". Raises NodeError, which says what the

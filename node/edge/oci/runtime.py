@@ -40,13 +40,13 @@ from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..keeper_client.start import expected_cgroup_controllers
 from ..keeper_client.traffic import start_keeper
-from ..netns.host_network import HostModeSandbox
-from ..netns.sandbox import KernelSandbox
+from ..netns.host_network import HostNetworkModeSandbox
+from ..netns.sandbox import NetworkNamespaceSandbox
 from . import bundle, clocks
 from .bind_sources import BindMountChecker, redirect_dev_shm
-from .disks import DataFolderVolumes
-from .files import RealContainerFiles, VolumeDirectories
-from .host_files import EmulatedHostFiles, resolve_host_paths
+from .disks import DataFolderFuseMounter
+from .files import RealContainerFiles, VolumeDirectoryManager
+from .host_files import EmulatedHostFileProvider, resolve_host_paths
 from .machine import MachineProperties
 from .settings import cgroup_limits
 from .supported import drop_unsupported_options
@@ -87,11 +87,11 @@ class CrunRuntime:
         self._starting = asyncio.Lock()
         self._failure: Unavailable | None = None
         self._next_try_s = 0.0
-        self._host_network: HostModeSandbox | None = None
-        self._watched = DataFolderVolumes(directory)
-        self.volumes = VolumeDirectories(self.get_or_start_keeper, self._watched)
+        self._host_network: HostNetworkModeSandbox | None = None
+        self._watched = DataFolderFuseMounter(directory)
+        self.volumes = VolumeDirectoryManager(self.get_or_start_keeper, self._watched)
         self._bind_sources = BindMountChecker(directory, Path.home())
-        self.host_files: EmulatedHostFiles | None = None
+        self.host_files: EmulatedHostFileProvider | None = None
         """Makes the host's own files for containers. The node sets it when its Engine API exists."""
 
     def set_node_dependencies(
@@ -166,8 +166,8 @@ class CrunRuntime:
         return drop_unsupported_options(spec, self._machine)
 
     def new_sandbox(self, name: str) -> Sandbox:
-        directory = self.directory_of(name)
-        return KernelSandbox(
+        directory = self.container_directory(name)
+        return NetworkNamespaceSandbox(
             name, self._clock, self._rng, self._counters, self.get_or_start_keeper, directory
         )
 
@@ -175,27 +175,27 @@ class CrunRuntime:
         """Return a sandbox for network mode "host". All such containers share one network namespace."""
         if self._host_network is not None and self._host_network.is_held:
             return self._host_network.share_namespace(name)
-        directory = self.directory_of(name)
-        self._host_network = HostModeSandbox(
+        directory = self.container_directory(name)
+        self._host_network = HostNetworkModeSandbox(
             host, name, self._rng, self._counters, self.get_or_start_keeper, directory
         )
         return self._host_network
 
-    def directory_of(self, name: str) -> Path:
+    def container_directory(self, name: str) -> Path:
         """Return the directory of the container with this short id."""
         return self._directory / "containers" / name
 
     def container_file_system(self, container: ContainerRecord, image: Image) -> RealContainerFiles:
-        directory = self.directory_of(short(container.id))
+        directory = self.container_directory(short(container.id))
         tree = partial(self.trees.for_container, image)
         return RealContainerFiles(container, directory, self.get_or_start_keeper, tree, self._watched, [])
 
     async def start(self, program: ProgramSpec) -> RealContainerProcess:
         keeper, name = await self.get_or_start_keeper(), short(program.container.id)
-        directory = self.directory_of(name)
+        directory = self.container_directory(name)
         files, sandbox = program.files, program.sandbox
         assert isinstance(files, RealContainerFiles), "each runtime gets the files that it has made"
-        assert isinstance(sandbox, KernelSandbox), "each runtime gets the sandbox that it has made"
+        assert isinstance(sandbox, NetworkNamespaceSandbox), "each runtime gets the sandbox that it has made"
 
         def clean_up(_: object = None) -> None:
             files.process = 0
@@ -214,7 +214,7 @@ class CrunRuntime:
         try:
             prepared = await self._prepare_container(keeper, program, directory)
             _link_etc_files(program, directory)
-            config = bundle.build_config(program, prepared)
+            config = bundle.build_oci_config(program, prepared)
             write(directory / "config.json", json.dumps(config))
         except BaseException:
             clean_up()
@@ -247,7 +247,7 @@ class CrunRuntime:
 
     async def _prepare_container(
         self, keeper: KeeperClient, program: ProgramSpec, directory: Path
-    ) -> bundle.PreparedContainer:
+    ) -> bundle.OciConfigInputs:
         """Mount a container's root file system, prepare its mounts and secrets, and look up its user."""
         container, host = program.container, program.container.spec.host_config
         tree = await self.trees.for_container(program.image)
@@ -288,7 +288,7 @@ class CrunRuntime:
         init = None
         if host.get("Init"):
             init = await asyncio.to_thread(find_init_program, self._cache, downloads=self.trees.downloads)
-        return bundle.PreparedContainer(
+        return bundle.OciConfigInputs(
             machine=self._machine, tree=tree, directory=directory, user=user, init=init
         )
 

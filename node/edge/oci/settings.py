@@ -48,7 +48,7 @@ def validated_sysctls(host_config: Mapping[str, Any]) -> dict[str, str]:
     return dict(wanted)
 
 
-def resource_limits(host_config: Mapping[str, Any], machine: MachineProperties) -> list[dict[str, Any]]:
+def build_oci_rlimits(host_config: Mapping[str, Any], machine: MachineProperties) -> list[dict[str, Any]]:
     """Return the rlimits for config.json, from a container's `--ulimit` options.
 
     If the machine cannot limit PIDs per container, RLIMIT_NPROC is added as a substitute. That limit counts
@@ -79,11 +79,11 @@ def cgroup_limits(host_config: Mapping[str, Any], machine: MachineProperties) ->
         "cpu": cpu,
     }
     if "pids" in machine.controllers:
-        limits["pids"] = {"limit": _processes_max(host_config)}
+        limits["pids"] = {"limit": _process_count_limit(host_config)}
     return {kind: numbers for kind, numbers in limits.items() if numbers}
 
 
-def _processes_max(host_config: Mapping[str, Any]) -> int:
+def _process_count_limit(host_config: Mapping[str, Any]) -> int:
     """Return how many processes a container may have, or -1 for no limit.
 
     A PidsLimit of 0, which `docker update` can store, also means no limit.
@@ -100,10 +100,10 @@ def pid_limit_hooks(host_config: Mapping[str, Any], machine: MachineProperties) 
     if (
         "pids" in machine.controllers
         or "pids" not in machine.supported_resource_limits
-        or _processes_max(host_config) < 0
+        or _process_count_limit(host_config) < 0
     ):
         return {}
-    highest = RESERVED_PIDS + _processes_max(host_config)
+    highest = RESERVED_PIDS + _process_count_limit(host_config)
     command = f"read -r state; echo {highest} >{SETTINGS}/kernel/pid_max"  # hooks get the state on stdin
     return {"createContainer": [{"path": "/bin/sh", "args": ["sh", "-c", command]}]}
 

@@ -20,17 +20,17 @@ from shoal.linux import syscalls
 from shoal.machine import timeouts
 
 from ...errors import Failed, TimedOut
-from ...model.container import ExecSpec, ProcessRow
+from ...model.container import DockerTopRow, ExecSpec
 from ...model.output import STDERR, STDOUT
 from ...runtime import users
 from ...runtime.console import Console
 from ...runtime.runtime import NotExecutable, describe_chdir_failure
 from ...runtime.users import User
 from ...tasks import start_task
-from ..keeper.messages import P, Reply, Request
+from ..keeper.messages import P, ReplySender, Request
 from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
-from .bundle import capability_sets, merge_environment, user_section
+from .bundle import build_oci_user_section, capability_sets, merge_environment
 from .confinement import allowed_capabilities
 from .machine import MachineProperties
 from .streams import copy_output, drain_pipe, write_input
@@ -76,7 +76,7 @@ class RealContainerProcess:
 
     async def start_program(
         self,
-        request: Callable[Concatenate[Any, Reply[int], str, bool, P], None],
+        request: Callable[Concatenate[Any, ReplySender[int], str, bool, P], None],
         console: Console,
         fds: Sequence[int],
         open_stdin: bool,
@@ -201,7 +201,7 @@ class RealContainerProcess:
             "args": list(spec.command),
             "env": merge_environment([*own, *term, *spec.environment], user.home),
             "cwd": spec.working_directory or self._process["cwd"],
-            "user": user_section(user),
+            "user": build_oci_user_section(user),
         }
         if spec.privileged:
             process["capabilities"] = capability_sets(
@@ -225,13 +225,13 @@ class RealContainerProcess:
         task.ended.add_done_callback(add_cpu_time)
         return task
 
-    async def list_processes(self) -> list[ProcessRow]:
+    async def list_processes(self) -> list[DockerTopRow]:
         try:
             rows = await self._keeper.run_request(ProgramRequestHandlers.processes, pid=self.pid)
         except KeeperError:
             return []
         boot = time.time() - time.clock_gettime(syscalls.CLOCK_BOOTTIME)
-        return [ProcessRow(started_s=boot + row.pop("after_boot_s"), **row) for row in rows]
+        return [DockerTopRow(started_s=boot + row.pop("after_boot_s"), **row) for row in rows]
 
 
 def _open_standard_pipes() -> tuple[list[int], list[int]]:

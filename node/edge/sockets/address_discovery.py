@@ -51,18 +51,18 @@ def resolve_auto_settings(settings: dict[str, Any]) -> dict[str, Any]:
         address = resolved.get("underlay_address", AUTO)
         if address == AUTO:
             others = resolved.get("store") or ([resolved["join"]] if resolved.get("join") else [])
-            address = resolved["underlay_address"] = own_address(others)
+            address = resolved["underlay_address"] = discover_node_address(others)
         if resolved.get("lan_address") == AUTO:
             resolved["lan_address"] = lan_address(address)
         if resolved.get("name") == AUTO:
-            resolved["name"] = own_name(address, resolved.get("cluster", ""))
+            resolved["name"] = discover_node_name(address, resolved.get("cluster", ""))
     if "directory" in resolved:
         directory = str(resolved["directory"]).replace("{name}", str(resolved.get("name")))
         resolved["directory"] = str(Path(directory).absolute())  # containers mount volumes that lie in it
     return resolved
 
 
-def own_address(others: Sequence[str]) -> str:
+def discover_node_address(others: Sequence[str]) -> str:
     """Return the local IP address that this machine would use to connect to the servers in ``others``.
 
     Each "host:port" is tried in order, and is skipped if it cannot be resolved or has no route. Raises
@@ -97,7 +97,7 @@ def lan_address(address: str) -> str:
     return LAN.format(number)
 
 
-def own_name(address: str, cluster: str) -> str:
+def discover_node_name(address: str, cluster: str) -> str:
     """Find this node's name by a reverse DNS lookup of ``address``, or else use the machine's host name.
 
     In Docker, the lookup gives the container's name. A prefix "CLUSTER-" is removed. Raises ConfigError if

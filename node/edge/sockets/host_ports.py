@@ -36,7 +36,7 @@ Place = tuple[str, ...]
 
 
 class MachinePortPublisher:
-    """Makes an emulated host's ports reachable from this machine (OutsidePortPublisher).
+    """Makes an emulated host's ports reachable from this machine (RealMachinePortPublisher).
 
     ``address`` is the node's real IP address, and ``lan_address`` is the host's address on the emulated LAN.
     ``on_partly_open(port, reason)`` is called if a port cannot be bound at all its real addresses.

@@ -66,7 +66,7 @@ def _route_type(family: int, address: str) -> int:
     return int(route_type)
 
 
-class RealInternet:
+class RealInternetConnector:
     """Opens real connections to the internet on behalf of containers (Internet in node/interfaces.py)."""
 
     async def connect(self, protocol: str, address: str, port: int) -> SocketStream:

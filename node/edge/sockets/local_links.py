@@ -22,7 +22,7 @@ from itertools import islice
 from time import monotonic
 
 from ...wire import super_frame, vxlan
-from ...wire.malformed import Malformed
+from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import SuperFrame
 from .send_batching import Address
 from .sender_check import ROOT
@@ -290,5 +290,5 @@ def _parse_datagrams(message: memoryview) -> Iterator[Timed]:
             end = begin + length
             data = bytes(message[begin:end])
             yield super_frame.parse(data, size, ethernet_at=vxlan.HEADER_BYTES) if size else data, due
-    except (Malformed, struct.error):
+    except (MalformedPacket, struct.error):
         yield b"", 0.0

@@ -22,7 +22,7 @@ Source = tuple[str, int]
 """Address and port."""
 
 
-class TrustedSenders(dict[Source, bool]):
+class UdpSenderTrustCache(dict[Source, bool]):
     """A cache that maps the (address, port) of a UDP sender to whether its datagrams are accepted.
 
     Missing entries are computed on access. A sender on this machine must belong to this user or to root.

@@ -32,7 +32,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic
 
-from ...chaos.delay_line import DelayLine
+from ...chaos.delay_line import DelayedCallbackQueue
 from ...errors import Unavailable
 from ...interfaces import Channel
 from ...wire.super_frame import SuperFrame, segment_count
@@ -40,7 +40,7 @@ from ..alarm import WAKING_S, spin_until
 from ..clock import SystemClock
 from .local_links import Timed, UnixSocketLinkListener, UnixSocketLinkPool
 from .send_batching import SendBatcher, send
-from .sender_check import TrustedSenders
+from .sender_check import UdpSenderTrustCache
 
 SENDERS = 8
 """Number of sending sockets, a power of two; the flow's hash chooses one."""
@@ -86,13 +86,13 @@ class UdpUnderlay:
         self._udp_ports = dict(udp_ports)
         self._receivers: dict[Channel, socket.socket] = {}
         self._senders: list[socket.socket] = []
-        self._trusted = TrustedSenders()
+        self._trusted = UdpSenderTrustCache()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._batcher: SendBatcher | None = None
-        self._links = UnixSocketLinkPool(address, BUFFER_BYTES, self._count_refused)
+        self._links = UnixSocketLinkPool(address, BUFFER_BYTES, self._count_refused_datagram)
         self._listeners: dict[Channel, UnixSocketLinkListener] = {}
         self._receive: Receive | None = None
-        self._line = DelayLine(SystemClock())
+        self._line = DelayedCallbackQueue(SystemClock())
         """Delayed datagrams for peers without a link."""
         self._overrun_before = 0
         """The kernel's drop counts of receiving sockets that were closed when a channel changed its port."""
@@ -106,7 +106,7 @@ class UdpUnderlay:
         try:
             for channel, port in self._udp_ports.items():
                 self._receivers[channel] = _open_udp_socket(address, port)
-            self._senders.extend(_open_sender(address, index) for index in range(SENDERS))
+            self._senders.extend(_open_sending_socket(address, index) for index in range(SENDERS))
         except OSError as error:
             self.close()
             raise Unavailable(_explain_bind_failure(address, self._udp_ports, error)) from error
@@ -157,7 +157,7 @@ class UdpUnderlay:
             for _ in range(segment_count(datagram)):
                 self.refused_late()
 
-    def _count_refused(self) -> None:
+    def _count_refused_datagram(self) -> None:
         self.refused_late()
 
     def _send_as_segments(
@@ -191,7 +191,7 @@ class UdpUnderlay:
         self._loop.add_reader(receiver.fileno(), arrivals.read)
         with suppress(OSError):  # another program has the name, so peers send wire frames
             self._listeners[channel] = UnixSocketLinkListener(
-                (self._address, self._udp_ports[channel]), arrivals.add_local_datagrams
+                (self._address, self._udp_ports[channel]), arrivals.deliver_unix_socket_datagrams
             )
 
     def change_udp_port(self, channel: Channel, udp_port: int) -> None:
@@ -242,12 +242,14 @@ class DatagramReceiver:
     _loop: asyncio.AbstractEventLoop
     _channel: Channel
     _receiver: socket.socket
-    _trusted: TrustedSenders
+    _trusted: UdpSenderTrustCache
     _receive: Receive
     _fetched: deque[tuple[bytes, int, str]] = field(init=False, default_factory=deque)
     """Data, the size of each datagram in it, and the sender."""
     _is_due: bool = field(init=False, default=False)
-    _line: DelayLine = field(init=False, default_factory=lambda: DelayLine(SystemClock()))
+    _line: DelayedCallbackQueue = field(
+        init=False, default_factory=lambda: DelayedCallbackQueue(SystemClock())
+    )
 
     def read(self) -> None:
         """Drain the socket, and deliver a batch of datagrams."""
@@ -255,14 +257,14 @@ class DatagramReceiver:
         if not self._is_due:
             self._deliver_batch()
 
-    def add_local_datagrams(self, source: str, datagrams: list[Timed]) -> None:
+    def deliver_unix_socket_datagrams(self, source: str, datagrams: list[Timed]) -> None:
         """Deliver datagrams that came from the node ``source`` over a Unix socket, each at its due time.
 
         UDP datagrams that have already arrived are delivered first, to keep the order.
         """
         self._drain_socket()
         for datagram, due in datagrams:
-            if not due or self._line.may_bypass(due):
+            if not due or self._line.can_skip_queue(due):
                 self._fetched.append((datagram, len(datagram), source))
             else:
                 self._hold_until_due(source, datagram, min(monotonic() + LEAD_S, due))
@@ -343,7 +345,7 @@ def _open_udp_socket(address: str, port: int) -> socket.socket:
     return opened
 
 
-def _open_sender(address: str, index: int) -> socket.socket:
+def _open_sending_socket(address: str, index: int) -> socket.socket:
     """Open one of the eight UDP sockets from which a node sends to other nodes.
 
     ``index`` selects the range of source ports to try. If they are all in use, the kernel picks a free port.

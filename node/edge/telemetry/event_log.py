@@ -13,8 +13,8 @@ from typing import Any
 from ...errors import InvalidParameter
 from ...interfaces import Clock
 from ...settings import LOG_LEVELS
-from .log_lines import json_line, text_line
-from .log_output import LogOutput
+from .log_lines import format_json_log_line, format_text_log_line
+from .log_output import LogLineWriter
 
 # structlog imports rich, if present, for coloured tracebacks: 40 ms at each start, and none is shown here.
 _RICH = sys.modules.setdefault("rich", None)  # type: ignore[arg-type] # None makes the import fail
@@ -58,14 +58,14 @@ LEVEL_OF = {
     "swarm.endpoint_removed": "debug",
 }
 """Levels of events; all others have the level "info"."""
-RENDERERS = {"text": text_line, "json": json_line}
+RENDERERS = {"text": format_text_log_line, "json": format_json_log_line}
 
 
-class LogTelemetry:
+class TelemetryEventLogger:
     """Writes each event as one line of the log, with the name of the node."""
 
     def __init__(
-        self, node: str, output: LogOutput, clock: Clock, level: str = "info", log_format: str = "text"
+        self, node: str, output: LogLineWriter, clock: Clock, level: str = "info", log_format: str = "text"
     ) -> None:
         self._node = node
         self._output = output
@@ -108,7 +108,7 @@ class LogTelemetry:
             self._log.error("log.lost", lines=lost - self._lost_reported)
             self._lost_reported = lost
 
-    def emit_earlier(self, ago_s: float, event: str, fields: dict[str, object]) -> None:
+    def emit_backdated_event(self, ago_s: float, event: str, fields: dict[str, object]) -> None:
         """Log an event that happened ``ago_s`` seconds ago."""
         self.emit(event, **{**fields, "timestamp": self._iso_timestamp(ago_s)})
 

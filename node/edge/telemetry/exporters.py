@@ -17,16 +17,18 @@ from ...model.metrics import NodeMetrics
 from ...observe import metrics
 from ...tasks import TaskScope
 from ..sockets.underlay import UdpUnderlay
-from .event_log import LogTelemetry
-from .log_output import LogOutput
+from .event_log import TelemetryEventLogger
+from .log_output import LogLineWriter
 from .metrics import MetricsServer, read_password
 from .mqtt import MqttTelemetryPublisher
 
 
-class Exporters:
+class TelemetryExporter:
     """Sends events to the log and the broker, and metrics to the broker and Prometheus."""
 
-    def __init__(self, config: NodeConfig, clock: Clock, log: LogTelemetry, output: LogOutput) -> None:
+    def __init__(
+        self, config: NodeConfig, clock: Clock, log: TelemetryEventLogger, output: LogLineWriter
+    ) -> None:
         self.log = log
         self._output = output
         self._mqtt = MqttTelemetryPublisher(config, clock, log) if config.broker else None
@@ -55,7 +57,7 @@ class Exporters:
         )
         config = agent.config
         if self._mqtt is not None:
-            self._mqtt.reporter.set_identity(config)
+            self._mqtt.reporter.set_node_identity(config)
             self._publishing = TaskScope(agent.tasks.report_failure).start(
                 self._mqtt.publish_until_stopped(take_snapshot), "mqtt"
             )

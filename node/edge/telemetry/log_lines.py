@@ -36,7 +36,7 @@ def _shorten_value(value: object) -> object:
     return truncate_text(str(value))
 
 
-def text_line(line: Mapping[str, Any]) -> str:
+def format_text_log_line(line: Mapping[str, Any]) -> str:
     """Format a log line for people, as one line of printable ASCII."""
     words = [str(line[key]) for key in HEAD]
     words.extend(field(key, value) for key, value in line.items() if key not in HEAD)
@@ -48,7 +48,7 @@ def field(name: str, value: object) -> str:
     return f"{name}={_format_value(_shorten_value(value))}"
 
 
-def json_line(line: Mapping[str, Any]) -> str:
+def format_json_log_line(line: Mapping[str, Any]) -> str:
     """Format a log line for programs, as JSON."""
     return json.dumps(
         {key: line[key] for key in HEAD} | {key: _shorten_value(value) for key, value in line.items()}

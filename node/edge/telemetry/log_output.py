@@ -21,7 +21,7 @@ OLDER = ".1"
 STANDARD_OUTPUT = Path("/dev/stdout")
 
 
-class LogOutput:
+class LogLineWriter:
     """Writes lines to a file of limited size, or to standard output.
 
     ``lost`` counts lines that could not be written.

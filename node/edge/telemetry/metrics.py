@@ -23,7 +23,7 @@ from prometheus_client.metrics_core import (
 
 from ...errors import Forbidden, Unavailable
 from ...model.metrics import LATENCY_BOUNDS_S, Latency, NodeMetrics
-from ...text import NotText, decode_text
+from ...text import TextDecodeError, decode_text
 from ..http import access_control
 
 Take = Callable[[], NodeMetrics | None]
@@ -97,7 +97,7 @@ def _latency_metrics(name: str, what: str, latencies: Sequence[Latency]) -> Iter
     yield failures
 
 
-class Collector:
+class PrometheusSnapshotCollector:
     """A prometheus_client collector for the metrics of one snapshot."""
 
     def __init__(self, snapshot: NodeMetrics) -> None:
@@ -157,7 +157,7 @@ class MetricsServer:
         if snapshot is None:
             return web.Response(status=503, text="a fault keeps this node's telemetry from getting out\n")
         registry = CollectorRegistry(auto_describe=False)
-        registry.register(Collector(snapshot))
+        registry.register(PrometheusSnapshotCollector(snapshot))
         encode, content_type = choose_encoder(request.headers.get("Accept", ""))
         return web.Response(body=encode(registry), headers={"Content-Type": content_type})
 
@@ -171,7 +171,7 @@ def read_password(file: Path | None) -> str:
         return ""
     try:
         password = decode_text(file.read_bytes()).partition("\n")[0]
-    except (OSError, NotText) as error:
+    except (OSError, TextDecodeError) as error:
         raise Unavailable(f"the setting metrics_password_file is wrong: {error}") from None
     if not password:
         raise Unavailable(f"the setting metrics_password_file is wrong: the first line of {file} is empty")

@@ -133,14 +133,14 @@ class MqttTelemetryPublisher:
                     for message in self.reporter.collect_due_messages(
                         snapshot, self._clock.now(), caught_up=caught_up
                     ):
-                        await _send(client, message)
+                        await _publish_message(client, message)
             if self._queue and self._clock.now() < self._end_at:
-                await _send(client, self._queue[0])
+                await _publish_message(client, self._queue[0])
                 self._queue.popleft()
                 if not self._queue:
                     look_at = min(look_at, self._clock.now() + (SOON_S if caught_up else 0.0))
             elif self._end_at < math.inf:
-                await _send(
+                await _publish_message(
                     client, self.reporter.shutdown_state_message(sortable_timestamp(self._clock.wall()))
                 )
                 return
@@ -162,7 +162,7 @@ class MqttTelemetryPublisher:
                     await self._updated.wait()
 
 
-async def _send(client: aiomqtt.Client, message: MqttMessage) -> None:
+async def _publish_message(client: aiomqtt.Client, message: MqttMessage) -> None:
     """Publish a message, and return when the broker has it. Raises MqttError."""
     await client.publish(message.topic, message.payload, AT_LEAST_ONCE, message.retain)
 

@@ -23,7 +23,7 @@ import msgspec
 
 from ...agent import Agent
 from ...containers.defaults import BUILD_LABEL
-from ...containers.output_tap import container_name_event, tap_output
+from ...containers.output_tap import container_name_event, subscribe_to_container_output
 from ...errors import Failed
 from ...model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
 
@@ -83,7 +83,7 @@ class _JournalFile:
     """Bytes of output written so far, by container."""
 
 
-class OutputJournals:
+class ContainerOutputJournalWriter:
     """Copies the output of a node's containers into journal files, which testbeds create and read.
 
     It does nothing while no such file exists.
@@ -102,7 +102,9 @@ class OutputJournals:
     def subscribe_to_output(self, agent: Agent) -> None:
         """Subscribe to the agent's container output. Call this before the agent starts."""
         self._agent = agent
-        tap_output(agent.instances, agent.container_records, agent.events, time.monotonic, self._write)
+        subscribe_to_container_output(
+            agent.instances, agent.container_records, agent.events, time.monotonic, self._write
+        )
         agent.supervisor.before_start.append(self._on_container_starting)
         self._open_new_journals()
 

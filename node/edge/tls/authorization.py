@@ -15,10 +15,10 @@ import grpc
 
 from ...errors import Forbidden
 from ...interfaces import Telemetry
-from .credentials import Credentials
+from .credentials import ReloadingTlsCredentials
 
 if TYPE_CHECKING:
-    from .x509 import Subject
+    from .x509 import CertificateSubject
 
 NODES, BENCH = ("manager", "worker"), ("client",)
 ADMITTED = {
@@ -31,14 +31,14 @@ CALLERS_MAX = 256
 """Number of certificates whose subjects are cached."""
 
 
-def check_caller(service: str, caller: Subject | None, sender: str | None) -> None:
+def authorize_grpc_caller(service: str, caller: CertificateSubject | None, sender: str | None) -> None:
     """Raise Forbidden unless the holder of a certificate, ``caller``, may use this gRPC service.
 
     If the request names its ``sender``, that name must match the certificate.
     """
     admitted = ADMITTED.get(service, ())
     if caller is None or caller.part not in admitted:
-        holder = _describe_holder(caller)
+        holder = _describe_certificate_holder(caller)
         raise Forbidden(f"{service} answers a {' or '.join(admitted)}, and the certificate is for {holder}")
     if sender is not None and sender != caller.name:
         raise Forbidden(
@@ -46,22 +46,23 @@ def check_caller(service: str, caller: Subject | None, sender: str | None) -> No
         )
 
 
-def check_engine_client(certificate: bytes) -> None:
+def authorize_engine_api_client(certificate: bytes) -> None:
     """Raise Forbidden unless a caller with this certificate (PEM) may use the Engine API."""
     caller = _certificate_subject(certificate)
     if caller is None or caller.part not in BENCH:
         raise Forbidden(
-            f"the Engine API answers a client, and the certificate is for {_describe_holder(caller)}: "
+            "the Engine API answers a client, and the certificate is for "
+            f"{_describe_certificate_holder(caller)}: "
             '"shoal certs client" makes one'
         )
 
 
-def _describe_holder(caller: Subject | None) -> str:
+def _describe_certificate_holder(caller: CertificateSubject | None) -> str:
     return "nobody in a swarm" if caller is None else f"the {caller.part} {caller.name}"
 
 
 @lru_cache(CALLERS_MAX)
-def _certificate_subject(certificate: bytes) -> Subject | None:
+def _certificate_subject(certificate: bytes) -> CertificateSubject | None:
     from .x509 import certificate_info  # slow to import, and needed only with certificates
 
     return certificate_info(certificate).subject
@@ -70,7 +71,7 @@ def _certificate_subject(certificate: bytes) -> Subject | None:
 class AuthorizationInterceptor(grpc.aio.ServerInterceptor):
     """A gRPC interceptor that refuses calls which the caller's certificate does not allow."""
 
-    def __init__(self, credentials: Credentials, telemetry: Telemetry) -> None:
+    def __init__(self, credentials: ReloadingTlsCredentials, telemetry: Telemetry) -> None:
         self.credentials = credentials
         self._telemetry = telemetry
 
@@ -98,7 +99,9 @@ class AuthorizationInterceptor(grpc.aio.ServerInterceptor):
     async def _authorize_call(self, service: str, request: Any, context: Any) -> None:
         [certificate] = context.auth_context()["x509_pem_cert"]
         try:
-            check_caller(service, _certificate_subject(certificate), getattr(request, "sender", None))
+            authorize_grpc_caller(
+                service, _certificate_subject(certificate), getattr(request, "sender", None)
+            )
         except Forbidden as error:
             self._telemetry.emit("call.refused", caller=context.peer(), reason=str(error))
             await context.abort(grpc.StatusCode.PERMISSION_DENIED, str(error))

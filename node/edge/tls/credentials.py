@@ -31,7 +31,7 @@ class PemFiles:
     stamps: Stamps
 
 
-class Credentials:
+class ReloadingTlsCredentials:
     """Loads a TLS certificate, its key and the CA from a directory, and reloads them when they change.
 
     gRPC calls this object from its own threads, so attributes are only ever replaced, never mutated.
@@ -48,7 +48,7 @@ class Credentials:
 
         They are cached until the certificate files change.
         """
-        files = self._newest_files()
+        files = self._current_pem_files()
         if self._calls[0] is not files:
             self._calls = files, _channel_credentials(files)
         return self._calls[1]
@@ -64,7 +64,7 @@ class Credentials:
             under load, because gRPC frees the previous one while other threads may still be using it.
             """
             nonlocal shown
-            files = self._newest_files()
+            files = self._current_pem_files()
             if files is shown:
                 return None
             shown = files
@@ -82,10 +82,10 @@ class Credentials:
         """
         from . import x509  # slow to import, and needed only with certificates
 
-        files = self._newest_files()
+        files = self._current_pem_files()
         key_pair = x509.KeyPair(files.certificate, files.key)
         try:
-            if reason := x509.describe_defect(files.authorities, key_pair, now):
+            if reason := x509.certificate_rejection_reason(files.authorities, key_pair, now):
                 return f"it {reason}"
             subject = x509.certificate_info(files.certificate).subject
         except x509.BadCertificate as error:
@@ -95,7 +95,7 @@ class Credentials:
         found = f"{subject.part} {subject.name}" if subject is not None else "nobody in a swarm"
         return f"it is for {found}, and this is {holder[1]} {holder[0]}"
 
-    def _newest_files(self) -> PemFiles:
+    def _current_pem_files(self) -> PemFiles:
         """Return the contents of the PEM files, reloading them if they have changed.
 
         The previous contents are kept while the new files are unreadable, or the key does not match the
@@ -113,11 +113,11 @@ class Credentials:
         return self._files
 
 
-def load_node_credentials(config: NodeConfig, now: float) -> Credentials | None:
+def load_node_credentials(config: NodeConfig, now: float) -> ReloadingTlsCredentials | None:
     """Load the node's certificates, if it has any. Raises Unavailable if other nodes would refuse them."""
     if config.certificates is None:
         return None
-    credentials = Credentials(config.certificates)
+    credentials = ReloadingTlsCredentials(config.certificates)
     if reason := credentials.explain_rejection(now, (config.name, config.role)):
         raise Unavailable(
             f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {reason}; "

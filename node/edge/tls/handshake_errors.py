@@ -15,7 +15,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY
 from ...errors import Unavailable
-from .credentials import Credentials
+from .credentials import ReloadingTlsCredentials
 
 TIMEOUT_S = 2.0
 NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")
@@ -23,7 +23,7 @@ NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LO
 
 
 async def diagnose_handshake(
-    address: str, credentials: Credentials | None, now: float, server_name: str = ""
+    address: str, credentials: ReloadingTlsCredentials | None, now: float, server_name: str = ""
 ) -> str:
     """Try a TLS handshake, and describe which side refuses it and why; "" if it works or nobody answers.
 
@@ -63,7 +63,7 @@ async def diagnose_handshake(
 
 
 async def check_store_tls_handshake(
-    endpoints: Sequence[str], credentials: Credentials | None, now: float
+    endpoints: Sequence[str], credentials: ReloadingTlsCredentials | None, now: float
 ) -> None:
     """Raise Unavailable if the TLS handshake with an etcd endpoint is refused by either side.
 
@@ -74,7 +74,7 @@ async def check_store_tls_handshake(
             raise Unavailable(f"the swarm's store is unavailable: {reason}")
 
 
-def _client_context(credentials: Credentials | None) -> ssl.SSLContext:
+def _client_context(credentials: ReloadingTlsCredentials | None) -> ssl.SSLContext:
     if credentials is None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # only to detect whether it is TLS

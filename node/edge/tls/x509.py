@@ -46,7 +46,7 @@ class BadCertificate(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class Subject:
+class CertificateSubject:
     """The identity in a certificate: the holder's name, role in the swarm, DNS names and IP addresses.
 
     ``name`` is not automatically one of the DNS names. A joining node chooses its own name, so that would let
@@ -83,7 +83,7 @@ class KeyPair:
 class CertificateInfo:
     """The contents of a certificate. Times are seconds since 1970."""
 
-    subject: Subject | None
+    subject: CertificateSubject | None
     """None for a CA's certificate, or one without a role in a swarm."""
     name: str
     issuer: str
@@ -92,16 +92,16 @@ class CertificateInfo:
     ends: float
 
 
-def new_key() -> bytes:
+def new_private_key() -> bytes:
     """Make a private key."""
     return ec.generate_private_key(ec.SECP256R1()).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
 
 
-def new_authority(name: str, now: float, days: int = AUTHORITY_DAYS) -> KeyPair:
+def new_certificate_authority(name: str, now: float, days: int = AUTHORITY_DAYS) -> KeyPair:
     """Create a CA with a self-signed certificate; ``now`` is in seconds since 1970."""
-    key = new_key()
+    key = new_private_key()
     public = _parse_private_key(key).public_key()
     named = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     built = (
@@ -114,7 +114,7 @@ def new_authority(name: str, now: float, days: int = AUTHORITY_DAYS) -> KeyPair:
     return KeyPair(built.public_bytes(serialization.Encoding.PEM), key)
 
 
-def signing_request(key: bytes, name: str) -> bytes:
+def new_certificate_signing_request(key: bytes, name: str) -> bytes:
     """Create a certificate signing request (PKCS #10, RFC 2986) for a private key, as PEM.
 
     The CA takes only the public key from the request, and sets the certificate's subject itself.
@@ -129,7 +129,7 @@ def signing_request(key: bytes, name: str) -> bytes:
 
 
 def sign_certificate(
-    authority: KeyPair, request: bytes, subject: Subject, now: float, days: int = CERTIFICATE_DAYS
+    authority: KeyPair, request: bytes, subject: CertificateSubject, now: float, days: int = CERTIFICATE_DAYS
 ) -> bytes:
     """Sign a certificate for the key in ``request``. Raises BadCertificate.
 
@@ -158,10 +158,15 @@ def sign_certificate(
     )
 
 
-def issue_key_pair(authority: KeyPair, subject: Subject, now: float, days: int = CERTIFICATE_DAYS) -> KeyPair:
+def issue_key_pair(
+    authority: KeyPair, subject: CertificateSubject, now: float, days: int = CERTIFICATE_DAYS
+) -> KeyPair:
     """Generate a private key, and return it with a certificate that is signed by the CA ``authority``."""
-    key = new_key()
-    return KeyPair(sign_certificate(authority, signing_request(key, subject.name), subject, now, days), key)
+    key = new_private_key()
+    return KeyPair(
+        sign_certificate(authority, new_certificate_signing_request(key, subject.name), subject, now, days),
+        key,
+    )
 
 
 def certificate_info(certificate: bytes) -> CertificateInfo:
@@ -179,7 +184,9 @@ def certificate_info(certificate: bytes) -> CertificateInfo:
     except x509.ExtensionNotFound:
         pass
     return CertificateInfo(
-        subject=Subject(name, parts[0], tuple(names), tuple(addresses)) if parts and name else None,
+        subject=CertificateSubject(name, parts[0], tuple(names), tuple(addresses))
+        if parts and name
+        else None,
         name=name,
         issuer=next(iter(_attribute_values(parsed.issuer, NameOID.COMMON_NAME)), ""),
         serial=parsed.serial_number,
@@ -195,7 +202,7 @@ def key_matches_certificate(key_pair: KeyPair) -> bool:
     )
 
 
-def describe_defect(authorities: bytes, key_pair: KeyPair, now: float) -> str:
+def certificate_rejection_reason(authorities: bytes, key_pair: KeyPair, now: float) -> str:
     """Return why peers will reject this certificate, as a phrase like "has expired on ...", or "".
 
     Raises BadCertificate if the certificate or key cannot be parsed.
@@ -203,7 +210,9 @@ def describe_defect(authorities: bytes, key_pair: KeyPair, now: float) -> str:
     certificate, facts = _parse_certificate(key_pair.certificate), certificate_info(key_pair.certificate)
     if not key_matches_certificate(key_pair):
         return "does not belong to the key beside it"
-    if not any(_has_issued(authority, certificate) for authority in _parse_certificates(authorities)):
+    if not any(
+        _has_issued_certificate(authority, certificate) for authority in _parse_certificates(authorities)
+    ):
         return f'was signed by "{facts.issuer}", which is none of the authorities in ca.pem'
     if now >= facts.ends:
         return f"has expired on {format_utc(facts.ends)}"
@@ -241,7 +250,7 @@ def _certificate_builder(
 
 
 def _leaf_extensions(
-    subject: Subject, public: ec.EllipticCurvePublicKey, issuer: x509.Certificate
+    subject: CertificateSubject, public: ec.EllipticCurvePublicKey, issuer: x509.Certificate
 ) -> list[tuple[x509.ExtensionType, bool]]:
     """Return the extensions of a leaf certificate, each with its critical flag."""
     usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -278,7 +287,7 @@ def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     )
 
 
-def _has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
+def _has_issued_certificate(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(authority)
     except (ValueError, TypeError, InvalidSignature):

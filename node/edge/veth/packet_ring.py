@@ -90,7 +90,9 @@ class _ReceiveRing:
         self.memory.close()
 
 
-def _add_ring(packets: socket.socket, ring: int, slots: int, slot_bytes: int, block_bytes: int) -> list[int]:
+def _set_up_packet_mmap_ring(
+    packets: socket.socket, ring: int, slots: int, slot_bytes: int, block_bytes: int
+) -> list[int]:
     """Set up a receive or send ring (PACKET_MMAP) on a packet socket; return the offsets of its slots.
 
     The ring consists of blocks of ``block_bytes``, and each block holds a whole number of slots.
@@ -117,12 +119,12 @@ class PacketRing:
         self._socket = packets
         for packet_socket in (packets, long):
             packet_socket.setsockopt(_SOL_PACKET, _VERSION, _VERSION_2)
-        slots = _add_ring(packets, _RECEIVE_RING, RECEIVE_SLOTS, SLOT_BYTES, _BLOCK_BYTES)
-        _add_ring(packets, _SEND_RING, SEND_SLOTS, SLOT_BYTES, _BLOCK_BYTES)
+        slots = _set_up_packet_mmap_ring(packets, _RECEIVE_RING, RECEIVE_SLOTS, SLOT_BYTES, _BLOCK_BYTES)
+        _set_up_packet_mmap_ring(packets, _SEND_RING, SEND_SLOTS, SLOT_BYTES, _BLOCK_BYTES)
         self._memory = mmap.mmap(packets.fileno(), (RECEIVE_SLOTS + SEND_SLOTS) * SLOT_BYTES)
         self._short = _ReceiveRing(packets, self._memory, slots, lost)
         self._words = self._short.words
-        slots = _add_ring(long, _RECEIVE_RING, LONG_SLOTS, LONG_SLOT_BYTES, _LONG_BLOCK_BYTES)
+        slots = _set_up_packet_mmap_ring(long, _RECEIVE_RING, LONG_SLOTS, LONG_SLOT_BYTES, _LONG_BLOCK_BYTES)
         size = (slots[-1] // _LONG_BLOCK_BYTES + 1) * _LONG_BLOCK_BYTES
         self._long = _ReceiveRing(long, mmap.mmap(long.fileno(), size), slots, lost)
         self._next_sent = 0

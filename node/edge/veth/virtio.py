@@ -15,7 +15,7 @@ import struct
 
 from ...wire import super_frame
 from ...wire.checksum import checksum
-from ...wire.malformed import Malformed
+from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import CHECKSUM_AT, CWR, TCP, TCP_FLAGS_AT, UDP, SuperFrame
 
 VIRTIO_HEADER_BYTES = 10
@@ -29,10 +29,10 @@ _GSO_ECN = 0x80
 """A bit of gso_type which only says that the first segment has CWR set."""
 
 
-def frames_from_kernel(virtio_header: bytes, frame: bytes) -> list[bytes]:
+def complete_frame_offloads(virtio_header: bytes, frame: bytes) -> list[bytes]:
     """Finish a frame's offloaded checksum or UDP segmentation, and return the resulting frames.
 
-    A TCP super-frame stays whole. Raises Malformed.
+    A TCP super-frame stays whole. Raises MalformedPacket.
     """
     flags, kind, _, size, start, place = _VIRTIO_HEADER.unpack(virtio_header)
     kind &= ~_GSO_ECN
@@ -42,10 +42,10 @@ def frames_from_kernel(virtio_header: bytes, frame: bytes) -> list[bytes]:
         return [super_frame.parse(frame, size)]
     if kind == _GSO_UDP:
         return super_frame.cut(super_frame.parse(frame, size, UDP))
-    raise Malformed(f"nobody knows how to cut a super-frame of kind {kind}")
+    raise MalformedPacket(f"nobody knows how to cut a super-frame of kind {kind}")
 
 
-def buffers_for_kernel(frame: bytes) -> tuple[bytes | memoryview, ...]:
+def prepend_virtio_header(frame: bytes) -> tuple[bytes | memoryview, ...]:
     """Return the buffers with which to send a frame on a packet socket: a virtio header, then the frame."""
     if type(frame) is not SuperFrame:
         return NOTHING_LEFT, frame
@@ -68,7 +68,7 @@ def _complete_checksum(frame: bytes, start: int, place: int) -> bytes:
     The checksum covers the bytes from the offset ``start`` to the end.
     """
     if not start < place <= len(frame) - 2:
-        raise Malformed(f"the checksum of a frame of {len(frame)} bytes cannot be at {place}")
+        raise MalformedPacket(f"the checksum of a frame of {len(frame)} bytes cannot be at {place}")
     # Zero would mean "no checksum" in UDP. The other zero of ones' complement is right everywhere.
     total = checksum(frame[start:]) or 0xFFFF
     return b"".join((frame[:place], total.to_bytes(2, "big"), frame[place + 2 :]))

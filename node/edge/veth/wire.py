@@ -17,14 +17,14 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from ...datapath.drops import Drop
+from ...datapath.drops import DropReason
 from ...stack.interface import Interface, Transmit
-from ...wire.malformed import Malformed
+from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import SuperFrame, segment_count
 from ..sockets.send_batching import CLOSE_S
 from .frame_time import CURRENT_FRAME
 from .packet_ring import SENT_BYTES_MAX, PacketRing
-from .virtio import NOTHING_LEFT, VIRTIO_HEADER_BYTES, buffers_for_kernel, frames_from_kernel
+from .virtio import NOTHING_LEFT, VIRTIO_HEADER_BYTES, complete_frame_offloads, prepend_virtio_header
 
 READ_MAX = 128
 """Frames read in a row, before timers and other sockets get their turn."""
@@ -63,7 +63,7 @@ class VethFrameRelay:
     """
 
     def __init__(
-        self, sockets: Sequence[socket.socket], now: Callable[[], float], drop: Callable[[Drop], None]
+        self, sockets: Sequence[socket.socket], now: Callable[[], float], drop: Callable[[DropReason], None]
     ) -> None:
         """Start to read containers' frames from the keeper's packet sockets, in the running event loop."""
         ipv4, arp, long, *self._ipv6 = self._sockets = sockets
@@ -124,11 +124,11 @@ class VethFrameRelay:
         is_busy = bool(self._waiting_for)
         self._send_queued_frames()
         if self._is_closed:
-            self._count_refused(segment_count(frame))
+            self._count_refused_frames(segment_count(frame))
         elif is_large:
             self._send_large_frame(name, frame)
         elif not self._ring.write(frame):
-            self._drop(Drop.INTERFACE_REFUSED)
+            self._drop(DropReason.INTERFACE_REFUSED)
         else:
             is_alone = not is_busy and now - self._last_s > CLOSE_S
             self._waiting_for, self._last_s = name, now
@@ -141,17 +141,17 @@ class VethFrameRelay:
 
     def _send_large_frame(self, name: str, frame: bytes) -> None:
         try:
-            self._arp.sendmsg(buffers_for_kernel(frame), (), 0, (name, 0))
+            self._arp.sendmsg(prepend_virtio_header(frame), (), 0, (name, 0))
         except OSError:
-            self._count_refused(segment_count(frame))
+            self._count_refused_frames(segment_count(frame))
 
-    def _count_refused(self, count: int) -> None:
+    def _count_refused_frames(self, count: int) -> None:
         for _ in range(count):
-            self._drop(Drop.INTERFACE_REFUSED)
+            self._drop(DropReason.INTERFACE_REFUSED)
 
     def _send_queued_frames(self) -> None:
         if self._waiting_for:
-            self._count_refused(self._ring.send_queued_frames(self._waiting_for))
+            self._count_refused_frames(self._ring.send_queued_frames(self._waiting_for))
             self._waiting_for = ""
 
     def _read_ring(self) -> None:
@@ -185,7 +185,7 @@ class VethFrameRelay:
             if virtio_header == NOTHING_LEFT:
                 end.transmit(frame, now)
             else:
-                self._finish_offloads(end, virtio_header, frame, now)
+                self._complete_offloads_and_transmit(end, virtio_header, frame, now)
 
     def _read_socket(self, packets: socket.socket) -> None:
         """Read one frame from a packet socket without a memory-mapped ring; pass it to the switchboard."""
@@ -193,23 +193,25 @@ class VethFrameRelay:
             data, source = packets.recvfrom(FRAME_BYTES_MAX)
             if end := self.ends.get(self.numbers.get(source[0], 0)):
                 end.interface.sent.count_packet(len(data) - VIRTIO_HEADER_BYTES)
-                self._finish_offloads(
+                self._complete_offloads_and_transmit(
                     end, data[:VIRTIO_HEADER_BYTES], data[VIRTIO_HEADER_BYTES:], self._now()
                 )
 
-    def _finish_offloads(self, end: VethEnd, virtio_header: bytes, frame: bytes, now: float) -> None:
+    def _complete_offloads_and_transmit(
+        self, end: VethEnd, virtio_header: bytes, frame: bytes, now: float
+    ) -> None:
         """Finish a frame's offloaded checksum or segmentation, and transmit the resulting frames."""
         try:
-            frames = frames_from_kernel(virtio_header, frame)
-        except Malformed:
-            self._drop(Drop.MALFORMED_PACKET)
+            frames = complete_frame_offloads(virtio_header, frame)
+        except MalformedPacket:
+            self._drop(DropReason.MALFORMED_PACKET)
             return
         for finished in frames:
             end.transmit(finished, now)
 
     def _count_overruns(self, count: int) -> None:
         for _ in range(count):
-            self._drop(Drop.INTERFACE_OVERRUN)
+            self._drop(DropReason.INTERFACE_OVERRUN)
 
     def close(self) -> None:
         """Close the sockets. Closing a packet socket is slow, so it is done in a thread."""

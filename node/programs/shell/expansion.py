@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from .. import sysctl
 from ..process import Process
-from ..streams import Pipe, Writer
+from ..streams import Pipe, ProgramOutputStream
 from .grammar import Redirection
 from .state import ShellState
 from .words import Word, WordPart
@@ -65,7 +65,7 @@ def apply_redirections(shell: ShellState, redirections: tuple[Redirection, ...],
                 process = replace(process, stdin=open_reader(process, names[0]))
                 continue
             writer = open_writer(process, names[0], is_added=redirection.operator == ">>")
-        assert isinstance(writer, Writer), "the grammar leads only output to output"
+        assert isinstance(writer, ProgramOutputStream), "the grammar leads only output to output"
         is_error = redirection.stream == 2
         process = replace(process, stderr=writer) if is_error else replace(process, stdout=writer)
     return process
@@ -82,11 +82,11 @@ def open_reader(process: Process, name: str) -> Pipe:
     return pipe
 
 
-def open_writer(process: Process, name: str, *, is_added: bool) -> Writer:
+def open_writer(process: Process, name: str, *, is_added: bool) -> ProgramOutputStream:
     """Open a file or a sysctl for writing. Raises OSError."""
     files, path = process.userland.files, process.path(name)
     if path == "/dev/null":
-        return Writer(lambda data: None)
+        return ProgramOutputStream(lambda data: None)
     if path.startswith("/proc/sys/"):
         try:
             sysctl.check_writable(process)
@@ -94,9 +94,9 @@ def open_writer(process: Process, name: str, *, is_added: bool) -> Writer:
             raise OSError(f"can't create {name}: {error.strerror}") from None
     if path in sysctl.FILES:
         stack, key = process.sandbox.stack, sysctl.FILES[path]
-        return Writer(lambda data: sysctl.set_value(stack, key, data.decode(errors="replace")))
+        return ProgramOutputStream(lambda data: sysctl.set_value(stack, key, data.decode(errors="replace")))
     if files.is_directory(path) or not files.is_directory(posixpath.dirname(path)):
         sysctl.report_unemulated_kernel_file(process, path)
         raise OSError(f"can't create {name}: nonexistent directory, or a directory itself")
     files.write(path, (files.read(path) or b"") if is_added else b"")
-    return Writer(lambda data: files.write(path, (files.read(path) or b"") + data))
+    return ProgramOutputStream(lambda data: files.write(path, (files.read(path) or b"") + data))

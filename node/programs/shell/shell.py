@@ -12,12 +12,12 @@ from collections.abc import Awaitable
 from dataclasses import replace
 
 from ...runtime.signals import SIGINT
-from ...tasks import report_bug
-from ..files import NoSpace
+from ...tasks import report_unexpected_exception
+from ..files import NoSpaceLeftError
 from ..options import REAL_ONES, REFUSED_CODE, MissingArgument, UnsupportedUsage, read
 from ..process import Process, ShellLimitExceeded, SignalHandlers
-from ..removed import replacement_hint
-from ..streams import BrokenPipe, Pipe, Writer
+from ..removed import hint_for_removed_stub
+from ..streams import BrokenPipe, Pipe, ProgramOutputStream
 from ..table import find_program_or_report_missing, run_stub_program
 from .builtins import BUILTINS
 from .expansion import apply_redirections, expand_word_part, expand_words, open_reader
@@ -118,7 +118,7 @@ class Shell(ShellState):
         try:
             for command in commands:
                 reads, pipe = pipe, None if command is commands[-1] else Pipe()
-                stdout = Writer(pipe.write_nowait, pipe.drain) if pipe else process.stdout
+                stdout = ProgramOutputStream(pipe.write_nowait, pipe.drain) if pipe else process.stdout
                 part = replace(process, stdin=reads or stdin, stdout=stdout)
                 work.append(process.fork(self._run_pipeline_stage, command, part, reads, pipe))
             return [await task for task in work][-1]
@@ -144,7 +144,7 @@ class Shell(ShellState):
         except BrokenPipe:
             return 1
         except Exception as error:  # noqa: BLE001 - a bug ends this job, not the shell
-            report_bug("background job of a shell", error)
+            report_unexpected_exception("background job of a shell", error)
             return 1
 
     async def run_in_subshell(self, commands: Commands, process: Process) -> int:
@@ -166,7 +166,7 @@ class Shell(ShellState):
             if isinstance(command, SimpleCommand):
                 return await self._run_simple_command(command, process)
             return await self._run_compound_command(command, process)
-        except NoSpace:
+        except NoSpaceLeftError:
             return process.fail(f"{self.name}: No space left on device")
         except OSError as error:
             return process.fail(f"{self.name}: {error}")
@@ -232,7 +232,9 @@ class Shell(ShellState):
         name = process.arguments[0]
         program = find_program_or_report_missing(name, process)
         if program is None:
-            instead = replacement_hint(name) or f": this container has only a few stub programs; {REAL_ONES}"
+            instead = (
+                hint_for_removed_stub(name) or f": this container has only a few stub programs; {REAL_ONES}"
+            )
             return process.fail(f"{self.name}: {name}: not found{instead}", NOT_FOUND_CODE)
         userland = process.userland
         entry = userland.add_process(

@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from urllib.parse import quote_plus
 
 from .printing import sprint, sprintf, sprintln
-from .values import Byte, Struct, Value, from_bytes, to_bytes, type_name
+from .values import GoUint8, Struct, Value, from_bytes, to_bytes, type_name
 
 _HTML = str.maketrans({"\0": "\ufffd", '"': "&#34;", "'": "&#39;", "&": "&amp;", "<": "&lt;", ">": "&gt;"})
 INCOMPATIBLE = "incompatible types for comparison"
 
 
 @dataclass(frozen=True, slots=True)
-class Function:
+class TemplateFunction:
     """A function that Go templates can call, with the number and types of arguments that it accepts."""
 
     call: Callable[..., Value]
@@ -42,7 +42,7 @@ def _index(value: Value, *keys: Value) -> Value:
     for key in keys:
         if isinstance(value, str):
             data = to_bytes(value)
-            value = Byte(data[_check_index(key, len(data) - 1)])
+            value = GoUint8(data[_check_index(key, len(data) - 1)])
         elif not isinstance(value, Mapping):
             raise ValueError(f"can't index item of type {type_name(value)}")
         elif not isinstance(key, str):
@@ -66,7 +66,7 @@ def _slice(value: Value, *bounds: Value) -> str:
 
 
 def _comparison_type(value: Value) -> type:
-    return int if isinstance(value, Byte) else type(value)
+    return int if isinstance(value, GoUint8) else type(value)
 
 
 def _equal(value: Value, *others: Value) -> bool:
@@ -109,25 +109,25 @@ def _reject_call_builtin(value: Value, *_arguments: Value) -> Value:
     raise ValueError(f"non-function of type {type_name(value)}")
 
 
-BUILT_IN: Mapping[str, Function] = {
+BUILT_IN: Mapping[str, TemplateFunction] = {
     # The runner stops at the argument that decides `and` or `or`, so that one is the last.
-    "and": Function(lambda *values: values[-1], 1, is_variadic=True),
-    "or": Function(lambda *values: values[-1], 1, is_variadic=True),
-    "not": Function(lambda value: not value, 1),
-    "eq": Function(_equal, 1, is_variadic=True),
-    "ne": Function(lambda left, right: not _equal(left, right), 2),
-    "lt": Function(_less, 2),
-    "le": Function(lambda left, right: _less(left, right) or left == right, 2),
-    "gt": Function(lambda left, right: _less(right, left), 2),
-    "ge": Function(lambda left, right: not _less(left, right), 2),
-    "len": Function(_length, 1),
-    "index": Function(_index, 1, is_variadic=True),
-    "slice": Function(_slice, 1, is_variadic=True),
-    "call": Function(_reject_call_builtin, 1, is_variadic=True),
-    "print": Function(sprint, 0, is_variadic=True),
-    "println": Function(sprintln, 0, is_variadic=True),
-    "printf": Function(sprintf, 1, is_variadic=True, strings=1),
-    "html": Function(lambda *values: sprint(*values).translate(_HTML), 0, is_variadic=True),
-    "js": Function(_escape_javascript, 0, is_variadic=True),
-    "urlquery": Function(lambda *values: quote_plus(to_bytes(sprint(*values))), 0, is_variadic=True),
+    "and": TemplateFunction(lambda *values: values[-1], 1, is_variadic=True),
+    "or": TemplateFunction(lambda *values: values[-1], 1, is_variadic=True),
+    "not": TemplateFunction(lambda value: not value, 1),
+    "eq": TemplateFunction(_equal, 1, is_variadic=True),
+    "ne": TemplateFunction(lambda left, right: not _equal(left, right), 2),
+    "lt": TemplateFunction(_less, 2),
+    "le": TemplateFunction(lambda left, right: _less(left, right) or left == right, 2),
+    "gt": TemplateFunction(lambda left, right: _less(right, left), 2),
+    "ge": TemplateFunction(lambda left, right: not _less(left, right), 2),
+    "len": TemplateFunction(_length, 1),
+    "index": TemplateFunction(_index, 1, is_variadic=True),
+    "slice": TemplateFunction(_slice, 1, is_variadic=True),
+    "call": TemplateFunction(_reject_call_builtin, 1, is_variadic=True),
+    "print": TemplateFunction(sprint, 0, is_variadic=True),
+    "println": TemplateFunction(sprintln, 0, is_variadic=True),
+    "printf": TemplateFunction(sprintf, 1, is_variadic=True, strings=1),
+    "html": TemplateFunction(lambda *values: sprint(*values).translate(_HTML), 0, is_variadic=True),
+    "js": TemplateFunction(_escape_javascript, 0, is_variadic=True),
+    "urlquery": TemplateFunction(lambda *values: quote_plus(to_bytes(sprint(*values))), 0, is_variadic=True),
 }

@@ -19,7 +19,7 @@ _BASES = {"v": "d", "d": "d", "b": "b", "o": "o", "O": "o", "x": "x", "X": "X"}
 _PREFIXES = {"b": "0b", "o": "0", "O": "0o", "x": "0x", "X": "0X"}
 
 
-def join_within_limit(pieces: Iterable[str]) -> str:
+def join_with_size_limit(pieces: Iterable[str]) -> str:
     """Concatenate strings. Raises ValueError as soon as the result exceeds the size limit for templates."""
     kept, length = [], 0
     for piece in pieces:
@@ -36,7 +36,7 @@ def format_default(value: Value) -> str:
 
 def sprint(*values: Value) -> str:
     """Concatenate values as Go's fmt.Sprint does: a space separates two values if neither is a string."""
-    return join_within_limit(_sprint_pieces(values))
+    return join_with_size_limit(_sprint_pieces(values))
 
 
 def _sprint_pieces(values: Sequence[Value]) -> Iterator[str]:
@@ -48,7 +48,7 @@ def _sprint_pieces(values: Sequence[Value]) -> Iterator[str]:
 
 def sprintln(*values: Value) -> str:
     """Concatenate values with spaces, and add a newline."""
-    return join_within_limit(f" {format_default(value)}" for value in values)[1:] + "\n"
+    return join_with_size_limit(f" {format_default(value)}" for value in values)[1:] + "\n"
 
 
 def sprintf(layout: str, *values: Value) -> str:
@@ -57,7 +57,7 @@ def sprintf(layout: str, *values: Value) -> str:
     A wrong format verb or argument count raises no error, but leaves a marker such as "%!d(...)" in the
     result.
     """
-    return join_within_limit(_sprintf_pieces(layout, values))
+    return join_with_size_limit(_sprintf_pieces(layout, values))
 
 
 def _sprintf_pieces(layout: str, values: Sequence[Value]) -> Iterator[str]:
@@ -89,7 +89,8 @@ def _sprintf_pieces(layout: str, values: Sequence[Value]) -> Iterator[str]:
             yield _format_value(values[used], verb, flags, abs(width), sizes["precision"])
             used += 1
     if used < len(values) and not is_reordered:
-        yield f"%!(EXTRA {join_within_limit(f', {_format_with_type(value)}' for value in values[used:])[2:]})"
+        extra_values = join_with_size_limit(f", {_format_with_type(value)}" for value in values[used:])[2:]
+        yield f"%!(EXTRA {extra_values})"
 
 
 def _format_with_type(value: Value) -> str:
@@ -106,9 +107,11 @@ def _format_value(value: Value, verb: str, flags: str, width: int, precision: in
     elif isinstance(value, Struct):
         named = verb == "v" and "+" in flags
         parts = (f" {name + ':' if named else ''}{inner(part)}" for name, part in value.fields.items())
-        return f"{{{join_within_limit(parts)[1:]}}}"
+        return f"{{{join_with_size_limit(parts)[1:]}}}"
     elif isinstance(value, Mapping):
-        return f"map[{join_within_limit(f' {inner(key)}:{inner(value[key])}' for key in sorted(value))[1:]}]"
+        return (
+            f"map[{join_with_size_limit(f' {inner(key)}:{inner(value[key])}' for key in sorted(value))[1:]}]"
+        )
     elif isinstance(value, str):
         text = _format_string(value, verb, flags, precision)
     elif value is None or isinstance(value, bool):

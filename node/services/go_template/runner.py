@@ -9,7 +9,7 @@ import contextlib
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from .functions import BUILT_IN, Function
+from .functions import BUILT_IN, TemplateFunction
 from .parser import (
     DEPTH_MAX,
     TOO_DEEP,
@@ -40,7 +40,7 @@ class TemplateRunner:
     ``name`` is the template name that error messages show.
     """
 
-    def __init__(self, name: str, data: Struct, functions: Mapping[str, Function]) -> None:
+    def __init__(self, name: str, data: Struct, functions: Mapping[str, TemplateFunction]) -> None:
         self._name = name
         self._data = data
         self._functions = {**BUILT_IN, **functions}
@@ -72,7 +72,7 @@ class TemplateRunner:
     def _error_at_current_position(self, message: str) -> TemplateError:
         return TemplateError(message, *self._place)
 
-    def _count_steps(self, steps: int = 1) -> None:
+    def _count_steps_toward_limit(self, steps: int = 1) -> None:
         self._steps += steps
         if self._steps > STEPS_MAX:
             raise self._error_at_current_position(f"the templates take more than {STEPS_MAX} steps")
@@ -97,7 +97,7 @@ class TemplateRunner:
         Return "break" or "continue" if such an action cut the sequence short, and "" otherwise.
         """
         for node in nodes:
-            self._count_steps()
+            self._count_steps_toward_limit()
             if isinstance(node, str):
                 self._write(node)
             elif isinstance(node, Pipeline):
@@ -128,9 +128,9 @@ class TemplateRunner:
         is_empty, names = True, node.pipeline.variables
         for pair in self._range_items(value, len(names)):
             is_empty = False
-            self._count_steps()
+            self._count_steps_toward_limit()
             for name, part in zip(reversed(names), reversed(pair), strict=False):
-                self._scope_of(name, variables)[name] = part
+                self._scope_of_variable(name, variables)[name] = part
             if self._run_nodes(node.body, pair[1], variables.new_child()) == "break":
                 break
         return self._run_nodes(node.otherwise, dot, variables) if is_empty else ""
@@ -141,7 +141,7 @@ class TemplateRunner:
         ``names`` is the number of loop variables that the action declares.
         """
         if isinstance(value, Mapping):
-            self._count_steps(len(value))
+            self._count_steps_toward_limit(len(value))
             return sorted(value.items())
         if isinstance(value, int) and not isinstance(value, bool):
             if names > 1:
@@ -153,7 +153,7 @@ class TemplateRunner:
             raise self._error_at_current_position(f"range can't iterate over {format_default(value)}")
         return ()
 
-    def _scope_of(self, name: str, variables: Variables) -> dict[str, Value]:
+    def _scope_of_variable(self, name: str, variables: Variables) -> dict[str, Value]:
         """Return the innermost scope in which the template variable ``name`` is defined."""
         for scope in variables.maps:
             if name in scope and isinstance(scope, dict):
@@ -168,14 +168,14 @@ class TemplateRunner:
                 raise self._error_at_current_position("nil is not a command")
             piped = (self._evaluate_command(command, piped, dot, variables),)
         for name in pipeline.variables:
-            (variables if pipeline.declares else self._scope_of(name, variables))[name] = piped[0]
+            (variables if pipeline.declares else self._scope_of_variable(name, variables))[name] = piped[0]
         return piped[0]
 
     def _evaluate_command(
         self, command: Command, piped: Sequence[Value], dot: Value, variables: Variables
     ) -> Value:
         first = command[0]
-        self._count_steps(1 + len(first.fields))
+        self._count_steps_toward_limit(1 + len(first.fields))
         self._place = first.at, first.text
         if first.kind == "function" and not first.fields:
             return self._call_function(command, piped, dot, variables)
@@ -185,7 +185,7 @@ class TemplateRunner:
         elif first.kind == "function":
             value = self._call_function((first,), (), dot, variables)
         elif first.kind == "variable":
-            value = self._scope_of(first.name, variables)[first.name]
+            value = self._scope_of_variable(first.name, variables)[first.name]
         else:
             value = dot if first.kind == "dot" else first.constant
         value = self._select_fields(value, first)
@@ -231,7 +231,7 @@ class TemplateRunner:
                 raise self._error_at_current_position(
                     f"wrong type for value; expected string; got {type_name(value)}"
                 )
-            self._count_steps(len(format_default(value)) // STEP_CHARACTERS)
+            self._count_steps_toward_limit(len(format_default(value)) // STEP_CHARACTERS)
             arguments.append(value)
             if name == ("or" if value else "and"):
                 break
@@ -241,5 +241,5 @@ class TemplateRunner:
             raise TemplateError(
                 f"error calling {name}: {error}", command[0].at, format_command(command)
             ) from None
-        self._count_steps(len(result) // STEP_CHARACTERS if isinstance(result, str) else 0)
+        self._count_steps_toward_limit(len(result) // STEP_CHARACTERS if isinstance(result, str) else 0)
         return result

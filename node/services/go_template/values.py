@@ -22,12 +22,12 @@ class Struct:
     fields: Mapping[str, Value]
 
 
-class Byte(int):
+class GoUint8(int):
     """Go's uint8, which `index` returns for a string."""
 
 
 Value: TypeAlias = str | bool | int | float | Mapping[str, str] | Struct | None
-_NAMES: Mapping[type, str] = {str: "string", bool: "bool", int: "int", float: "float64", Byte: "uint8"}
+_NAMES: Mapping[type, str] = {str: "string", bool: "bool", int: "int", float: "float64", GoUint8: "uint8"}
 
 
 def type_name(value: Value) -> str:

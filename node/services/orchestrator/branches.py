@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
 
 from ...model.service import TaskRecord
-from ..constraints import label_of
-from .filters import NodeFilters
+from ..constraints import node_label_value
+from .filters import NodeEligibilityChecker
 from .node_load import NodeLoad
 
 FAILURES_MAX = 5
@@ -29,7 +29,11 @@ class PlacementSpreadTree:
     """
 
     def __init__(
-        self, loads: Sequence[NodeLoad], labels: Sequence[str], task: TaskRecord, filters: NodeFilters
+        self,
+        loads: Sequence[NodeLoad],
+        labels: Sequence[str],
+        task: TaskRecord,
+        filters: NodeEligibilityChecker,
     ) -> None:
         self._task = task
         self._filters = filters
@@ -40,7 +44,7 @@ class PlacementSpreadTree:
         if labels:
             groups: dict[str, list[NodeLoad]] = {}
             for load in loads:
-                groups.setdefault(label_of(load.node, labels[0]) or "", []).append(load)
+                groups.setdefault(node_label_value(load.node, labels[0]) or "", []).append(load)
             self._children = [
                 PlacementSpreadTree(groups[value], labels[1:], task, filters) for value in sorted(groups)
             ]

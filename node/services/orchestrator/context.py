@@ -6,11 +6,11 @@ import random
 from collections.abc import Callable, Set
 from dataclasses import dataclass, field
 
-from ..task_addresses import AddressBudget
+from ..task_addresses import FreeIpAddressBudget
 
 
 @dataclass(frozen=True, slots=True)
-class DecisionContext:
+class OrchestratorPassInputs:
     """The inputs of one orchestrator pass that do not come from the store.
 
     They include the current time, a random generator, which nodes are down, and how long tasks have run.
@@ -26,5 +26,5 @@ class DecisionContext:
     """Names of the nodes that have been down for so long that their tasks count as orphaned."""
     ran_for: Callable[[str], float | None] = lambda task: None
     """Maps a task id to the seconds since it started running, or ended without running; else None."""
-    budget: type[AddressBudget] = AddressBudget
+    budget: type[FreeIpAddressBudget] = FreeIpAddressBudget
     """Decides whether the networks of a task have addresses for it."""

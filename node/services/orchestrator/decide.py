@@ -11,9 +11,9 @@ from shoal.kvstore.store import Compare, Transaction
 from ...state import keys
 from ...state.view import View
 from . import history, jobs, per_node, replicated, restarts, updates
-from .context import DecisionContext
+from .context import OrchestratorPassInputs
 from .draft import PendingTaskChanges, TransactionFull
-from .plan import ServicePlan
+from .plan import ServiceTaskPlanner
 from .scheduler import place_tasks
 
 STEPS = {
@@ -55,7 +55,7 @@ class Decision:
     """By service id: the unexpected exception that aborted its decision."""
 
 
-def decide(view: View, services: Iterable[str], context: DecisionContext) -> Decision:
+def decide(view: View, services: Iterable[str], context: OrchestratorPassInputs) -> Decision:
     """Reconcile the services with these ids, and schedule all pending tasks.
 
     No state is kept between calls. If the changes do not all fit into one transaction, the result asks for an
@@ -82,13 +82,13 @@ def decide(view: View, services: Iterable[str], context: DecisionContext) -> Dec
 
 def _reconcile_service(
     draft: PendingTaskChanges, identity: str, bugs: dict[str, Exception]
-) -> ServicePlan | None:
+) -> ServiceTaskPlanner | None:
     service = draft.view.services.by_id.get(identity)
     if service is None:
         history.remove_tasks_of_deleted_service(draft, identity)
         return None
     try:
-        plan = ServicePlan(draft, service)
+        plan = ServiceTaskPlanner(draft, service)
         for step in STEPS[service.scheduling_mode]:
             step(plan)
     except TransactionFull:

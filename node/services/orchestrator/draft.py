@@ -8,7 +8,7 @@ from ...model.service import ServiceRecord, TaskRecord
 from ...state import keys
 from ...state.codec import encode
 from ...state.view import View
-from .context import DecisionContext
+from .context import OrchestratorPassInputs
 from .nodes import Nodes
 from .task_facts import is_awaiting_scheduling
 
@@ -24,7 +24,7 @@ class PendingTaskChanges:
     it still leaves the swarm in a consistent state, and the next pass can do the rest.
     """
 
-    def __init__(self, view: View, context: DecisionContext) -> None:
+    def __init__(self, view: View, context: OrchestratorPassInputs) -> None:
         self.view = view
         self.context = context
         self.nodes = Nodes(view, context.down, context.given_up)

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from ...model.facts import ARCHITECTURE, SYSTEM
-from ...model.host_resources import reserved_counts
+from ...model.host_resources import reserved_resource_counts
 from ...model.service import TaskRecord
 from ...model.service_spec import Placement, Platform
 from ..constraints import meets_constraints
@@ -29,14 +29,14 @@ REASONS: Mapping[str, str] = {
 ALSO_CALLED = {"amd64": "x86_64", "arm64": "aarch64"}
 
 
-class NodeFilters:
+class NodeEligibilityChecker:
     """Checks which nodes can run a task. The result also holds for other tasks with the same spec."""
 
     def __init__(self, task: TaskRecord, nodes: Nodes) -> None:
         self._nodes = nodes
         self._service = task.service
         self._reserved = reservations(task)
-        self._generic = reserved_counts(self._reserved.generic_resources)
+        self._generic = reserved_resource_counts(self._reserved.generic_resources)
         self._ports = frozenset(host_ports(task))
         self._placement = task.spec.placement or Placement()
 

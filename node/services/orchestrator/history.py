@@ -8,11 +8,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from .draft import PendingTaskChanges
-from .plan import RUNNING_UPDATES, ServicePlan, task_history_limit
+from .plan import RUNNING_UPDATES, ServiceTaskPlanner, task_history_limit
 from .task_facts import has_ended, is_awaiting_scheduling
 
 
-def trim_task_history(plan: ServicePlan) -> None:
+def trim_task_history(plan: ServiceTaskPlanner) -> None:
     """Delete ended tasks that are marked for removal or exceed their slot's history limit."""
     update = plan.service.update
     is_updating = update is not None and update.state in RUNNING_UPDATES

@@ -7,12 +7,12 @@ Source: swarmkit, manager/orchestrator/jobs.
 from __future__ import annotations
 
 from ...model.service import TaskRecord
-from .plan import ServicePlan, Slot
+from .plan import ServiceTaskPlanner, Slot
 from .restarts import may_restart
 from .task_facts import has_ended
 
 
-def remove_tasks_of_earlier_job_runs(plan: ServicePlan) -> None:
+def remove_tasks_of_earlier_job_runs(plan: ServiceTaskPlanner) -> None:
     """Remove the unfinished tasks left over from a job's earlier runs. Finished tasks are kept as history."""
     for tasks in list(plan.slots.values()):
         for task in list(tasks):
@@ -21,7 +21,7 @@ def remove_tasks_of_earlier_job_runs(plan: ServicePlan) -> None:
                 plan.write(plan.task_marked_to_stop(task, "remove"))
 
 
-def create_replicated_job_tasks(plan: ServicePlan) -> None:
+def create_replicated_job_tasks(plan: ServiceTaskPlanner) -> None:
     """Create tasks of a replicated job, up to MaxConcurrent at a time, until enough have completed."""
     job = plan.service.spec.mode.replicated_job
     assert job is not None
@@ -38,7 +38,7 @@ def create_replicated_job_tasks(plan: ServicePlan) -> None:
         plan.write(plan.new_task(slot))
 
 
-def create_task_per_node(plan: ServicePlan) -> None:
+def create_task_per_node(plan: ServiceTaskPlanner) -> None:
     """Create a global job's task on each eligible node that has no task for the job's current run."""
     nodes = plan.draft.nodes
     for node in nodes.sorted_by_name():
@@ -50,7 +50,7 @@ def create_task_per_node(plan: ServicePlan) -> None:
             plan.write(plan.new_task(node.id))
 
 
-def _task_occupying_slot(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
+def _task_occupying_slot(plan: ServiceTaskPlanner, slot: Slot) -> TaskRecord | None:
     """Return the task that occupies a slot in the job's current iteration; None if the slot is free.
 
     A live or completed task occupies its slot. So does the slot's last task if the restart policy forbids

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from ...model.host_resources import parse_generic_resources, reserved_counts
+from ...model.host_resources import parse_generic_resources, reserved_resource_counts
 from ...model.member import NodeRecord
 from ...model.service import TaskRecord, TaskStatus
 from ...model.service_spec import Reservations
@@ -79,7 +79,7 @@ class NodeLoad:
         """Choose free generic resources, such as GPUs, for a task, without reserving them yet."""
         return tuple(
             f"{kind}={value}"
-            for kind, count in reserved_counts(reservations(task).generic_resources).items()
+            for kind, count in reserved_resource_counts(reservations(task).generic_resources).items()
             for value in (self._free_names[kind][:count] if kind in self._free_names else [str(count)])
         )
 

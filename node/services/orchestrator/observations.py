@@ -18,7 +18,7 @@ ORPHANED_AFTER_S = 24 * 3600.0
 """After a node has been down for this long, its tasks are orphaned (swarmkit: dispatcher.go)."""
 
 
-class NodeAndTaskTimestamps:
+class NodeDownAndTaskStartTimes:
     """Remembers when nodes went down and tasks started running, all on one monotonic clock."""
 
     def __init__(self) -> None:
@@ -51,7 +51,7 @@ class NodeAndTaskTimestamps:
         self._gone = {name: self._gone.get(name, now) for name in absent}
         self._ran = {task: self._ran.get(task, now) for task in ran}
 
-    def nodes_down_for(self, after_s: float, now: float) -> Set[str]:
+    def nodes_down_for_at_least(self, after_s: float, now: float) -> Set[str]:
         """Return the names of the nodes that have been down for at least ``after_s``."""
         return {name for name, since in self._gone.items() if since + after_s <= now}
 

@@ -5,16 +5,16 @@ Source: swarmkit, manager/orchestrator/global.
 
 from __future__ import annotations
 
-from .plan import ServicePlan
+from .plan import ServiceTaskPlanner
 from .restarts import tasks_occupying_slot
 
 
-def keep_one_task_per_node(plan: ServicePlan) -> None:
+def keep_one_task_per_node(plan: ServiceTaskPlanner) -> None:
     """Create missing tasks, and shut down those on nodes that no longer meet the constraints."""
     nodes = plan.draft.nodes
     for node in nodes.sorted_by_name():
         if not plan.may_run_on(node):
-            for task in plan.wanted_tasks(node.id):
+            for task in plan.tasks_not_marked_to_stop(node.id):
                 plan.write(plan.task_marked_to_stop(task))
         elif nodes.accepts_new_tasks(node) and not tasks_occupying_slot(plan, node.id):
             plan.write(plan.new_task(node.id))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ...model.choices import generate_replayable_id
-from ...model.ids import swarm_id
+from ...model.ids import random_swarm_object_id
 from ...model.member import NodeRecord
 from ...model.service import (
     RANK,
@@ -16,10 +16,10 @@ from ...model.service import (
     TaskStatus,
 )
 from ...model.swarm import SwarmRecord, SwarmSpec
-from ...model.times import NEVER, rfc3339
+from ...model.times import NEVER, format_rfc3339
 from ..constraints import meets_constraints
 from .draft import PendingTaskChanges
-from .task_facts import creation_order, has_ended, is_awaiting_scheduling, timestamp
+from .task_facts import creation_time_sort_key, has_ended, is_awaiting_scheduling, timestamp
 from .up_to_date import is_up_to_date
 
 Slot = int | str
@@ -35,7 +35,7 @@ STEP_S = 0.001
 """Time resolution. A new task's creation time is at least this much after the previous one in its slot."""
 
 
-class ServicePlan:
+class ServiceTaskPlanner:
     """The orchestrator's working copy of one service's tasks, grouped by slot.
 
     ``recheck_s`` is the number of seconds after which the orchestrator must look at the service again.
@@ -81,7 +81,7 @@ class ServicePlan:
         kept = task_history_limit(self.service, self.draft.view.swarm)
         for slot, tasks in self.slots.items():
             if len(tasks) > 1:
-                tasks.sort(key=creation_order)
+                tasks.sort(key=creation_time_sort_key)
             if slot not in running or len(tasks) > kept:
                 self.unsettled[slot] = None
             elif slot not in self.unsettled and not self.is_up_to_date(running[slot]):
@@ -99,7 +99,7 @@ class ServicePlan:
         """Return a task's current status."""
         return self.draft.view.services.task_status(task)
 
-    def wanted_tasks(self, slot: Slot) -> list[TaskRecord]:
+    def tasks_not_marked_to_stop(self, slot: Slot) -> list[TaskRecord]:
         """Return the tasks in a slot that have not been told to stop, oldest first."""
         return [task for task in self.slots.get(slot, ()) if task.is_wanted]
 
@@ -142,7 +142,7 @@ class ServicePlan:
         for task in tasks:
             slot = task.node if self.is_global else task.slot
             others = (other for other in self.slots.get(slot, ()) if other.id != task.id)
-            self.slots[slot] = sorted([*others, task], key=creation_order)
+            self.slots[slot] = sorted([*others, task], key=creation_time_sort_key)
             self.unsettled[slot] = None
 
     def delete_task(self, slot: Slot, task: TaskRecord) -> None:
@@ -159,7 +159,9 @@ class ServicePlan:
         If the task is not assigned to a node yet, its actual state also becomes "shutdown" at once.
         """
         if is_awaiting_scheduling(task):
-            status = replace(task.assigned, state="shutdown", since=rfc3339(self.now), message="shutdown")
+            status = replace(
+                task.assigned, state="shutdown", since=format_rfc3339(self.now), message="shutdown"
+            )
             return replace(task, desired=desired, assigned=status)
         return replace(task, desired=desired)
 
@@ -174,24 +176,28 @@ class ServicePlan:
         after = f"after {others[-1].id}" if others else f"spec {service.specs}"
         return TaskRecord(
             id=generate_replayable_id(
-                self.draft.context.rng, swarm_id, f"id of task {slot} of service {service.id}, {after}"
+                self.draft.context.rng,
+                random_swarm_object_id,
+                f"id of task {slot} of service {service.id}, {after}",
             ),
             service=service.id,
             service_name=service.spec.name,
             slot=slot if isinstance(slot, int) else 0,
             node=slot if isinstance(slot, str) else "",
-            created=rfc3339(created),
+            created=format_rfc3339(created),
             spec=service.spec.task_template,
             endpoint=service.spec.endpoint_spec,
             specs=service.specs,
             iteration=service.iteration,
-            desired=desired or self.active_desired_state,
-            assigned=TaskStatus(state="pending", since=rfc3339(self.now), message="pending task scheduling"),
+            desired=desired or self.desired_state_for_active_task,
+            assigned=TaskStatus(
+                state="pending", since=format_rfc3339(self.now), message="pending task scheduling"
+            ),
             run_after=run_after,
         )
 
     @property
-    def active_desired_state(self) -> TaskState:
+    def desired_state_for_active_task(self) -> TaskState:
         """The desired state of a task that may run: "complete" for a job, else "running"."""
         return "complete" if self.is_job else "running"
 

@@ -10,17 +10,17 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import count
 
-from .plan import ServicePlan, Slot
+from .plan import ServiceTaskPlanner, Slot
 from .restarts import tasks_occupying_slot
 
 
-def wanted_replicas(plan: ServicePlan) -> int:
+def wanted_replicas(plan: ServiceTaskPlanner) -> int:
     """Return the service's desired number of replicas; 1 if unset."""
     replicated = plan.service.spec.mode.replicated
     return 1 if replicated is None or replicated.replicas is None else replicated.replicas
 
 
-def scale(plan: ServicePlan) -> None:
+def scale(plan: ServiceTaskPlanner) -> None:
     """Scale a service to its desired replica count: fill the lowest free slots, or remove extra slots."""
     wanted = wanted_replicas(plan)
     used = {slot for slot in plan.slots if slot not in plan.unsettled or tasks_occupying_slot(plan, slot)}
@@ -34,16 +34,16 @@ def scale(plan: ServicePlan) -> None:
         _remove_slot(plan, slot)
 
 
-def _remove_slot(plan: ServicePlan, slot: Slot) -> None:
+def _remove_slot(plan: ServiceTaskPlanner, slot: Slot) -> None:
     """Mark all tasks of a slot, including its history, for removal."""
-    if wanted := plan.wanted_tasks(slot):
+    if wanted := plan.tasks_not_marked_to_stop(slot):
         plan.write(*(plan.task_marked_to_stop(task, "remove") for task in wanted))
     for task in list(plan.slots[slot]):
         if task.desired != "remove":
             plan.write(plan.task_marked_to_stop(task, "remove"))
 
 
-def _slots_in_removal_order(plan: ServicePlan, used: Iterable[Slot]) -> list[Slot]:
+def _slots_in_removal_order(plan: ServiceTaskPlanner, used: Iterable[Slot]) -> list[Slot]:
     """Sort a service's slots in the order in which scaling down removes them.
 
     Slots that have several tasks, or no node yet, are removed first. Next come slots on the nodes with the

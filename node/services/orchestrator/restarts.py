@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from ...model.service import TaskRecord, TaskState, TaskStatus
 from ...model.service_spec import TaskRestartPolicy
-from ...model.times import NANOSECONDS, NEVER, rfc3339
+from ...model.times import NANOSECONDS, NEVER, format_rfc3339
 from ..constraints import meets_constraints
-from .plan import ServicePlan, Slot
+from .plan import ServiceTaskPlanner, Slot
 from .task_facts import has_ended, timestamp
 from .update_rules import count_update_failure
 
@@ -27,7 +27,7 @@ REJECTED = "task rejected by constraint enforcer"
 NOT_MET = "assigned node no longer meets constraints"
 
 
-def replace_ended_tasks(plan: ServicePlan) -> None:
+def replace_ended_tasks(plan: ServiceTaskPlanner) -> None:
     """Replace tasks that have ended or cannot stay on their node, if the restart policy allows it."""
     nodes = plan.draft.nodes
     for slot in list(plan.unsettled):
@@ -54,11 +54,11 @@ def replace_ended_tasks(plan: ServicePlan) -> None:
                 _replace_task(plan, slot, replace(task, assigned=rejected))
 
 
-def _status_with_state(plan: ServicePlan, status: TaskStatus, state: TaskState) -> TaskStatus:
-    return replace(status, state=state, since=rfc3339(plan.now))
+def _status_with_state(plan: ServiceTaskPlanner, status: TaskStatus, state: TaskState) -> TaskStatus:
+    return replace(status, state=state, since=format_rfc3339(plan.now))
 
 
-def _node_meets_constraints(plan: ServicePlan, task: TaskRecord) -> bool:
+def _node_meets_constraints(plan: ServiceTaskPlanner, task: TaskRecord) -> bool:
     """Return whether placement constraints allow a task to stay on its node.
 
     The node must meet either the constraints that the task was created with, or the service's current
@@ -70,7 +70,7 @@ def _node_meets_constraints(plan: ServicePlan, task: TaskRecord) -> bool:
     return plan.may_run_on(node) or meets_constraints(node, placement.constraints)
 
 
-def _replace_task(plan: ServicePlan, slot: Slot, task: TaskRecord) -> None:
+def _replace_task(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> None:
     """Shut a task down, and create a replacement if its slot needs one and the restart policy allows it."""
     service, old = count_update_failure(plan, slot, task), plan.task_marked_to_stop(task)
     if not may_restart(plan, slot, task) or not _slot_needs_replacement(plan, slot, task):
@@ -79,17 +79,19 @@ def _replace_task(plan: ServicePlan, slot: Slot, task: TaskRecord) -> None:
     node = plan.draft.nodes.by_id.get(task.node)
     is_drained = node is not None and node.availability == "drain"
     delay_s = 0.0 if is_drained else _restart_delay_s(task)
-    run_after = rfc3339(plan.now + delay_s) if delay_s else NEVER
+    run_after = format_rfc3339(plan.now + delay_s) if delay_s else NEVER
     plan.write(old, plan.new_task(slot, "ready", run_after), service=service)
 
 
-def _slot_needs_replacement(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
+def _slot_needs_replacement(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> bool:
     """Return whether a slot needs a new task to replace ``task``.
 
     It does not if it already has another up-to-date task, or if the service is global and the slot's node
     cannot take a new task.
     """
-    if any(other.id != task.id and plan.is_up_to_date(other) for other in plan.wanted_tasks(slot)):
+    if any(
+        other.id != task.id and plan.is_up_to_date(other) for other in plan.tasks_not_marked_to_stop(slot)
+    ):
         return False
     if not plan.is_global:
         return True
@@ -97,13 +99,13 @@ def _slot_needs_replacement(plan: ServicePlan, slot: Slot, task: TaskRecord) -> 
     return node is not None and plan.draft.nodes.accepts_new_tasks(node) and plan.may_run_on(node)
 
 
-def tasks_occupying_slot(plan: ServicePlan, slot: Slot) -> list[TaskRecord]:
+def tasks_occupying_slot(plan: ServiceTaskPlanner, slot: Slot) -> list[TaskRecord]:
     """Return the tasks that occupy a service's slot. An empty result means that the slot is free.
 
     A task occupies its slot until it is told to stop. After that, the slot's newest task still occupies it if
     the restart policy forbids a replacement, except during a rollback, which must refill every slot.
     """
-    if wanted := plan.wanted_tasks(slot):
+    if wanted := plan.tasks_not_marked_to_stop(slot):
         return wanted
     tasks, update = plan.slots.get(slot), plan.service.update
     if not tasks or tasks[-1].desired == "remove" or (update and update.state == "rollback_started"):
@@ -111,7 +113,7 @@ def tasks_occupying_slot(plan: ServicePlan, slot: Slot) -> list[TaskRecord]:
     return [] if may_restart(plan, slot, tasks[-1]) else [tasks[-1]]
 
 
-def may_restart(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
+def may_restart(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> bool:
     """Return whether the restart policy allows ``task`` to be replaced by a new task."""
     policy = task.spec.restart_policy or TaskRestartPolicy()
     condition, status = policy.condition or "any", plan.task_status(task)
@@ -130,7 +132,7 @@ def _restart_delay_s(task: TaskRecord) -> float:
     return DELAY_S if policy is None or policy.delay is None else policy.delay / NANOSECONDS
 
 
-def start_prepared_tasks(plan: ServicePlan) -> None:
+def start_prepared_tasks(plan: ServiceTaskPlanner) -> None:
     """Start the replacement tasks that are waiting in the state "ready".
 
     Each starts only when its restart delay has passed and the task that it replaces has stopped.
@@ -138,10 +140,10 @@ def start_prepared_tasks(plan: ServicePlan) -> None:
     for slot in list(plan.unsettled):
         for task in list(plan.slots[slot]):
             if task.desired == "ready" and _may_start_replacement(plan, slot, task):
-                plan.write(replace(task, desired=plan.active_desired_state))
+                plan.write(replace(task, desired=plan.desired_state_for_active_task))
 
 
-def _may_start_replacement(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
+def _may_start_replacement(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> bool:
     if not plan.has_delay_expired(timestamp(task.run_after) - plan.now):
         return False
     older = plan.slots[slot][: plan.slots[slot].index(task)]

@@ -11,13 +11,13 @@ from msgspec.structs import replace
 
 from ...model.choices import record_choice
 from ...model.service import TaskRecord, TaskStatus
-from ...model.times import rfc3339
-from ..task_addresses import AddressBudget
+from ...model.times import format_rfc3339
+from ..task_addresses import FreeIpAddressBudget
 from .branches import PlacementSpreadTree
 from .draft import PendingTaskChanges
-from .filters import NodeFilters
+from .filters import NodeEligibilityChecker
 from .node_load import NodeLoad
-from .task_facts import creation_order, is_awaiting_scheduling
+from .task_facts import creation_time_sort_key, is_awaiting_scheduling
 
 ASSIGNED = "scheduler assigned task to node"
 CONFIRMED = "scheduler confirmed task can run on preassigned node"
@@ -26,7 +26,9 @@ CONFIRMED = "scheduler confirmed task can run on preassigned node"
 def place_tasks(draft: PendingTaskChanges) -> None:
     """Assign a node to every pending task, or record why none is suitable. Raises TransactionFull."""
     groups: dict[tuple[str, int], list[TaskRecord]] = {}
-    for task in sorted((task for task in draft.unassigned_tasks() if task.is_wanted), key=creation_order):
+    for task in sorted(
+        (task for task in draft.unassigned_tasks() if task.is_wanted), key=creation_time_sort_key
+    ):
         groups.setdefault((task.service, task.specs), []).append(task)
     if not groups:
         return
@@ -48,13 +50,16 @@ def _node_loads(draft: PendingTaskChanges) -> Mapping[str, NodeLoad]:
 
 
 def _spread_tasks(
-    tasks: list[TaskRecord], loads: Mapping[str, NodeLoad], draft: PendingTaskChanges, budget: AddressBudget
+    tasks: list[TaskRecord],
+    loads: Mapping[str, NodeLoad],
+    draft: PendingTaskChanges,
+    budget: FreeIpAddressBudget,
 ) -> None:
     """Spread tasks that are made from the same spec over the nodes."""
     if not tasks:
         return
     first = tasks[0]
-    filters = NodeFilters(first, draft.nodes)
+    filters = NodeEligibilityChecker(first, draft.nodes)
     preferences = first.spec.placement.preferences if first.spec.placement is not None else ()
     labels = [
         preference.spread.spread_descriptor for preference in preferences if preference.spread is not None
@@ -77,7 +82,10 @@ def _spread_tasks(
 
 
 def _schedule_preassigned_tasks(
-    tasks: list[TaskRecord], loads: Mapping[str, NodeLoad], draft: PendingTaskChanges, budget: AddressBudget
+    tasks: list[TaskRecord],
+    loads: Mapping[str, NodeLoad],
+    draft: PendingTaskChanges,
+    budget: FreeIpAddressBudget,
 ) -> None:
     """Schedule the tasks of a global service, whose nodes are fixed in advance.
 
@@ -85,7 +93,7 @@ def _schedule_preassigned_tasks(
     """
     for task in tasks:
         if (load := loads.get(task.node)) is not None:
-            filters = NodeFilters(task, draft.nodes)
+            filters = NodeEligibilityChecker(task, draft.nodes)
             if filters.first_failing_filter(load) is None:
                 _assign_task_to_node(task, CONFIRMED, load, draft, budget)
             else:
@@ -93,7 +101,7 @@ def _schedule_preassigned_tasks(
 
 
 def _assign_task_to_node(
-    task: TaskRecord, message: str, load: NodeLoad, draft: PendingTaskChanges, budget: AddressBudget
+    task: TaskRecord, message: str, load: NodeLoad, draft: PendingTaskChanges, budget: FreeIpAddressBudget
 ) -> None:
     """Assign a task to a node.
 
@@ -106,7 +114,7 @@ def _assign_task_to_node(
                 replace(task, assigned=TaskStatus(state="new", since=task.created, message="created"))
             )
         return
-    status = TaskStatus(state="assigned", since=rfc3339(now), message=message)
+    status = TaskStatus(state="assigned", since=format_rfc3339(now), message=message)
     assigned = replace(placed, assigned=status, generic_resources=load.choose_generic_resources(task))
     draft.write(assigned)
     load.add_task(assigned, assigned.assigned, now)
@@ -114,5 +122,5 @@ def _assign_task_to_node(
 
 def _record_scheduling_error(task: TaskRecord, error: str, draft: PendingTaskChanges) -> None:
     if task.assigned.error != error:
-        status = replace(task.assigned, error=error, since=rfc3339(draft.context.now))
+        status = replace(task.assigned, error=error, since=format_rfc3339(draft.context.now))
         draft.write(replace(task, assigned=status))

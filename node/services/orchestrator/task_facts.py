@@ -31,6 +31,6 @@ def is_awaiting_scheduling(task: TaskRecord) -> bool:
     return task.assigned.state in ("new", "pending")
 
 
-def creation_order(task: TaskRecord) -> tuple[float, int, str]:
+def creation_time_sort_key(task: TaskRecord) -> tuple[float, int, str]:
     """Return a sort key for tasks: oldest first, then by slot."""
     return timestamp(task.created), task.slot, task.id

@@ -10,14 +10,14 @@ from msgspec.structs import replace
 from ...model.service import ServiceRecord, TaskRecord
 from ...model.service_spec import UpdateConfig
 from ...model.times import NANOSECONDS
-from .plan import RUNNING_UPDATES, ServicePlan, Slot
+from .plan import RUNNING_UPDATES, ServiceTaskPlanner, Slot
 from .task_facts import has_ended
 
 MONITOR_S = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class UpdateRules:
+class RollingUpdateSettings:
     """The update configuration of a service with all defaults. Times are in seconds."""
 
     parallelism: int
@@ -30,7 +30,7 @@ class UpdateRules:
     is_start_first: bool
 
     @classmethod
-    def for_service(cls, service: ServiceRecord) -> UpdateRules:
+    def for_service(cls, service: ServiceRecord) -> RollingUpdateSettings:
         """Return the service's rollback configuration during a rollback, else its update configuration."""
         is_rollback = service.update is not None and service.update.state.startswith("rollback")
         config = service.spec.rollback_config if is_rollback else service.spec.update_config
@@ -45,7 +45,7 @@ class UpdateRules:
         )
 
 
-def first_task_of_update(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
+def first_task_of_update(plan: ServiceTaskPlanner, slot: Slot) -> TaskRecord | None:
     """Return the first task that the current rolling update created in a slot.
 
     Return None if the update has not reached the slot, or if the slot is being removed.
@@ -58,12 +58,12 @@ def first_task_of_update(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
     return next((task for before, task in pairwise(tasks) if before.specs != specs == task.specs), None)
 
 
-def count_update_failure(plan: ServicePlan, slot: Slot, task: TaskRecord) -> ServiceRecord | None:
+def count_update_failure(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> ServiceRecord | None:
     """Count an ended task as a failure of its service's rolling update, and return the changed service.
 
     Return None if the task does not count, for example because it ran for longer than the monitor period.
     """
-    update, rules = plan.service.update, UpdateRules.for_service(plan.service)
+    update, rules = plan.service.update, RollingUpdateSettings.for_service(plan.service)
     if update is None or update.state not in RUNNING_UPDATES or rules.action == "continue":
         return None
     first = first_task_of_update(plan, slot)

@@ -17,16 +17,16 @@ from msgspec.structs import replace
 
 from ...errors import NodeError
 from ...model.service import UpdateStatus
-from ...model.times import rfc3339
+from ...model.times import format_rfc3339
 from ..service_changes import roll_back_update
-from .plan import RUNNING_UPDATES, ServicePlan, Slot
+from .plan import RUNNING_UPDATES, ServiceTaskPlanner, Slot
 from .restarts import tasks_occupying_slot
-from .update_rules import UpdateRules, first_task_of_update
+from .update_rules import RollingUpdateSettings, first_task_of_update
 
 PAUSED = ("paused", "rollback_paused")
 
 
-def advance_update(plan: ServicePlan) -> None:
+def advance_update(plan: ServiceTaskPlanner) -> None:
     """Advance a service's rolling update, or start one if any of its tasks are outdated."""
     _stop_replaced_tasks(plan)
     update = plan.service.update
@@ -40,9 +40,11 @@ def advance_update(plan: ServicePlan) -> None:
         if not dirty:
             _complete_update(plan)
             return
-        started = UpdateStatus(state="updating", started=rfc3339(plan.now), message="update in progress")
+        started = UpdateStatus(
+            state="updating", started=format_rfc3339(plan.now), message="update in progress"
+        )
         plan.write(service=replace(plan.service, update=replace(update or started, slots=len(dirty))))
-    rules = UpdateRules.for_service(plan.service)
+    rules = RollingUpdateSettings.for_service(plan.service)
     if is_running and _abort_if_failed(plan, rules):
         return
     begun = plan.slots if rules.delay_s else plan.unsettled
@@ -54,16 +56,16 @@ def advance_update(plan: ServicePlan) -> None:
         _complete_update(plan)
 
 
-def _stop_replaced_tasks(plan: ServicePlan) -> None:
+def _stop_replaced_tasks(plan: ServiceTaskPlanner) -> None:
     """During a rolling update, shut down each old task whose replacement is already running."""
     for slot in list(plan.unsettled):
-        if len(wanted := plan.wanted_tasks(slot)) > 1:
+        if len(wanted := plan.tasks_not_marked_to_stop(slot)) > 1:
             newest = wanted[-1]
             if plan.task_status(newest).state == "running" and plan.is_up_to_date(newest):
                 plan.write(*(plan.task_marked_to_stop(task) for task in wanted[:-1]))
 
 
-def _outdated_slots(plan: ServicePlan) -> Sequence[Slot]:
+def _outdated_slots(plan: ServiceTaskPlanner) -> Sequence[Slot]:
     """Return, in sorted order, the slots in which no task matches the service's current spec yet."""
     dirty = list(plan.outdated)
     for slot in plan.unsettled:
@@ -73,21 +75,21 @@ def _outdated_slots(plan: ServicePlan) -> Sequence[Slot]:
     return sorted(slot for slot in dirty if _can_update_slot(plan, slot))
 
 
-def _can_update_slot(plan: ServicePlan, slot: Slot) -> bool:
+def _can_update_slot(plan: ServiceTaskPlanner, slot: Slot) -> bool:
     """Return whether a slot can get a new task. In global mode, its node must be active and alive."""
     node = plan.draft.nodes.by_id.get(str(slot))
     return not plan.is_global or (node is not None and plan.draft.nodes.accepts_new_tasks(node))
 
 
-def _update_slot(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> None:
+def _update_slot(plan: ServiceTaskPlanner, slot: Slot, rules: RollingUpdateSettings) -> None:
     if rules.is_start_first:
         plan.write(plan.new_task(slot))
     else:
-        old = [plan.task_marked_to_stop(task) for task in plan.wanted_tasks(slot)]
+        old = [plan.task_marked_to_stop(task) for task in plan.tasks_not_marked_to_stop(slot)]
         plan.write(*old, plan.new_task(slot, "ready"))
 
 
-def _is_slot_updating(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> bool:
+def _is_slot_updating(plan: ServiceTaskPlanner, slot: Slot, rules: RollingUpdateSettings) -> bool:
     """Return whether a slot's new task is still starting, or within the update delay."""
     task = first_task_of_update(plan, slot)
     if task is None:
@@ -98,7 +100,7 @@ def _is_slot_updating(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> bool
     return not plan.has_delay_expired(rules.delay_s - ran_for_s)
 
 
-def _is_monitoring_over(plan: ServicePlan, rules: UpdateRules) -> bool:
+def _is_monitoring_over(plan: ServiceTaskPlanner, rules: RollingUpdateSettings) -> bool:
     """Return whether `--update-delay` and `--update-monitor` have passed for the update's newest task."""
     monitor_s = rules.monitor_s if rules.delay_s < rules.monitor_s else rules.delay_s + 1
     tasks = [task for slot in plan.slots if (task := first_task_of_update(plan, slot)) is not None]
@@ -110,7 +112,7 @@ def _is_monitoring_over(plan: ServicePlan, rules: UpdateRules) -> bool:
 # -- how an update ends ---------------------------------------------------------------------------
 
 
-def _complete_update(plan: ServicePlan) -> None:
+def _complete_update(plan: ServiceTaskPlanner) -> None:
     update = plan.service.update
     assert update is not None
     is_rollback = update.state == "rollback_started"
@@ -118,12 +120,12 @@ def _complete_update(plan: ServicePlan) -> None:
         update,
         state="rollback_completed" if is_rollback else "completed",
         message="rollback completed" if is_rollback else "update completed",
-        completed=rfc3339(plan.now),
+        completed=format_rfc3339(plan.now),
     )
     plan.write(service=replace(plan.service, update=done))
 
 
-def _abort_if_failed(plan: ServicePlan, rules: UpdateRules) -> bool:
+def _abort_if_failed(plan: ServiceTaskPlanner, rules: RollingUpdateSettings) -> bool:
     """Pause or roll back a rolling update if too many of its tasks have failed. Return True in that case."""
     service, update = plan.service, plan.service.update
     assert update is not None
@@ -135,7 +137,7 @@ def _abort_if_failed(plan: ServicePlan, rules: UpdateRules) -> bool:
         with contextlib.suppress(NodeError):  # if the rollback fails, pause instead
             draft = plan.draft
             draft.merge_transaction(
-                roll_back_update(draft.view, service, reason, rfc3339(plan.now), draft.context.rng)
+                roll_back_update(draft.view, service, reason, format_rfc3339(plan.now), draft.context.rng)
             )
             return True
     subject = "rollback" if is_rollback and rules.action == "rollback" else "update"

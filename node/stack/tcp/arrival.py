@@ -96,7 +96,7 @@ def _receive_in_synchronized_state(connection: Connection, segment: Segment, now
     block, flags, payload = connection.block, segment.flags, segment.payload
     sequence = unwrap_sequence(segment.sequence, block.receiving.next)
     is_last = bool(flags & FIN)
-    if not block.receiving.is_acceptable(sequence, _sequence_length(segment)):
+    if not block.receiving.is_segment_in_window(sequence, _sequence_length(segment)):
         if flags & RST:
             return
         if connection.state is State.SYN_RECEIVED and flags & (SYN | ACK) == SYN:

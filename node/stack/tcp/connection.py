@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from ...wire.tcp import ACK, RST, Segment
 from ..errors import os_error
-from .controlblock import MSS_MIN, ControlBlock, FourTuple
+from .controlblock import MSS_MIN, FourTuple, TcpControlBlock
 from .sending import RETRIES_MAX
 from .state import HANDSHAKING, OPEN_TO_WRITE, State
 
@@ -27,7 +27,7 @@ class Connection:
     """The state machine of one connection. ``first`` is the initial sequence number, ``mss`` the path MSS."""
 
     def __init__(self, ends: FourTuple, first: int, mss: int, notify: Callable[[], None]) -> None:
-        self.block = ControlBlock(ends, first, mss)
+        self.block = TcpControlBlock(ends, first, mss)
         self.state = State.CLOSED
         self.error = 0
         """The errno that ended the connection; 0 if it closed normally or is still open."""
@@ -83,7 +83,7 @@ class Connection:
         return b"" if receiving.finished or self.state is State.CLOSED else None
 
     @property
-    def free_send_bytes(self) -> int:
+    def send_buffer_space(self) -> int:
         """The free space in the send buffer in bytes; 0 if the connection's state does not allow writing."""
         return self.block.sending.free_buffer_bytes if self.state in OPEN_TO_WRITE else 0
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from ...wire.tcp import ACK, FIN, PSH, SYN, Segment
 from .congestion import RtoEstimator
-from .receiving import BUFFER_BYTES, WINDOW_SCALE, ReceiveSide
-from .sending import OutgoingSegment, SendSide
+from .receiving import BUFFER_BYTES, WINDOW_SCALE, TcpReceiveBuffer
+from .sending import OutgoingSegment, TcpSender
 
 DELAYED_ACK_S = 0.04
 """How long an ACK is delayed: Linux's minimum. RFC 9293 section 3.8.6.3 allows half a second."""
@@ -44,7 +44,7 @@ class FourTuple:
     remote: Address
 
 
-class ControlBlock:
+class TcpControlBlock:
     """Holds a TCP connection's send and receive state, and builds its outgoing segments.
 
     ``first`` is the initial sequence number.
@@ -55,8 +55,8 @@ class ControlBlock:
         self.first = first
         self.path_mss = mss
         self.rto = RtoEstimator()
-        self.sending = SendSide(first + 1, mss, self.rto)
-        self.receiving = ReceiveSide(0)
+        self.sending = TcpSender(first + 1, mss, self.rto)
+        self.receiving = TcpReceiveBuffer(0)
         self.send_scale = 0
         self.window_sequence = 0
         """SND.WL1: the sequence number of the last window update. Older segments are ignored for it."""
@@ -71,9 +71,9 @@ class ControlBlock:
 
     def receive_syn(self, syn: Segment) -> None:
         """Take the initial sequence number, window and options from the peer's SYN."""
-        self.receiving = ReceiveSide(unwrap_sequence(syn.sequence, syn.sequence) + 1)
+        self.receiving = TcpReceiveBuffer(unwrap_sequence(syn.sequence, syn.sequence) + 1)
         mss = min(self.path_mss, max(syn.mss or MSS_DEFAULT, MSS_MIN))
-        before, self.sending = self.sending, SendSide(self.first + 1, mss, self.rto)
+        before, self.sending = self.sending, TcpSender(self.first + 1, mss, self.rto)
         self.sending.sends_super_frames = before.sends_super_frames
         if syn.window_scale is not None:
             self.send_scale, self._receive_scale = syn.window_scale, WINDOW_SCALE

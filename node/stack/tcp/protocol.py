@@ -11,21 +11,21 @@ import random
 from collections.abc import Callable
 
 from ...datapath.counters import Counters
-from ...datapath.drops import Drop
+from ...datapath.drops import DropReason
 from ...wire import icmp, ip, ipv4, tcp
 from ...wire.ipv4 import Packet
-from ...wire.malformed import Malformed
+from ...wire.malformed import MalformedPacket
 from ...wire.tcp import ACK, RST, SYN, Segment
 from ..errors import MessageTooLong, os_error
 from ..icmp import QuotedPacket
-from ..interface import OwnAddresses
-from ..output import IpOutput
+from ..interface import LocalAddressSet
+from ..output import IpPacketSender
 from ..udptable import is_wildcard
 from . import arrival
 from .connection import Connection
 from .controlblock import Address, FourTuple, unwrap_sequence
 from .state import State
-from .table import Listener, TcpTable
+from .table import Listener, TcpSocketTable
 
 _ERRORS = {
     icmp.NET_UNREACHABLE: errno.ENETUNREACH,
@@ -35,11 +35,13 @@ _ERRORS = {
 """The errno of connect() by ICMP "unreachable" code; EHOSTUNREACH for the rest (Linux: icmp_err_convert)."""
 
 
-class Tcp:
+class TcpLayer:
     """The TCP layer of one stack."""
 
-    def __init__(self, output: IpOutput, own: OwnAddresses, rng: random.Random, counters: Counters) -> None:
-        self.table = TcpTable(rng)
+    def __init__(
+        self, output: IpPacketSender, own: LocalAddressSet, rng: random.Random, counters: Counters
+    ) -> None:
+        self.table = TcpSocketTable(rng)
         self.sends_super_frames = False
         """Whether new connections send super-frames.
 
@@ -87,7 +89,7 @@ class Tcp:
         Raises OSError ENETUNREACH, EADDRNOTAVAIL, ENFILE, ECONNREFUSED."""
         if remote[1] == 0 or self._own.is_group(remote[0]):
             raise os_error(errno.ECONNREFUSED if remote[1] == 0 else errno.ENETUNREACH)
-        path = self._output.path_to(remote[0], None if is_wildcard(source[0]) else source[0])
+        path = self._output.resolve_route_to(remote[0], None if is_wildcard(source[0]) else source[0])
         connection = self._new_connection(
             self.table.choose_four_tuple(path.source, remote, source[1]), notify, now
         )
@@ -121,11 +123,11 @@ class Tcp:
         is_single = not packet.segment_bytes
         try:
             segment = tcp.parse(packet.payload, packet.source, packet.destination, with_checksum=is_single)
-        except Malformed:
-            self._counters.record_drop(Drop.MALFORMED_PACKET, packet.segment_count)
+        except MalformedPacket:
+            self._counters.record_drop(DropReason.MALFORMED_PACKET, packet.segment_count)
             return
         if self._own.is_group(packet.destination):
-            self._counters.record_drop(Drop.MARTIAN, packet.segment_count)
+            self._counters.record_drop(DropReason.MARTIAN, packet.segment_count)
             return
         local, remote = (packet.destination, segment.destination_port), (packet.source, segment.source_port)
         connection = self.table.find_connection(local, remote)
@@ -155,7 +157,7 @@ class Tcp:
         remote = (quotation.destination, int.from_bytes(quotation.payload[2:4], "big"))
         connection = self.table.find_connection(local, remote)
         if connection is None or not _quotes_sent_sequence_number(connection, quotation.payload):
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
         elif error.kind == icmp.UNREACHABLE and error.code == icmp.FRAGMENTATION_NEEDED:
             mtu = self._output.path_mtu.mtu_to(quotation.destination, quotation.total_bytes, now)
             connection.lower_path_mss(_mss_for_mtu(mtu, local[0]), now)
@@ -183,7 +185,7 @@ class Tcp:
     # -- passive open -----------------------------------------------------------------------------
 
     def is_new_connection_syn(self, packet: Packet) -> bool:
-        """Whether a packet is a SYN for a new connection. Raises Malformed."""
+        """Whether a packet is a SYN for a new connection. Raises MalformedPacket."""
         if len(packet.payload) < 14 or packet.payload[13] & (SYN | ACK | RST) != SYN:
             return False
         segment = tcp.parse(packet.payload, packet.source, packet.destination)
@@ -210,17 +212,17 @@ class Tcp:
         """Process a segment that belongs to no connection."""
         listener = self.table.find_listener(ends.local)
         if listener is None or segment.flags & (SYN | ACK | RST) != SYN:
-            self._counters.record_drop(Drop.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_LISTENER)
             if not segment.flags & RST:
                 self._send_segment_in_ip_packet(ends, arrival.build_reset_reply(segment), now)
             return
         if listener.is_full:
-            self._counters.record_drop(Drop.BACKLOG_FULL)  # the client will try again
+            self._counters.record_drop(DropReason.BACKLOG_FULL)  # the client will try again
             return
         try:
             connection = self._new_connection(ends, lambda: None, now)
         except OSError:
-            self._counters.record_drop(Drop.BACKLOG_FULL)
+            self._counters.record_drop(DropReason.BACKLOG_FULL)
             return
         self._handshakes[connection] = listener
         listener.pending[connection] = None
@@ -241,7 +243,7 @@ class Tcp:
             listener.notify()
 
     def _new_connection(self, ends: FourTuple, notify: Callable[[], None], now: float) -> Connection:
-        path = self._output.path_to(ends.remote[0], ends.local[0])
+        path = self._output.resolve_route_to(ends.remote[0], ends.local[0])
         mtu = self._output.path_mtu.mtu_to(ends.remote[0], path.interface.mtu, now)
         first = self._rng.getrandbits(32)
         connection = Connection(ends, first, _mss_for_mtu(mtu, ends.local[0]), notify)
@@ -272,10 +274,10 @@ class Tcp:
         source, destination = ends.local[0], ends.remote[0]
         output = self._output
         try:
-            path = output.path_to(destination, source)
+            path = output.resolve_route_to(destination, source)
         except OSError:
             self._counters.record_drop(
-                Drop.NO_ROUTE, -(-len(segment.payload) // segment_bytes) if segment_bytes else 1
+                DropReason.NO_ROUTE, -(-len(segment.payload) // segment_bytes) if segment_bytes else 1
             )
             return
         packet = Packet(
@@ -295,7 +297,7 @@ def _mss_for_mtu(mtu: int, address: bytes) -> int:
 
     ``address`` only tells whether the headers are IPv4 or IPv6.
     """
-    return min(mtu, ipv4.PACKET_BYTES_MAX) - ip.header_bytes(address) - tcp.HEADER_BYTES
+    return min(mtu, ipv4.PACKET_BYTES_MAX) - ip.fixed_header_length(address) - tcp.HEADER_BYTES
 
 
 def _may_reopen_from_time_wait(connection: Connection, segment: Segment) -> bool:
@@ -316,7 +318,7 @@ def _quotes_sent_sequence_number(connection: Connection, quoted: bytes) -> bool:
     return block.first <= sequence < max(block.sending.highest, block.first + 1)
 
 
-def reject_with_tcp_reset(layer: Tcp, packet: Packet, now: float) -> bool:
+def reject_with_tcp_reset(layer: TcpLayer, packet: Packet, now: float) -> bool:
     """Answer a packet that the firewall has rejected with a TCP reset; return whether one was sent.
 
     Only segments of an already open TCP connection to a local address get a reset.
@@ -325,7 +327,7 @@ def reject_with_tcp_reset(layer: Tcp, packet: Packet, now: float) -> bool:
         return False
     try:
         segment = tcp.parse(packet.payload, packet.source, packet.destination, with_checksum=False)
-    except Malformed:
+    except MalformedPacket:
         return False
     if segment.flags & (ACK | RST) != ACK:
         return False

@@ -12,7 +12,7 @@ WINDOW_SCALE = 7
 OUT_OF_ORDER_MAX = 512
 
 
-class ReceiveSide:
+class TcpReceiveBuffer:
     """The receive buffer and window of a TCP connection. Sequence numbers here do not wrap at 32 bits."""
 
     def __init__(self, first: int) -> None:
@@ -46,7 +46,7 @@ class ReceiveSide:
         """Return by how many bytes the advertised window could grow now."""
         return self.next + self.buffer_bytes - len(self._ready) - self._right_edge
 
-    def is_acceptable(self, sequence: int, length: int) -> bool:
+    def is_segment_in_window(self, sequence: int, length: int) -> bool:
         """Whether a segment overlaps the window (RFC 9293 section 3.10.7.4)."""
         end = sequence + length
         if length == 0:

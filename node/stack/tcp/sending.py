@@ -21,7 +21,7 @@ OutgoingSegment = tuple[int, bytes, bool]
 """Sequence number, payload, and whether to set FIN."""
 
 
-class SendSide:
+class TcpSender:
     """The send buffer and retransmission state of a TCP connection.
 
     Sequence numbers here do not wrap at 32 bits.

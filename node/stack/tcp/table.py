@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 
 from ..errors import os_error
-from ..udptable import EPHEMERAL_PORTS, binding_covers, bindings_conflict
+from ..udptable import EPHEMERAL_PORTS, bindings_conflict, bound_address_matches
 from .connection import Connection
 from .controlblock import Address, FourTuple
 
@@ -48,7 +48,7 @@ class Listener:
         return len(self.queue) + len(self.pending) >= self.backlog
 
 
-class TcpTable:
+class TcpSocketTable:
     """Holds all connections and listeners of one stack."""
 
     def __init__(self, rng: random.Random) -> None:
@@ -81,7 +81,7 @@ class TcpTable:
         for listener in self._listeners.get(local[1], ()):
             if listener.local[0] == local[0]:
                 return listener
-            if binding_covers(listener.local[0], local[0]):
+            if bound_address_matches(listener.local[0], local[0]):
                 found = listener
         return found
 

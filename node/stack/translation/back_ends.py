@@ -7,7 +7,7 @@ from bisect import bisect_right
 from ...model.failpoint import Failpoint, no_fault
 
 
-class BackEnds:
+class BalancerBackendPool:
     """The addresses of a service's tasks, among which a balancer chooses in round-robin order.
 
     A draining task keeps its connections, but gets no new ones. Through the hook ``failpoint``, an injected
@@ -47,7 +47,7 @@ class BackEnds:
         self._takes_new.pop(address, None)
         self._open = None
 
-    def list_address_states(self) -> list[tuple[bytes, bool]]:
+    def list_backend_states(self) -> list[tuple[bytes, bool]]:
         """Return (address, accepts new connections) for each task, sorted."""
         self._apply_delayed_updates()
         return sorted(self._takes_new.items())

@@ -19,10 +19,10 @@ from msgspec.structs import replace
 from ...wire import ipv4, tcp, udp
 from ...wire.ipv4 import Packet
 from . import rewrite
-from .back_ends import BackEnds
+from .back_ends import BalancerBackendPool
 from .capacity import NatTableQuota, SourcePortAllocator
 from .flow import End, Flow, flow_in_icmp_error
-from .lifetimes import ESTABLISHED, OPENING, UDP, Lifetime, lifetime_after_packet
+from .lifetimes import ESTABLISHED, OPENING, UDP, ConntrackState, conntrack_state_after_packet
 
 OFFLOAD_AFTER = 8
 """The number of packets after which an established connection is offloaded.
@@ -49,7 +49,7 @@ Key = bytes
 """Protocol, source, destination, source port and destination port."""
 
 
-class NoBackEnd(Exception):
+class NoBackendAvailable(Exception):
     """The service has no task that accepts new connections."""
 
 
@@ -61,8 +61,8 @@ class TrackedConnection:
     """From the client to the service, as the client knows it."""
     reply: Flow
     """From the task to the balancer."""
-    back_ends: BackEnds
-    lifetime: Lifetime
+    back_ends: BalancerBackendPool
+    lifetime: ConntrackState
     expiry: float = 0.0
     packets: int = 0
     """Counts up to OFFLOAD_AFTER."""
@@ -104,9 +104,9 @@ class Balancer:
     def __init__(self) -> None:
         self.own = bytes(4)
         """The balancer's address in the network; tasks see it as the source of all clients."""
-        self.virtual: dict[bytes, BackEnds] = {}
+        self.virtual: dict[bytes, BalancerBackendPool] = {}
         """Services by virtual address. All their ports lead to the same port of a task."""
-        self.published: dict[tuple[int, int], tuple[BackEnds, int]] = {}
+        self.published: dict[tuple[int, int], tuple[BalancerBackendPool, int]] = {}
         """Services by protocol and published port, with the port of their tasks."""
         self.offloaded: dict[TrackedConnection, None] = {}
         self.offloads_changed: Callable[[], None] | None = None
@@ -118,7 +118,7 @@ class Balancer:
     def translate_packet(self, packet: bytes, now: float) -> bytes | None:
         """Rewrite a packet to or from a service (NAT); return None if it belongs to no service.
 
-        The packet must be unfragmented IPv4 without options or padding. Raises NoBackEnd or
+        The packet must be unfragmented IPv4 without options or padding. Raises NoBackendAvailable or
         TranslationTableFull.
         """
         protocol = packet[9]
@@ -133,10 +133,10 @@ class Balancer:
         if protocol == ipv4.PROTOCOL_TCP:
             flags = packet[_TCP_FLAGS_AT]
             if flags & _FIN_SYN_RST or conversation.lifetime is OPENING:
-                conversation.lifetime = lifetime_after_packet(
+                conversation.lifetime = conntrack_state_after_packet(
                     conversation.lifetime, flags, row.is_from_client
                 )
-                self.end_offload(conversation)
+                self.remove_from_fast_path(conversation)
             elif conversation.packets < OFFLOAD_AFTER and conversation.lifetime is ESTABLISHED:
                 self._count_packet_and_offload_if_busy(conversation)
         conversation.expiry = now + conversation.lifetime.seconds
@@ -149,7 +149,7 @@ class Balancer:
         if row is None:
             return None
         source, destination = row.translated.source, row.translated.destination
-        icmp_error = rewrite.with_quoted_addresses(packet, source=destination, destination=source)
+        icmp_error = rewrite.rewrite_icmp_quoted_addresses(packet, source=destination, destination=source)
         return replace(icmp_error, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
     def original_flow(self, leaving: Flow) -> Flow:
@@ -165,7 +165,7 @@ class Balancer:
             if row.is_from_client and row.conversation.expiry > now
         ]
 
-    def remove_connections_to_task(self, back_ends: BackEnds, task: bytes) -> None:
+    def remove_connections_to_task(self, back_ends: BalancerBackendPool, task: bytes) -> None:
         """Remove the tracked connections to a task that is gone, so that no more packets are sent to it."""
         for connection in [row.conversation for row in self._rows.values() if row.is_from_client]:
             if connection.back_ends is back_ends and connection.reply.source[0] == task:
@@ -182,7 +182,7 @@ class Balancer:
         if conversation in self.offloaded:
             conversation.expiry = max(conversation.expiry, now - idle_s + ESTABLISHED.seconds)
             if conversation.expiry - ESTABLISHED.seconds < now - OFFLOADED_IDLE_S:
-                self.end_offload(conversation)
+                self.remove_from_fast_path(conversation)
 
     def _count_packet_and_offload_if_busy(self, conversation: TrackedConnection) -> None:
         if self.offloads_changed is not None and len(self.offloaded) < OFFLOADED_MAX:
@@ -192,7 +192,7 @@ class Balancer:
                 self.offloaded[conversation] = None
                 self.offloads_changed()
 
-    def end_offload(self, conversation: TrackedConnection) -> None:
+    def remove_from_fast_path(self, conversation: TrackedConnection) -> None:
         """Take a connection off the kernel's fast path, until it becomes busy enough to qualify again."""
         conversation.packets = 0
         if conversation in self.offloaded:
@@ -216,7 +216,7 @@ class Balancer:
             return None  # its connection has expired or was removed: the caller resets it
         address = back_ends.choose_next_task()
         if address is None:
-            raise NoBackEnd
+            raise NoBackendAvailable
         task = address, port
         original = Flow(protocol, client, called)
         if (old := self._rows.get(_flow_key(original))) is not None:
@@ -241,7 +241,7 @@ class Balancer:
         return self._ports.choose_free_port(wanted, is_free)
 
     def _remove_connection(self, conversation: TrackedConnection) -> None:
-        self.end_offload(conversation)
+        self.remove_from_fast_path(conversation)
         self._capacity.release_slot(conversation)
         for flow in (conversation.original, conversation.reply):
             self._rows.pop(_flow_key(flow), None)
@@ -272,18 +272,18 @@ def _is_syn_for_unavailable_task(packet: bytes, row: BalancerNatEntry) -> bool:
 
 
 def _flow_key(flow: Flow) -> Key:
-    return bytes((flow.protocol,)) + _pack_endpoints(flow.source, flow.destination)
+    return bytes((flow.protocol,)) + _pack_addresses_and_ports(flow.source, flow.destination)
 
 
-def _pack_endpoints(source: End, destination: End) -> bytes:
+def _pack_addresses_and_ports(source: End, destination: End) -> bytes:
     ports = source[1].to_bytes(2, "big") + destination[1].to_bytes(2, "big")
     return source[0] + destination[0] + ports
 
 
 def _make_nat_entry(conversation: TrackedConnection, flow: Flow, translated: Flow) -> BalancerNatEntry:
     old, new = (
-        _pack_endpoints(flow.source, flow.destination),
-        _pack_endpoints(translated.source, translated.destination),
+        _pack_addresses_and_ports(flow.source, flow.destination),
+        _pack_addresses_and_ports(translated.source, translated.destination),
     )
     return BalancerNatEntry(
         conversation,

@@ -47,7 +47,7 @@ def flow_in_icmp_error(packet: Packet) -> Flow | None:
     if packet.protocol != ipv4.PROTOCOL_ICMP or not icmp.is_error(data, packet.source):
         return None
     inner = data[icmp.HEADER_BYTES :]
-    head = ip.peek(inner)
+    head = ip.peek_ip_header(inner)
     if head is None or len(head.source) != len(packet.source) or len(inner) < head.payload_at + 8:
         return None
     return _parse_flow(head.protocol, head.source, head.destination, inner[head.payload_at :])

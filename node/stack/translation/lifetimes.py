@@ -13,22 +13,24 @@ from ...wire.tcp import FIN, RST, SYN
 
 
 @dataclass(frozen=True, slots=True)
-class Lifetime:
+class ConntrackState:
     """A state of a tracked connection, with its idle timeout in seconds."""
 
     state: str
     seconds: float
 
 
-UDP = Lifetime("udp", 300.0)
-OPENING = Lifetime("opening", 60.0)
-ESTABLISHED = Lifetime("established", 900.0)
-HALF_CLOSED = Lifetime("half closed", 60.0)
-CLOSING = Lifetime("closing", 120.0)
-ENDED = Lifetime("ended", 10.0)
+UDP = ConntrackState("udp", 300.0)
+OPENING = ConntrackState("opening", 60.0)
+ESTABLISHED = ConntrackState("established", 900.0)
+HALF_CLOSED = ConntrackState("half closed", 60.0)
+CLOSING = ConntrackState("closing", 120.0)
+ENDED = ConntrackState("ended", 10.0)
 
 
-def lifetime_after_packet(lifetime: Lifetime, flags: int, is_from_client: bool) -> Lifetime:
+def conntrack_state_after_packet(
+    lifetime: ConntrackState, flags: int, is_from_client: bool
+) -> ConntrackState:
     """Return the state of a TCP connection after a packet with these flags."""
     if flags & RST:
         return ENDED

@@ -61,12 +61,12 @@ def adjust_checksum(old_checksum: bytes, old: bytes, new: bytes) -> bytes:
     return checksum((old_checksum + old).translate(_COMPLEMENT) + new).to_bytes(2, "big")
 
 
-def with_quoted_addresses(
+def rewrite_icmp_quoted_addresses(
     packet: Packet, *, source: End | None = None, destination: End | None = None
 ) -> Packet:
     """Rewrite the addresses and ports of the packet that an ICMP error quotes, and redo the checksums."""
     data = packet.payload
-    head = ip.peek(data[icmp.HEADER_BYTES :])
+    head = ip.peek_ip_header(data[icmp.HEADER_BYTES :])
     assert head is not None, "only errors with a quoted flow are translated"
     inner, size = bytearray(data[icmp.HEADER_BYTES :]), len(head.source)
     source_at = 12 if size == 4 else 8
@@ -83,7 +83,7 @@ def with_quoted_addresses(
     return replace(packet, payload=icmp.emit(data[0], data[1], body, packet.source, packet.destination))
 
 
-def with_outer_addresses(packet: Packet, source: bytes, destination: bytes) -> Packet:
+def rewrite_icmp_outer_addresses(packet: Packet, source: bytes, destination: bytes) -> Packet:
     """Return an ICMP error with new addresses in its own IP header. The packet it quotes is unchanged."""
     data = packet.payload
     if len(source) != 4:

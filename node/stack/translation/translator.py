@@ -35,7 +35,7 @@ FindPublished = Callable[[int, End, str], End | None]
 
 
 @dataclass(slots=True, eq=False)
-class FlowEntry:
+class NatFlowEntry:
     """A NAT table entry: the new source or destination for the packets of one direction of a connection."""
 
     flow: Flow
@@ -44,7 +44,7 @@ class FlowEntry:
     expiry: float = 0.0
     is_ending: bool = False
     """TCP only: one side has sent FIN or RST."""
-    other: FlowEntry | None = None
+    other: NatFlowEntry | None = None
     is_answer: bool = False
     """This is the reply direction."""
     has_packets: bool = False
@@ -64,7 +64,7 @@ class PacketAfterDnat:
     """A packet after DNAT, with the table entry of its flow."""
 
     packet: Packet
-    row: FlowEntry | None = None
+    row: NatFlowEntry | None = None
     is_known: bool = False
     """The packet belongs to a connection that the rules have allowed before."""
 
@@ -78,7 +78,7 @@ class NatTable:
     def __init__(self, find_published: FindPublished, is_taken: IsTaken) -> None:
         self._find_published = find_published
         self._is_taken = is_taken
-        self._rows: dict[Flow, FlowEntry] = {}
+        self._rows: dict[Flow, NatFlowEntry] = {}
         self._capacity = NatTableQuota(self.remove_connection)
         self._ports: defaultdict[tuple[int, bytes], SourcePortAllocator] = defaultdict(SourcePortAllocator)
 
@@ -104,7 +104,7 @@ class NatTable:
             return PacketAfterDnat(packet)
         answer = Flow(flow.protocol, served, flow.source)
         row = self._add_connection(
-            FlowEntry(flow, destination=served), FlowEntry(answer, source=flow.destination), now
+            NatFlowEntry(flow, destination=served), NatFlowEntry(answer, source=flow.destination), now
         )
         self._refresh_timeout(row, packet, now)
         return PacketAfterDnat(rewrite.with_destination(packet, served), row)
@@ -129,9 +129,9 @@ class NatTable:
         if about is None:
             return rewrite.with_source(packet, row.source)
         # Restore the quoted packet, so that its sender recognizes it. The error's source may need SNAT too.
-        icmp_error = rewrite.with_quoted_addresses(packet, destination=row.source)
+        icmp_error = rewrite.rewrite_icmp_quoted_addresses(packet, destination=row.source)
         return (
-            rewrite.with_outer_addresses(icmp_error, row.source[0], icmp_error.destination)
+            rewrite.rewrite_icmp_outer_addresses(icmp_error, row.source[0], icmp_error.destination)
             if icmp_error.source == row.flow.source[0]
             else icmp_error
         )
@@ -146,11 +146,11 @@ class NatTable:
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
 
-    def unexpired_connections(self, now: float) -> list[FlowEntry]:
+    def unexpired_connections(self, now: float) -> list[NatFlowEntry]:
         """Return the client-to-server NAT entry of each unexpired connection, oldest first."""
         return [row for row in self._rows.values() if not row.is_answer and row.expiry > now]
 
-    def remove_connection(self, row: FlowEntry) -> None:
+    def remove_connection(self, row: NatFlowEntry) -> None:
         """Remove a connection's entries; its next packet is treated as new."""
         for gone in (row, row.other):
             if gone is None:
@@ -172,20 +172,20 @@ class NatTable:
         if row is None:
             return PacketAfterDnat(packet)
         if row.destination is not None:
-            packet = rewrite.with_quoted_addresses(packet, source=row.destination)
-            packet = rewrite.with_outer_addresses(packet, packet.source, row.destination[0])
+            packet = rewrite.rewrite_icmp_quoted_addresses(packet, source=row.destination)
+            packet = rewrite.rewrite_icmp_outer_addresses(packet, packet.source, row.destination[0])
         return PacketAfterDnat(packet, row, is_known=True)
 
-    def _track_without_nat(self, packet: Packet, now: float) -> FlowEntry | None:
+    def _track_without_nat(self, packet: Packet, now: float) -> NatFlowEntry | None:
         """Add table entries for a connection that needs no NAT, so that its replies also pass unchanged."""
         flow = flow_of(packet)
         if flow is None or flow.reversed in self._rows:
             return None
-        row = self._add_connection(FlowEntry(flow), FlowEntry(flow.reversed), now)
+        row = self._add_connection(NatFlowEntry(flow), NatFlowEntry(flow.reversed), now)
         self._refresh_timeout(row, packet, now)
         return row
 
-    def _track_masqueraded_flow(self, packet: Packet, host: bytes, now: float) -> FlowEntry | None:
+    def _track_masqueraded_flow(self, packet: Packet, host: bytes, now: float) -> NatFlowEntry | None:
         """Track a new masqueraded connection, keeping its source port if that is free."""
         flow = flow_of(packet)
         if flow is None:
@@ -193,7 +193,7 @@ class NatTable:
         port = self._choose_source_port(flow, host)
         answer = flow.reply_flow_after_snat((host, port))
         row = self._add_connection(
-            FlowEntry(flow, source=(host, port)), FlowEntry(answer, destination=flow.source), now
+            NatFlowEntry(flow, source=(host, port)), NatFlowEntry(answer, destination=flow.source), now
         )
         self._refresh_timeout(row, packet, now)
         return row
@@ -207,14 +207,14 @@ class NatTable:
 
     # -- the table --------------------------------------------------------------------------------
 
-    def _find_unexpired(self, flow: Flow, now: float) -> FlowEntry | None:
+    def _find_unexpired(self, flow: Flow, now: float) -> NatFlowEntry | None:
         row = self._rows.get(flow)
         if row is not None and row.expiry <= now:
             self.remove_connection(row)
             return None
         return row
 
-    def _add_connection(self, row: FlowEntry, answer: FlowEntry, now: float) -> FlowEntry:
+    def _add_connection(self, row: NatFlowEntry, answer: NatFlowEntry, now: float) -> NatFlowEntry:
         if (clashing := self._find_unexpired(answer.flow, now)) is not None:
             if not clashing.is_ending:
                 raise TranslationTableFull
@@ -227,7 +227,7 @@ class NatTable:
         return row
 
     @staticmethod
-    def _refresh_timeout(row: FlowEntry, packet: Packet, now: float) -> None:
+    def _refresh_timeout(row: NatFlowEntry, packet: Packet, now: float) -> None:
         """Update a connection's state and expiry time after a packet, in both of its NAT entries."""
         other = row.other
         assert other is not None, "the table has both directions"

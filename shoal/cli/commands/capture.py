@@ -13,16 +13,16 @@ from typing import Any
 import click
 from rich.filesize import decimal
 
-from shoal.cli.node_calls import check_running
+from shoal.cli.node_calls import check_node_running
 from shoal.cli.output import name_option, print_next_step, warn_of_slow_path
 from shoal.cli.parameter_types import BYTES, NODE, TIME
 from shoal.cli.terminal import set_status_line
-from shoal.cluster.capture.esp_keys import KeyFile
+from shoal.cluster.capture.esp_keys import EspKeyFileWriter
 from shoal.cluster.capture.live import Capture, CaptureLimits, CaptureProgress
 from shoal.cluster.capture.sink import CaptureOutputWriter
-from shoal.cluster.record import ClusterError, NodeEntry, require_cluster
+from shoal.cluster.record import ClusterError, NodeEntry, require_running_cluster
 from shoal.node.model.capture import CaptureFilter
-from shoal.scenario.schema.fault_text import describe
+from shoal.scenario.schema.fault_text import describe_active_fault
 
 ALL = "all"
 
@@ -67,10 +67,10 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **opti
     shoal capture all -w lost.pcapng --drops
     shoal capture all -w sealed.pcapng --esp-keys esp_sa
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entries = cluster.nodes if node == ALL else [cluster.node_by_name(node)]
     if node != ALL:
-        check_running(entries[0])
+        check_node_running(entries[0])
     capture_filter = CaptureFilter(
         container=options["container"],
         network=options["network"],
@@ -83,7 +83,9 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **opti
     limits = CaptureLimits(options["count"] or 0, options["lasts"] or 0.0, int(options["size"] or 0))
     with ExitStack() as opened:
         keys = (
-            opened.enter_context(closing(KeyFile(options["esp_keys"]))) if capture_filter.with_keys else None
+            opened.enter_context(closing(EspKeyFileWriter(options["esp_keys"])))
+            if capture_filter.with_keys
+            else None
         )
         descriptor = _open_output(path)
         if path != "-":
@@ -93,7 +95,7 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **opti
         opened.callback(reporter.clear_progress_line)
         try:
             sink = CaptureOutputWriter(descriptor, replaces=path != "-")
-            capture = Capture(name, sink, reporter, describe, keys)
+            capture = Capture(name, sink, reporter, describe_active_fault, keys)
             progress = asyncio.run(_run_capture(capture, sink, entries, capture_filter, limits))
         except OSError as error:
             raise ClusterError(f"cannot write {path}: {error.strerror}") from None

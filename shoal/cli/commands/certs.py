@@ -77,9 +77,9 @@ def authority(name: str, days: int, directory: Path) -> None:
     shoal certs authority
     shoal certs authority --name classroom -C ~/classroom
     """
-    from shoal.cluster.authority import make_authority
+    from shoal.cluster.authority import create_certificate_authority
 
-    place = make_authority(directory, name, time.time(), days)
+    place = create_certificate_authority(directory, name, time.time(), days)
     click.echo(f"{place}: keep this directory secret. Its key can sign certificates for anybody.")
     print_next_step(suggested_certs_command("node node-1 --address IP", directory))
 
@@ -176,10 +176,10 @@ def _issue_certificate(
     name: str, part: Any, *, directory: Path, days: int, replace: bool, **places: Any
 ) -> Path:
     from shoal.cluster.authority import issue_certificate
-    from shoal.node.edge.tls.x509 import BadCertificate, Subject
+    from shoal.node.edge.tls.x509 import BadCertificate, CertificateSubject
 
     try:
-        subject = Subject(name, part, **places)
+        subject = CertificateSubject(name, part, **places)
     except BadCertificate as error:
         raise click.UsageError(str(error)) from None
     return issue_certificate(directory, subject, time.time(), days, replace=replace)

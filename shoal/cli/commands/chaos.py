@@ -15,19 +15,19 @@ from shoal.cli.commands import chaos_custom
 from shoal.cli.fault_injection import (
     fault_scope_options,
     generate_fault_command,
-    inject,
+    inject_and_print_fault,
     pop_scope_options,
     running_nodes,
 )
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE, TIME
-from shoal.cluster.lifecycle import send_command
-from shoal.cluster.record import ClusterError, require_cluster
+from shoal.cluster.lifecycle import send_supervisor_command
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
 from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
-from shoal.scenario.schema.fault_text import describe
+from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS
 from shoal.scenario.schema.values import Seconds
 
@@ -114,11 +114,11 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
     if not sides and not step.selects_packets:
         raise ClusterError("say what is cut off: nodes, as in node-1, or --container")
     cuts_hosts = len(sides) == 1 and not step.planes and not step.selects_packets
-    inject(name, step, as_json=as_json, note=STILL_READY if cuts_hosts else "")
+    inject_and_print_fault(name, step, as_json=as_json, note=STILL_READY if cuts_hosts else "")
 
 
 def _nodes_not_in_group(name: str, group: tuple[str, ...]) -> tuple[str, ...]:
-    names = [entry.config.name for entry in require_cluster(name).nodes]
+    names = [entry.config.name for entry in require_running_cluster(name).nodes]
     others = tuple(node for node in names if node not in group)
     if not others:
         raise ClusterError("there is no other node: name a second group")
@@ -135,7 +135,7 @@ def list_faults(name: str, as_json: bool) -> None:
     shoal chaos list
     shoal chaos list --json
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
     for member, back_at in cluster.lost_members.items():
         click.echo(f"Store member {member} is down for another {back_at - time.time():.1f} s.", err=True)
@@ -153,7 +153,7 @@ def list_faults(name: str, as_json: bool) -> None:
                     "node": node,
                     "id": seen.fault.id,
                     "kind": type(seen.fault.kind).__name__,
-                    "what": describe(seen),
+                    "what": describe_active_fault(seen),
                     "peers": seen.fault.scope.peers,
                     "planes": seen.fault.scope.planes,
                     "networks": seen.fault.scope.networks,
@@ -169,7 +169,7 @@ def list_faults(name: str, as_json: bool) -> None:
         )
     elif active_faults:
         rows = [
-            (node, seen.fault.id, describe(seen), f"{seen.remaining_s:.1f}", seen.hits)
+            (node, seen.fault.id, describe_active_fault(seen), f"{seen.remaining_s:.1f}", seen.hits)
             for node, seen in active_faults
         ]
         print_table(("NODE", "ID", "WHAT", "SECONDS LEFT", "HITS"), rows)
@@ -189,10 +189,10 @@ def heal(ids: tuple[str, ...], name: str, as_json: bool) -> None:
     shoal chaos heal
     shoal chaos heal k7wq
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
     if cluster.lost_members and not ids:
-        send_command(cluster, command="restore-store-members")
+        send_supervisor_command(cluster, command="restore-store-members")
         click.echo(f"Store members {', '.join(map(str, cluster.lost_members))} are running again.", err=True)
     answers = call_nodes(entries, lambda client: client.end_faults(ids) if ids else client.heal_all())
     healed = sorted({identity for answer in answers for identity in answer})

@@ -13,7 +13,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.fault_injection import duration_option, fault_command_decorator
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import FRACTION, SPAN, TIME
-from shoal.cluster.lifecycle import send_command
+from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_live_cluster
 from shoal.node.chaos import kinds
 from shoal.node.chaos.kinds import Mode, Plane
@@ -81,7 +81,7 @@ def lose(member: int, lasts: float, name: str, as_json: bool) -> None:
             f"or start a cluster with three members: "
             f'"{suggested_command("up -d --etcd-members 3 --name three")}"'
         )
-    send_command(cluster, command="lose-store-member", member=str(member), duration_s=f"{lasts:g}")
+    send_supervisor_command(cluster, command="lose-store-member", member=str(member), duration_s=f"{lasts:g}")
     if as_json:
         print_json({"member": member, "duration_s": lasts})
         return

@@ -18,7 +18,7 @@ from shoal.advice.suggestions import (
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.tour.guide import Tour, TourEnded
 from shoal.cli.tour.scenes import SCENES
-from shoal.cluster.engine_client import EngineError
+from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.record import ClusterError
@@ -54,14 +54,14 @@ def command(step: bool, keep: bool) -> None:
         _play_tour(tour)
     except TourEnded:
         tour.print_message("The tour ends here.")
-    except (EngineError, ClusterError) as error:
-        tour.report_check("the tour can continue", False, str(error))
+    except (EngineApiError, ClusterError) as error:
+        tour.report_check_result("the tour can continue", False, str(error))
     finally:
         if not keep:
             tour.print_title("The end", f"$ {suggested_command('down', CLUSTER)}")
             stop(CLUSTER)
     if not keep:
-        tour.report_check("no process and no file is left", tour.is_cleaned_up(CLUSTER))
+        tour.report_check_result("no process and no file is left", tour.is_cleaned_up(CLUSTER))
     failed = [text for text, held in tour.checks if not held]
     held = len(tour.checks) - len(failed)
     tour.print_title(f"{held} of {len(tour.checks)} checks passed in {time.monotonic() - begun:.0f} s.")
@@ -73,13 +73,16 @@ def command(step: bool, keep: bool) -> None:
 
 
 def _play_tour(tour: Tour) -> None:
-    """Start the demo cluster, and run every part of the tour. Raises TourEnded, EngineError, ClusterError."""
+    """Start the demo cluster, and run every part of the tour.
+
+    Raises TourEnded, EngineApiError, ClusterError.
+    """
     progress, begun = ClusterStartProgress(), time.monotonic()
     try:
         tour.cluster = start(ClusterOptions(name=CLUSTER, settings=OFFLINE), progress.show_ready_count)
     finally:
         progress.erase_line()
-    tour.report_check("etcd and three hosts are running", True, f"{time.monotonic() - begun:.1f} s")
+    tour.report_check_result("etcd and three hosts are running", True, f"{time.monotonic() - begun:.1f} s")
     for scene in SCENES:
         tour.play_scene(scene)
 

@@ -8,7 +8,7 @@ from shoal.cli.fault_injection import running_nodes
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import json_option, name_option, print_json, print_table
 from shoal.cli.parameter_types import NODE
-from shoal.cluster.record import require_cluster
+from shoal.cluster.record import require_running_cluster
 from shoal.node.datapath.drops import EXPLANATIONS
 
 
@@ -23,7 +23,7 @@ def command(node: str | None, name: str, as_json: bool) -> None:
     shoal drops
     shoal drops node-2
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entries = [cluster.node_by_name(node)] if node else running_nodes(cluster)
     answers = call_nodes(entries, lambda client: client.fetch_drop_counts())
     meanings = {drop.value: text for drop, text in EXPLANATIONS.items()}

@@ -19,7 +19,7 @@ from shoal.cli.output import (
     print_table,
     seed_option,
 )
-from shoal.cli.seeds import parse_seeds_option, with_progress_line
+from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
 
 if TYPE_CHECKING:
@@ -86,14 +86,14 @@ def show(name: str) -> int:
     if not is_shoal_on_path():
         click.echo(f"  $ {export_path_command()}")
     click.echo("  $ shoal up -d")
-    _print_commands(page.reproduce)
+    _print_walkthrough_commands(page.reproduce)
     click.echo("Diagnose it:\n")
-    _print_commands(page.diagnosis)
+    _print_walkthrough_commands(page.diagnosis)
     click.echo("The cause:\n")
     _print_paragraph(page.cause)
     click.echo("The fix:\n")
     _print_paragraph(page.remedy)
-    _print_commands(page.fix)
+    _print_walkthrough_commands(page.fix)
     play = suggested_command(f"incident run {name}")
     click.echo(f"Play it: {play}\n--fixed plays it with the fix, --live on a live cluster.")
     return 0
@@ -136,7 +136,7 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
         from shoal.simulator.explore import explore
 
         chosen = parse_seeds_option(seeds, seed)
-        runs = with_progress_line(explore(scenario, chosen), len(chosen))
+        runs = iter_runs_showing_progress(explore(scenario, chosen), len(chosen))
         seed = next(
             (result.seed for result in runs if not incident.is_expected_result(result, fixed=fixed)),
             chosen[-1],
@@ -197,7 +197,7 @@ def _find_incident(name: str) -> Incident | None:
         return None
 
 
-def _print_commands(commands: tuple[WalkthroughCommand, ...]) -> None:
+def _print_walkthrough_commands(commands: tuple[WalkthroughCommand, ...]) -> None:
     node = ""
     for step in commands:
         if step.on and step.on != node:

@@ -160,7 +160,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
             raise click.UsageError("answer.sh works only with your own seed: leave out --seeds")
         progress = set_status_line if as_json else print_progress
         result = (
-            place.check_cluster(name)
+            place.grade_student_cluster(name)
             if has_cluster
             else grade(place.create_grading_job(*chosen), progress=progress)
         )

@@ -11,9 +11,9 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import json_option, name_option, print_next_step
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
-from shoal.cluster.log_files import LogFile
-from shoal.cluster.record import require_cluster
-from shoal.node.edge.telemetry.log_lines import json_line, read, text_line
+from shoal.cluster.log_files import NodeLogFollower
+from shoal.cluster.record import require_running_cluster
+from shoal.node.edge.telemetry.log_lines import format_json_log_line, format_text_log_line, read
 from shoal.node.settings import LOG_LEVELS
 
 POLL_S = 0.2
@@ -40,10 +40,12 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     shoal logs --level warning
     shoal logs node-1 --set-level debug
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     names = nodes or tuple(entry.config.name for entry in cluster.nodes)
     if set_level is None:
-        _print_logs([LogFile(cluster.local_node(node).config) for node in names], **shown)
+        _print_logs(
+            [NodeLogFollower(cluster.require_node_on_this_machine(node).config) for node in names], **shown
+        )
         return
     from shoal.cli.node_calls import call_nodes
 
@@ -56,7 +58,9 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     print_next_step(suggested_command(" ".join(["logs", *nodes, "--follow"]), name))
 
 
-def _print_logs(files: list[LogFile], *, follow: bool, tail: int | None, level: str, as_json: bool) -> None:
+def _print_logs(
+    files: list[NodeLogFollower], *, follow: bool, tail: int | None, level: str, as_json: bool
+) -> None:
     """Print the logs, or only their last ``tail`` lines. With ``follow``, keep printing new lines."""
     wanted = LOG_LEVELS[LOG_LEVELS.index(level) :]
     try:
@@ -72,7 +76,7 @@ def _print_logs(files: list[LogFile], *, follow: bool, tail: int | None, level: 
             file.close()
 
 
-def _read_new_lines(files: list[LogFile], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
+def _read_new_lines(files: list[NodeLogFollower], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
     """Read the log lines added since the last call; return those of the ``wanted`` levels, sorted by time."""
     lines = [read(text) for file in files for text in file.read_new_lines()]
     return sorted(
@@ -83,6 +87,6 @@ def _read_new_lines(files: list[LogFile], wanted: tuple[str, ...]) -> list[dict[
 def _print_lines(lines: list[dict[str, Any]], as_json: bool) -> None:
     for line in lines:
         if as_json:
-            click.echo(json_line(line))
+            click.echo(format_json_log_line(line))
         else:
-            click.echo(styled(text_line(line), fg=COLORS.get(line["level"])))
+            click.echo(styled(format_text_log_line(line), fg=COLORS.get(line["level"])))

@@ -38,7 +38,7 @@ def command(node: str | None, prometheus: bool, name: str) -> None:
     elif node is None:
         raise click.UsageError(f"name a node: {suggested_command('metrics node-1', name)}")
     else:
-        click.echo(_fetch_metrics(cluster.local_node(node).config), nl=False)
+        click.echo(_fetch_metrics(cluster.require_node_on_this_machine(node).config), nl=False)
 
 
 def prometheus_configuration(cluster: Cluster) -> str:

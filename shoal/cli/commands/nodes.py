@@ -12,7 +12,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import name_option, print_next_step
 from shoal.cli.parameter_types import NODE, TIME
 from shoal.cluster import lifecycle
-from shoal.cluster.record import NodeEntry, require_cluster
+from shoal.cluster.record import NodeEntry, require_running_cluster
 
 POLL_S = 0.1
 _for_option = click.option(
@@ -24,26 +24,30 @@ def _duration_suffix(lasts: float | None) -> str:
     return "" if lasts is None else f" for {lasts:g} s"
 
 
-def _wait_while_node_matches(
+def _wait_while_node_condition_holds(
     name: str, node: str, condition: Callable[[NodeEntry], bool], lasts: float
 ) -> bool:
     """Wait until ``condition`` becomes false for a node, for at most ``lasts`` seconds or until Ctrl-C.
 
     Return True if the condition still holds at the end. A simulated cluster waits in virtual time.
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
 
     def sleep_and_read_clock(seconds: float) -> float:
         time.sleep(seconds)
         if cluster.is_simulated:
-            return float(lifecycle.send_command(cluster, command="wait", seconds=str(seconds))["now_s"])
+            return float(
+                lifecycle.send_supervisor_command(cluster, command="wait", seconds=str(seconds))["now_s"]
+            )
         return time.monotonic()
 
     with contextlib.suppress(KeyboardInterrupt):
         end = sleep_and_read_clock(0.0) + lasts
-        while condition(require_cluster(name).node_by_name(node)) and sleep_and_read_clock(POLL_S) < end:
+        while (
+            condition(require_running_cluster(name).node_by_name(node)) and sleep_and_read_clock(POLL_S) < end
+        ):
             pass
-    return condition(require_cluster(name).node_by_name(node))
+    return condition(require_running_cluster(name).node_by_name(node))
 
 
 def _print_outcome_and_next_step(done: str, then: str, name: str) -> None:
@@ -66,10 +70,12 @@ def kill(node: str, lasts: float | None, name: str) -> None:
     shoal kill node-3 --for 20s
     """
     if lasts is not None:
-        lifecycle.check_restartable(require_cluster(name))
+        lifecycle.check_restartable(require_running_cluster(name))
     lifecycle.kill_pause_or_resume_node(name, node, "kill")
     _print_outcome_and_next_step(f"{node} is dead{_duration_suffix(lasts)}.", f"restart {node}", name)
-    if lasts is not None and _wait_while_node_matches(name, node, lambda entry: not entry.is_alive, lasts):
+    if lasts is not None and _wait_while_node_condition_holds(
+        name, node, lambda entry: not entry.is_alive, lasts
+    ):
         lifecycle.restart(name, node)
 
 
@@ -85,7 +91,9 @@ def pause(node: str, lasts: float | None, name: str) -> None:
     """
     lifecycle.kill_pause_or_resume_node(name, node, "pause")
     _print_outcome_and_next_step(f"{node} is frozen{_duration_suffix(lasts)}.", f"resume {node}", name)
-    if lasts is not None and _wait_while_node_matches(name, node, lambda entry: entry.is_paused, lasts):
+    if lasts is not None and _wait_while_node_condition_holds(
+        name, node, lambda entry: entry.is_paused, lasts
+    ):
         lifecycle.kill_pause_or_resume_node(name, node, "resume")
 
 
@@ -111,6 +119,6 @@ def restart(node: str, name: str) -> None:
     \b
     shoal restart node-3
     """
-    require_cluster(name).local_node(node)
+    require_running_cluster(name).require_node_on_this_machine(node)
     lifecycle.restart(name, node)
     _print_outcome_and_next_step(f"{node} is ready.", "status", name)

@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import json_option, print_error, python_option
+from shoal.cli.output import json_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import CLUSTER
-from shoal.cli.scenario_results import ReportWriter, report_options
+from shoal.cli.scenario_results import ReportWriter, add_report_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 
 
@@ -25,8 +25,8 @@ from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 )
 @add_seed_search_options
 @click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
-@python_option
-@report_options
+@python_interpreter_option
+@add_report_options
 @json_option
 def command(
     file: Path, name: str | None, as_json: bool, reports: ReportWriter, python: dict[str, str], **options: Any

@@ -9,9 +9,13 @@ import click
 
 from shoal.advice.suggestions import docker_env_command
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
-from shoal.cluster.engine_client import list_node_containers, listed_container_name, task_names
-from shoal.cluster.record import require_cluster
-from shoal.node.model.address import with_port
+from shoal.cluster.engine_client import (
+    container_name_from_list_entry,
+    list_node_containers,
+    task_and_service_names,
+)
+from shoal.cluster.record import require_running_cluster
+from shoal.node.model.address import join_address_and_port
 
 COLUMNS = ("NODE", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
 
@@ -32,7 +36,7 @@ def command(ended: bool, name: str, as_json: bool) -> None:
     shoal ps --all
     shoal ps --json | jq -r '.[] | select(.image == "nginx") | .name'
     """
-    nodes = require_cluster(name).nodes
+    nodes = require_running_cluster(name).nodes
     with ThreadPoolExecutor(max_workers=16) as pool:
         answers = list(pool.map(lambda entry: list_node_containers(entry, ended=ended), nodes))
     found = []
@@ -55,8 +59,8 @@ def _container_json(node: str, container: dict[str, Any]) -> dict[str, Any]:
     networks = container["NetworkSettings"]["Networks"]
     return {
         "node": node,
-        "name": listed_container_name(container),
-        "task": next(iter(task_names(container)), None),
+        "name": container_name_from_list_entry(container),
+        "task": next(iter(task_and_service_names(container)), None),
         "id": container["Id"],
         "image": container["Image"].partition("@")[0],
         "state": container["State"],
@@ -71,7 +75,7 @@ def _container_json(node: str, container: dict[str, Any]) -> dict[str, Any]:
 
 def _format_port(port: dict[str, Any]) -> str:
     """Format a published port as "8080->80/tcp", prefixed with its address unless that is a wildcard."""
-    at = "" if port["IP"] in EVERYWHERE else with_port(port["IP"], "")
+    at = "" if port["IP"] in EVERYWHERE else join_address_and_port(port["IP"], "")
     return f"{at}{port['PublicPort']}->{port['PrivatePort']}/{port['Type']}"
 
 

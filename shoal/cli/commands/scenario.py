@@ -27,7 +27,7 @@ def command() -> None:
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 def check(files: tuple[Path, ...]) -> int:
     """Validate scenario files, and report each error with its line and column."""
-    from shoal.cluster.testbed.compose import InvalidProject, read_model
+    from shoal.cluster.testbed.compose import InvalidComposeProject, read_model
     from shoal.scenario.files.load import ScenarioError, load
     from shoal.scenario.worlds.testbed import Unsupported
 
@@ -36,7 +36,7 @@ def check(files: tuple[Path, ...]) -> int:
         try:
             try:
                 scenario = load(file, read_model=read_model)
-            except InvalidProject as error:
+            except InvalidComposeProject as error:
                 raise ScenarioError(f"{file}: {error}") from None
             except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
                 scenario = load(file)

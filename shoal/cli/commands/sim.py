@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.output import dask_options, json_option, print_error, python_option, seed_option
+from shoal.cli.output import dask_options, json_option, print_error, python_interpreter_option, seed_option
 from shoal.cli.parameter_types import CLUSTER, TIME
-from shoal.cli.scenario_results import FILE, ReportWriter, print_result_with_verdict_last, report_options
+from shoal.cli.scenario_results import FILE, ReportWriter, add_report_options, print_result_with_verdict_last
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import (
     SeedSearchRequest,
     add_seed_search_options,
+    iter_runs_showing_progress,
     seed_search_from_options,
-    with_progress_line,
 )
-from shoal.cli.terminal import StatusLine, log_line, set_status_line
+from shoal.cli.terminal import StatusLine, print_stderr_line, set_status_line
 
 if TYPE_CHECKING:
     from shoal.engines.engine import Engine
@@ -86,9 +86,9 @@ REQUIRES = {
 @click.option(
     "--name", type=CLUSTER, help="Take the container images from this running cluster (guest kernel only)."
 )
-@python_option
+@python_interpreter_option
 @dask_options
-@report_options
+@add_report_options
 @json_option
 def command(file: Path, as_json: bool, reports: ReportWriter, **options: Any) -> int:
     """Play a scenario on virtual time, from a seed.
@@ -111,7 +111,7 @@ def command(file: Path, as_json: bool, reports: ReportWriter, **options: Any) ->
     """
     from contextlib import closing
 
-    from shoal.cli.debug import open_prompt
+    from shoal.cli.debug import run_to_debug_prompt
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.files.load import ScenarioError
@@ -124,7 +124,7 @@ def command(file: Path, as_json: bool, reports: ReportWriter, **options: Any) ->
         scenario, engine = _load_scenario_and_engine(file, options)
         with closing(engine):
             if options["debug"] or options["stop_at"] is not None:
-                verdict = open_prompt(engine, scenario, seed, options["stop_at"])
+                verdict = run_to_debug_prompt(engine, scenario, seed, options["stop_at"])
                 _print_engine_choice(engine, scenario)
                 for reason in verdict.undecided:
                     click.echo(f"not decided: {reason}", err=True)
@@ -167,13 +167,13 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         cluster=options["name"] or "",
         trace=options["trace"],
         keep=options["keep"],
-        progress=Progress(log_line, StatusLine()),
+        progress=Progress(print_stderr_line, StatusLine()),
     )
     engine = create_engine(file, engine_options, choice)
     if options["without"]:
         engine.scenario_for_seed(scenario, options["seed"])  # to refuse a wrong fork at once
     if choice.is_guest and not options["json"]:  # before the images and the kernel, which can take minutes
-        log_line(f"{scenario.title}: {choice}")
+        print_stderr_line(f"{scenario.title}: {choice}")
     return scenario, engine
 
 
@@ -210,7 +210,7 @@ def _play_many_seeds(
     with dask_executor(options["on"], insecure=options["insecure"]) as machines:
         results = engine.play_seeds(scenario, request.seeds, machines)
         if options["reconvergence"]:
-            every = list(with_progress_line(results, len(request.seeds)))
+            every = list(iter_runs_showing_progress(results, len(request.seeds)))
             if not as_json:
                 _print_engine_choice(engine, scenario)
             return _report_reconvergence(
@@ -243,7 +243,7 @@ def _recheck_and_report_result(
     """
     from msgspec.structs import replace
 
-    result = engine.confirm_result(scenario, result, has_pages=bool(reports.html_report_paths))
+    result = engine.replay_to_confirm_failure(scenario, result, has_pages=bool(reports.html_report_paths))
     result = replace(result, engine_reason=str(engine.choice))
     again = engine.replay_command(engine.file, result)
     as_json = options["json"]
@@ -314,7 +314,8 @@ def _report_reconvergence(
     else:
         if recovery_times:
             print_table(
-                [head.upper() for head in reconvergence.HEADS], reconvergence.table_rows(recovery_times)
+                [head.upper() for head in reconvergence.HEADS],
+                reconvergence.recovery_time_table_rows(recovery_times),
             )
         elif worst.passed:
             click.echo("There is nothing to recover from: the scenario has no fault, pause or restart.")

@@ -11,8 +11,8 @@ import click
 from shoal.advice.suggestions import docker_env_command
 from shoal.cli import service_status
 from shoal.cli.output import build_table, json_option, name_option, print_json, print_next_step, print_table
-from shoal.cluster.engine_client import EngineClient, EngineError
-from shoal.cluster.record import NodeEntry, require_cluster
+from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.cluster.record import NodeEntry, require_running_cluster
 from shoal.node.model.network import lan_address6
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def gather_status(name: str) -> dict[str, Any]:
     """Query a cluster's nodes, services and open ports, and return the data for `shoal status --json`."""
     from shoal.cli.node_status import node_statuses
 
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     with ThreadPoolExecutor(max_workers=16) as pool:
         nodes = list(pool.map(_query_node, cluster.nodes))
     open_ports: list[dict[str, Any]] = []
@@ -86,7 +86,7 @@ def _query_node(entry: NodeEntry) -> dict[str, Any]:
                 role = "worker"
             else:
                 role = "alone"
-        except EngineError:
+        except EngineApiError:
             state = "silent"
     docker_host = f"unix://{config.socket_path}" if state != "elsewhere" else None
     return {
@@ -127,7 +127,7 @@ def _format_store_column(node: dict[str, Any]) -> str:
     return f"r{node['revision']}" if node["store"] == "connected" else f"away {node['store_since_s']:.0f} s"
 
 
-def open_port_lines(gathered: dict[str, Any]) -> list[str]:
+def format_published_port_lines(gathered: dict[str, Any]) -> list[str]:
     """Return a line for each published port reachable from this machine: "localhost:8080 -> node-3/web"."""
     lines = []
     for port in gathered["open"]:
@@ -143,8 +143,8 @@ def render_status(gathered: dict[str, Any]) -> Group:
 
     parts: list[Table | str] = [build_table(COLUMNS, _node_rows(gathered), GAP)]
     if services := gathered["services"]:
-        parts += ["", build_table(service_status.COLUMNS, service_status.table_rows(services), GAP)]
-    if lines := open_port_lines(gathered):
+        parts += ["", build_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)]
+    if lines := format_published_port_lines(gathered):
         parts += ["", OPEN, *lines]
     return Group(*parts)
 
@@ -170,8 +170,8 @@ def command(name: str, as_json: bool) -> None:
     print_table(COLUMNS, _node_rows(gathered), GAP)
     if services := gathered["services"]:
         click.echo()
-        print_table(service_status.COLUMNS, service_status.table_rows(services), GAP)
-    if lines := open_port_lines(gathered):
+        print_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)
+    if lines := format_published_port_lines(gathered):
         click.echo("\n".join(["", OPEN, *lines]))
     nodes: list[dict[str, Any]] = gathered["nodes"]
     if any(node["current"] for node in nodes):

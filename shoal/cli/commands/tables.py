@@ -9,8 +9,8 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.node_calls import call_node
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE
-from shoal.cluster.engine_client import EngineClient, EngineError
-from shoal.cluster.record import NodeEntry, require_cluster
+from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.cluster.record import NodeEntry, require_running_cluster
 
 
 @click.command()
@@ -28,7 +28,7 @@ def command(node: str, network: str, name: str, as_json: bool) -> None:
     shoal tables node-1
     shoal tables node-1 app
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     entry = cluster.node_by_name(node)
     segments = call_node(entry, lambda client: client.forwarding_tables(network))
     if as_json:
@@ -85,7 +85,7 @@ def _container_names(entry: NodeEntry) -> dict[str, str]:
         return names
     try:
         known = EngineClient(entry.config.socket_path).request_json("GET", "/containers/json")
-    except EngineError:  # ids are good enough
+    except EngineApiError:  # ids are good enough
         return names
     return names | {container["Id"][:12]: container["Names"][0].lstrip("/") for container in known}
 

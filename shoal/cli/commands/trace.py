@@ -14,7 +14,7 @@ from shoal.cli.packet_trace import format_path, incomplete_capture_warning, trac
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.capture.walk import PacketTraceStep
 from shoal.cluster.engine_client import list_node_containers, resolve_container_names
-from shoal.cluster.record import require_cluster
+from shoal.cluster.record import require_running_cluster
 
 
 @click.command()
@@ -31,11 +31,11 @@ def command(source: str, destination: str, name: str, as_json: bool) -> None:
     shoal trace node-3/probe 192.168.65.2:8080       connect to a published port
     shoal trace node-1/probe "[fd00:1::2]:80"        connect over IPv6
     """
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     node, slash, container = source.partition("/")
     if not slash or not container:
         raise click.UsageError("name a node and a container, as in node-1/web")
-    entry = cluster.local_node(node)
+    entry = cluster.require_node_on_this_machine(node)
     walk = trace(
         cluster, entry, resolve_container_names(container, list_node_containers(entry) or ())[0], destination
     )

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import json_option, print_error, python_option
+from shoal.cli.output import json_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.scenario_results import FILE
 
@@ -63,7 +63,7 @@ class _CommandWithTestArguments(click.Command):
     metavar="FOLDER",
     help="Folder for the scenarios that reproduce failed experiments.",
 )
-@python_option
+@python_interpreter_option
 @click.option("--report", type=FILE, help="Write the call graph and the table of results as HTML.")
 @click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
 @json_option
@@ -89,7 +89,7 @@ def command(
     during and after each fault. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
     from shoal.cli.try_runs import OutputOptions, create_experiment_planner, run_experiments
-    from shoal.scenario.planner.planner import TryOptions
+    from shoal.scenario.planner.planner import TryCommandOptions
     from shoal.scenario.worlds.testbed import Unsupported
 
     for option, file in (("--report", report), ("--junit", junit)):
@@ -101,7 +101,7 @@ def command(
             )
     try:
         planner, output = create_experiment_planner(
-            files, TryOptions(folder=str(Path.cwd()), **options), python
+            files, TryCommandOptions(folder=str(Path.cwd()), **options), python
         )
         return run_experiments(planner, output, OutputOptions(scenarios, report, junit, as_json))
     except Unsupported as error:

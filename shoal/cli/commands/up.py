@@ -8,13 +8,13 @@ from typing import Any
 import click
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
-from shoal.cli.output import name_option, print_next_step, python_option
+from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster
-from shoal.web.address import serve_on_demand
+from shoal.web.address import serve_live_page_on_demand
 
 
 @click.command()
@@ -83,7 +83,7 @@ from shoal.web.address import serve_on_demand
     metavar="PORT",
     help="Let containers reach this port of your machine as host.docker.internal. Can be repeated.",
 )
-@python_option
+@python_interpreter_option
 @click.option("--broker", metavar="HOST:PORT", help="Publish telemetry to this MQTT broker.")
 @click.option("--no-broker", is_flag=True, help="Do not publish telemetry.")
 @click.option("-d", "--detach", is_flag=True, help="Run in the background. Return when all nodes are ready.")
@@ -132,7 +132,7 @@ def command(
         )
         click.echo(f"To see it in your browser: {suggested_command('web', name)}", err=True)
     else:
-        click.echo(f"See it in your browser: {serve_on_demand(cluster)}", err=True)
+        click.echo(f"See it in your browser: {serve_live_page_on_demand(cluster)}", err=True)
     first = "docker node ls" if requested.swarm else "docker swarm init"
     print_next_step(f"{docker_env_command('node-1', name)} && {first}")
     if not detach:

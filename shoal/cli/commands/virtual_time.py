@@ -11,8 +11,8 @@ from shoal.cli.output import json_option, name_option, print_json, print_next_st
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.command import WAIT_S_MAX
-from shoal.cluster.lifecycle import send_command
-from shoal.cluster.record import ClusterError, require_cluster
+from shoal.cluster.lifecycle import send_supervisor_command
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.cluster.simulated.lifecycle import START, checkpoint_names, require_simulated_cluster
 
 STEP_S = 60.0
@@ -36,14 +36,14 @@ def wait(seconds: float, name: str, as_json: bool) -> None:
     """
     if seconds > WAIT_S_MAX:
         raise click.UsageError("TIME is at most 1h: run the command several times")
-    cluster, now_s, left_s = require_cluster(name), None, seconds
+    cluster, now_s, left_s = require_running_cluster(name), None, seconds
     if not cluster.is_simulated:
         time.sleep(seconds)
     while cluster.is_simulated and (left_s > 0 or now_s is None):
         if seconds > STEP_S:
             set_status_line(f"{left_s:.0f} s are left" if left_s > STEP_S else "")
         step = repr(min(left_s, STEP_S))
-        now_s = send_command(cluster, timeout_s=TIMEOUT_S, command="wait", seconds=step)["now_s"]
+        now_s = send_supervisor_command(cluster, timeout_s=TIMEOUT_S, command="wait", seconds=step)["now_s"]
         left_s -= STEP_S
     if as_json:
         print_json({"now_s": now_s})
@@ -64,9 +64,9 @@ def save(moment: str, name: str, as_json: bool) -> None:
     """
     if moment == START:
         raise click.UsageError(f'"{START}" is reserved for the initial state: choose another name')
-    now_s = send_command(require_simulated_cluster(name), timeout_s=TIMEOUT_S, command="save", moment=moment)[
-        "now_s"
-    ]
+    now_s = send_supervisor_command(
+        require_simulated_cluster(name), timeout_s=TIMEOUT_S, command="save", moment=moment
+    )["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return
@@ -94,7 +94,7 @@ def rewind(moment: str | None, name: str, as_json: bool) -> None:
     if moment not in known:
         raise ClusterError(f'no moment has the name "{moment}": choose from {", ".join(known)}')
     click.echo(f'Replaying everything up to "{moment}" ...', err=True)
-    now_s = send_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)["now_s"]
+    now_s = send_supervisor_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import json_option, name_option, print_error, print_json, python_option
+from shoal.cli.output import json_option, name_option, print_error, print_json, python_interpreter_option
 
 
 @click.command()
@@ -25,7 +25,7 @@ from shoal.cli.output import json_option, name_option, print_error, print_json, 
     help="Listen on all addresses, so that Docker can publish the port at 127.0.0.1.",
 )
 @click.option("--seed", type=click.IntRange(min=0), help="With FILE: the seed of the run.  [default: 0]")
-@python_option
+@python_interpreter_option
 @name_option
 @json_option
 def command(file: Path | None, seed: int | None, python: dict[str, str], name: str, **options: Any) -> int:
@@ -47,7 +47,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     from shoal.node.errors import NodeError
     from shoal.scenario.faults.chaos import generate_scenario_for_seed
     from shoal.scenario.files.load import ScenarioError, load
-    from shoal.web.address import open_port
+    from shoal.web.address import open_live_page_socket
     from shoal.web.server import LivePageServer
     from shoal.web.sources import ClusterPageSource, PageDataSource, SimulationPageSource
 
@@ -67,7 +67,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
             print_error(str(error))
             return 2
     address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - the user's choice
-    listening, token, url = open_port(options["port"], address)
+    listening, token, url = open_live_page_socket(options["port"], address)
     if options["as_json"]:
         print_json({"address": url})
     else:

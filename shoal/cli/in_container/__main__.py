@@ -26,9 +26,9 @@ from pathlib import Path
 from shoal.advice.suggestions import DEFAULT_CLUSTER, SCRIPT
 from shoal.cli.in_container import certificates
 from shoal.cli.in_container.relay import start_engine_api_relay, start_port_relay
-from shoal.cluster.record import ClusterError, require_cluster
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.edge.http.access_control import tls_server_context
-from shoal.web.address import PORTS_VARIABLE, port_range
+from shoal.web.address import PORTS_VARIABLE, port_range_from_env
 
 READY = Path(tempfile.gettempdir(), "shoal-ready")
 """The health check looks for this file."""
@@ -91,7 +91,7 @@ async def _start_port_relays() -> None:
 
     Raises ClusterError, OSError.
     """
-    engines, pages, others = (port_range(name) for name in ("ENGINE_PORTS", PORTS_VARIABLE, "PORTS"))
+    engines, pages, others = (port_range_from_env(name) for name in ("ENGINE_PORTS", PORTS_VARIABLE, "PORTS"))
     if twice := [port for port, count in Counter((*engines, *pages, *others)).items() if count > 1]:
         raise ClusterError(
             f"port {twice[0]} is in two of ENGINE_PORTS, {PORTS_VARIABLE} and PORTS: change one"
@@ -108,7 +108,7 @@ async def _start_port_relays() -> None:
 
 
 def _engine_socket_path(node: str) -> Path:
-    return require_cluster(DEFAULT_CLUSTER).local_node(node).config.socket_path
+    return require_running_cluster(DEFAULT_CLUSTER).require_node_on_this_machine(node).config.socket_path
 
 
 async def _run_shoal(*arguments: str) -> None:

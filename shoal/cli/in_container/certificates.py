@@ -9,12 +9,12 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from shoal.cluster.authority import CLOCK_BACK_S, issue_certificate, make_authority
+from shoal.cluster.authority import CLOCK_BACK_S, create_certificate_authority, issue_certificate
 from shoal.cluster.record import AUTHORITY
-from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, Subject
+from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject
 
-SERVER = Subject("server", "manager", ("localhost",), ("127.0.0.1",))
-CLIENT = Subject("client", "client")
+SERVER = CertificateSubject("server", "manager", ("localhost",), ("127.0.0.1",))
+CLIENT = CertificateSubject("client", "client")
 
 
 def create_certificates_if_missing(directory: Path, now: float) -> None:
@@ -28,7 +28,7 @@ def create_certificates_if_missing(directory: Path, now: float) -> None:
     if draft.exists():
         shutil.rmtree(draft)
     now -= CLOCK_BACK_S
-    make_authority(draft, "shoal container", now)
+    create_certificate_authority(draft, "shoal container", now)
     for subject in (SERVER, CLIENT):
         issue_certificate(draft, subject, now, AUTHORITY_DAYS)
     shutil.rmtree(draft / AUTHORITY)  # nothing else is ever signed

@@ -28,7 +28,7 @@ CONNECTIONS_MAX = 256
 HANDSHAKE_S = 10.0
 
 
-class _Stream:
+class _RelayedSocketStream:
     """One side of a relayed connection: an asyncio reader and writer."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -59,10 +59,12 @@ async def start_port_relay(address: str, port: int) -> asyncio.Server:
     """Start a server that forwards TCP connections from ADDRESS:PORT to 127.0.0.1:PORT. Raises OSError."""
     slots = asyncio.Semaphore(CONNECTIONS_MAX)
 
-    async def serve(client: _Stream) -> None:
+    async def serve(client: _RelayedSocketStream) -> None:
         if not slots.locked():
             async with slots:
-                with contextlib.closing(_Stream(*await asyncio.open_connection("127.0.0.1", port))) as server:
+                with contextlib.closing(
+                    _RelayedSocketStream(*await asyncio.open_connection("127.0.0.1", port))
+                ) as server:
                     await relay(client, server)
 
     return await asyncio.start_server(partial(_handle_connection, serve), address, port)
@@ -98,7 +100,7 @@ async def start_engine_api_relay(
             connections.discard(self)
             super().connection_lost(exc)
 
-    async def serve(client: _Stream) -> None:
+    async def serve(client: _RelayedSocketStream) -> None:
         try:
             engine = await _connect_to_engine(find_socket())
         except ClusterError as error:
@@ -116,16 +118,16 @@ async def start_engine_api_relay(
     return await loop.create_server(partial(Connection, context, accept, HANDSHAKE_S), address, port)
 
 
-async def _connect_to_engine(path: Path) -> _Stream:
+async def _connect_to_engine(path: Path) -> _RelayedSocketStream:
     """Connect to an Engine API. Raises ClusterError."""
     try:
-        return _Stream(*await asyncio.open_unix_connection(path))
+        return _RelayedSocketStream(*await asyncio.open_unix_connection(path))
     except OSError as error:
         status = suggested_command("status", DEFAULT_CLUSTER)
         raise ClusterError(f'{path.parent.name} does not answer ({error.strerror}): see "{status}"') from None
 
 
-async def _relay_both_ways(client: _Stream, engine: _Stream) -> None:
+async def _relay_both_ways(client: _RelayedSocketStream, engine: _RelayedSocketStream) -> None:
     """Copy data between a client and the Engine API, until the API sends EOF or the client disconnects."""
 
     async def upload() -> None:
@@ -151,9 +153,11 @@ def _unavailable_response(message: str) -> bytes:
 
 
 async def _handle_connection(
-    serve: Callable[[_Stream], Awaitable[None]], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    serve: Callable[[_RelayedSocketStream], Awaitable[None]],
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
 ) -> None:
-    with contextlib.closing(_Stream(reader, writer)) as client:
+    with contextlib.closing(_RelayedSocketStream(reader, writer)) as client:
         try:
             await serve(client)
         except* OSError:

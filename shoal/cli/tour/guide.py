@@ -64,7 +64,7 @@ class Tour:
         lines = self._wrap_text(f"  {command}", INDENT + 2, spare=len(" \\"))
         self._print_paged([f"{line} \\" for line in lines[:-1]] + lines[-1:], fg="cyan")
 
-    def shoal_command(self, words: str) -> str:
+    def format_shoal_command(self, words: str) -> str:
         """Return the command line "$ shoal WORDS" for display, addressed to the demo cluster."""
         assert self.cluster is not None, "the cluster is up during the tour"
         return f"$ {suggested_command(words, self.cluster.name)}"
@@ -74,7 +74,7 @@ class Tour:
         for whole in text.rstrip().splitlines():
             self._print_paged([" " * INDENT + line for line in wrap_to_width(whole, self._columns - INDENT)])
 
-    def report_check(self, text: str, held: bool, note: str = "") -> bool:
+    def report_check_result(self, text: str, held: bool, note: str = "") -> bool:
         """Record and print the result of a check. Return ``held``, which says whether the check passed."""
         self.checks.append((text, held))
         first, *more = self._wrap_text(f"  [ok] {text}" + (f" ({note})" if note else ""), len("  [ok] "))

@@ -23,7 +23,7 @@ def show_macvlan(tour: Tour) -> None:
         ),
         "node-N $ docker run -d --name shelf-N --network floor alpine sleep 600",
         f"node-1 $ docker exec shelf-1 ping -c 1 {PLACES[1][1]}",
-        tour.shoal_command(f"tables node-2 lan.{VLAN}"),
+        tour.format_shoal_command(f"tables node-2 lan.{VLAN}"),
     )
     macs = []
     for number, (node, first) in enumerate(PLACES, 1):
@@ -45,7 +45,7 @@ def show_macvlan(tour: Tour) -> None:
         lambda: tour.engine_client("node-1").exec_in_container("shelf-1", ["ping", "-c", "1", PLACES[1][1]])
     )
     tour.print_output(text)
-    tour.report_check("containers on two hosts reach each other in VLAN 10", code == 0)
+    tour.report_check_result("containers on two hosts reach each other in VLAN 10", code == 0)
     (segment,) = call_node(
         tour.cluster.node_by_name("node-2"), lambda client: client.forwarding_tables(f"lan.{VLAN}")
     )
@@ -53,7 +53,7 @@ def show_macvlan(tour: Tour) -> None:
     tour.print_output(
         f"node-2 has learned that {macs[0]} is behind the host at {rows.get(macs[0], 'no address')}"
     )
-    tour.report_check("the LAN sees the container's own MAC address", bool(rows.get(macs[0])))
+    tour.report_check_result("the LAN sees the container's own MAC address", bool(rows.get(macs[0])))
     _show_isolation_from_host(tour)
 
 
@@ -83,5 +83,5 @@ def _show_isolation_from_host(tour: Tour) -> None:
         code, text = ping() if node == "node-1" else tour.retry_until_success(ping)
         codes.append(code)
         tour.print_output(text)
-    tour.report_check("its own host does not answer, as expected", codes[0] != 0)
-    tour.report_check("another host answers", codes[1] == 0)
+    tour.report_check_result("its own host does not answer, as expected", codes[0] != 0)
+    tour.report_check_result("another host answers", codes[1] == 0)

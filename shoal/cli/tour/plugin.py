@@ -44,24 +44,26 @@ def show_network_plugin(tour: Tour) -> None:
             lambda: other.exec_in_container(visitor, fetch)
         )  # the server has just started
         tour.print_output(page.partition("\n\n")[0])
-        tour.report_check("a container on another host reads a page over this network", "10.200." in page)
+        tour.report_check_result(
+            "a container on another host reads a page over this network", "10.200." in page
+        )
         _, shown = engine.exec_in_container(server, ["ip", "addr", "show", "ex0"])
         tour.print_output(shown)
-        tour.report_check(
+        tour.report_check_result(
             "its interface has the name and MAC address that the plugin chose", "02:70:" in shown
         )
         calls = [line.split()[0].partition(".")[2] for line in log.read_text().splitlines() if "->" in line]
         tour.print_output("The plugin got these calls: " + ", ".join(dict.fromkeys(calls)))
     tour.print_title("The plugin stops, but its network keeps working", "$ kill %1")
     code, _ = tour.retry_until_success(lambda: other.exec_in_container(visitor, fetch))
-    tour.report_check("the containers still reach each other", code == 0)
+    tour.report_check_result("the containers still reach each other", code == 0)
     engine.request_json("DELETE", f"/containers/{server}", force=1)
     other.request_json("DELETE", f"/containers/{visitor}", force=1)
     engine.request_json("DELETE", "/networks/shop")
     left = directory / "example.state"
     with _run_example_plugin(directory, log, tour.cluster.directory):
         took = tour.wait_until(lambda: '"pools": {}' in left.read_text())
-        tour.report_check(
+        tour.report_check_result(
             "the plugin starts again, and learns which addresses are free now", took is not None
         )
 

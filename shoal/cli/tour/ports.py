@@ -32,9 +32,9 @@ def show_published_port(tour: Tour) -> None:
         lambda: (0, fetch_body_or_error_text(url)), "Server name"
     )  # the server has just started
     tour.print_output(page)
-    tour.report_check("your machine reads a page from a container", "Server name" in page)
+    tour.report_check_result("your machine reads a page from a container", "Server name" in page)
     shown = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
-    tour.report_check("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
+    tour.report_check_result("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
     _, text = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["ping", "-c", "1", lan])
     )
@@ -44,18 +44,18 @@ def show_published_port(tour: Tour) -> None:
     )
     tour.print_output(seen.partition("\n\n")[0])
     other = tour.cluster.node_by_name("node-2").config.lan_address.partition("/")[0]
-    tour.report_check(
+    tour.report_check_result(
         "the server sees the address of the other host, not of its container",
         f"Client address: {other}:" in seen,
     )
-    tour.report_check("a container reaches other hosts; its own host is the router", "ttl=63" in text)
+    tour.report_check_result("a container reaches other hosts; its own host is the router", "ttl=63" in text)
 
 
 def fetch_body_or_error_text(url: str) -> str:
     """Fetch a URL, and return the text for the tour to display: the response body, or the error message."""
     direct = build_opener(ProxyHandler({}))  # urllib would send even a request for 127.0.0.2 to http_proxy
     try:
-        with direct.open(url, timeout=TIMEOUT_S * timeouts.factor()) as answer:
+        with direct.open(url, timeout=TIMEOUT_S * timeouts.timeout_scale_factor()) as answer:
             return str(answer.read().decode())
     except (OSError, HTTPException) as error:
         return str(error)

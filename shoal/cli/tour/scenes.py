@@ -15,9 +15,9 @@ from shoal.cli.tour.plugin import show_network_plugin
 from shoal.cli.tour.ports import show_published_port
 from shoal.cli.tour.service import show_routing_mesh
 from shoal.cluster.connections import etcdctl_path_and_environment
-from shoal.cluster.engine_client import TIMED_OUT, EngineError
+from shoal.cluster.engine_client import TIMED_OUT, EngineApiError
 from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart
-from shoal.cluster.record import Cluster, require_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.kinds import Partition, Plane
@@ -30,7 +30,7 @@ ADDRESSES = "/shoal/v1/addresses/"
 
 def _reload_cluster(tour: Tour) -> Cluster:
     assert tour.cluster is not None
-    return require_cluster(tour.cluster.name)
+    return require_running_cluster(tour.cluster.name)
 
 
 def show_host_info(tour: Tour) -> None:
@@ -49,11 +49,11 @@ def show_host_info(tour: Tour) -> None:
         tour.print_output(
             f"{network['Id'][:12]}   {network['Name']:<16} {network['Driver']:<8} {network['Scope']}"
         )
-    tour.report_check(
+    tour.report_check_result(
         "the drivers are bridge, host, macvlan, null and overlay",
         {"bridge", "host", "macvlan", "null", "overlay"} <= set(drivers),
     )
-    tour.report_check("three nodes form the swarm", swarm["Nodes"] == 3)
+    tour.report_check_result("three nodes form the swarm", swarm["Nodes"] == 3)
 
 
 def show_real_programs(tour: Tour) -> None:
@@ -63,13 +63,13 @@ def show_real_programs(tour: Tour) -> None:
     )
     try:
         _, text = tour.engine_client("node-1").run_container("python", ["python", "--version"])
-    except EngineError as error:
+    except EngineApiError as error:
         if error.status == TIMED_OUT:
             raise
         tour.print_message(f"This machine cannot run them: {error}. Instead, containers run stub programs.")
         return
     tour.print_output(text)
-    tour.report_check(
+    tour.report_check_result(
         "it is the Python that runs this tour", text.split()[-1:] == [platform.python_version()]
     )
     for image in ("alpine", "nginx"):
@@ -115,7 +115,7 @@ def show_overlay(tour: Tour) -> None:
         lambda: tour.engine_client("node-3").exec_in_container("web-3", ping), " 0% packet loss"
     )
     tour.print_output(text)
-    tour.report_check("node-3 reaches node-1 by name", code == 0 and " 0% packet loss" in text)
+    tour.report_check_result("node-3 reaches node-1 by name", code == 0 and " 0% packet loss" in text)
 
 
 def show_overlay_isolation(tour: Tour) -> None:
@@ -132,9 +132,9 @@ def show_overlay_isolation(tour: Tour) -> None:
         "alpine", ["ping", "-c", "1", "-W", "1", "10.0.1.2"], network="other"
     )
     tour.print_output(text)
-    tour.report_check("the network app is unreachable from the network other, as expected", code != 0)
+    tour.report_check_result("the network app is unreachable from the network other, as expected", code != 0)
     code, _ = tour.engine_client("node-2").run_container("alpine", ["nslookup", "web-1"], network="other")
-    tour.report_check("its name does not resolve there, as expected", code != 0)
+    tour.report_check_result("its name does not resolve there, as expected", code != 0)
 
 
 def show_bridges(tour: Tour) -> None:
@@ -156,13 +156,13 @@ def show_bridges(tour: Tour) -> None:
         lambda: engine.run_container("alpine", ["ping", "-c", "1", "one"], network="mine")
     )
     tour.print_output(text)
-    tour.report_check("the name resolves on your own bridge", code == 0)
+    tour.report_check_result("the name resolves on your own bridge", code == 0)
     code, text = engine.run_container("alpine", ["ping", "-c", "1", "plain"])
     tour.print_output(text)
-    tour.report_check("the name does not resolve on the default bridge, as expected", code != 0)
+    tour.report_check_result("the name does not resolve on the default bridge, as expected", code != 0)
     address = engine.request_json("GET", "/containers/plain/json")["NetworkSettings"]["IPAddress"]
     code, _ = tour.retry_until_success(lambda: engine.run_container("alpine", ["ping", "-c", "1", address]))
-    tour.report_check(f"but its address, {address}, works", code == 0)
+    tour.report_check_result(f"but its address, {address}, works", code == 0)
 
 
 def show_host_and_none_networks(tour: Tour) -> None:
@@ -177,11 +177,11 @@ def show_host_and_none_networks(tour: Tour) -> None:
     tour.print_output(of_host)
     _, of_none = engine.run_container("alpine", ["ip", "addr"], network="none")
     tour.print_output(of_none)
-    tour.report_check(
+    tour.report_check_result(
         "a container on the host network has the addresses of the host",
         "192.168.65." in of_host and "172.17.0.1" in of_host,
     )
-    tour.report_check(
+    tour.report_check_result(
         "a container on the none network has only a loopback interface",
         "127.0.0.1" in of_none and "eth0" not in of_none,
     )
@@ -189,13 +189,15 @@ def show_host_and_none_networks(tour: Tour) -> None:
 
 def show_packet_path(tour: Tour) -> None:
     """Show the path of one ping."""
-    tour.print_title("The path of one ping", tour.shoal_command("trace node-1/web-1 web-2"))
+    tour.print_title("The path of one ping", tour.format_shoal_command("trace node-1/web-1 web-2"))
     cluster = _reload_cluster(tour)
     walk = trace(cluster, cluster.node_by_name("node-1"), "web-1", "web-2")
     tour.print_output("\n".join(format_path(walk)))
     stages = [step.point.stage for step in walk.steps]
-    tour.report_check("the ping was answered", walk.answered)
-    tour.report_check("it went through a VXLAN tunnel", {"encapsulate", "receive", "deliver"} <= set(stages))
+    tour.report_check_result("the ping was answered", walk.answered)
+    tour.report_check_result(
+        "it went through a VXLAN tunnel", {"encapsulate", "receive", "deliver"} <= set(stages)
+    )
 
 
 def show_etcd_keys(tour: Tour) -> None:
@@ -203,7 +205,7 @@ def show_etcd_keys(tour: Tour) -> None:
     question = ("get", "--prefix", "--keys-only", ADDRESSES)
     tour.print_title(
         "The hosts share their state in etcd: each address has a key",
-        tour.shoal_command(f"etcdctl {' '.join(question)}"),
+        tour.format_shoal_command(f"etcdctl {' '.join(question)}"),
     )
     binary, environment = etcdctl_path_and_environment(_reload_cluster(tour))
     done = timeouts.run(
@@ -211,7 +213,7 @@ def show_etcd_keys(tour: Tour) -> None:
     )
     found = [line for line in done.stdout.splitlines() if line]
     tour.print_output("\n".join(found))
-    tour.report_check(
+    tour.report_check_result(
         "the addresses of the three containers are there", sum("/10.0.1." in key for key in found) >= 3
     )
 
@@ -220,7 +222,7 @@ def show_partition(tour: Tour) -> None:
     """Demonstrate a network partition between two hosts, which heals after a few seconds."""
     tour.print_title(
         "A partition between two hosts. It ends by itself",
-        tour.shoal_command(f"chaos partition node-1 node-3 --for {PARTITION_S:g}s"),
+        tour.format_shoal_command(f"chaos partition node-1 node-3 --for {PARTITION_S:g}s"),
     )
     cluster = _reload_cluster(tour)
     engine, ping = tour.engine_client("node-3"), ["ping", "-c", "1", "-W", "1"]
@@ -242,13 +244,13 @@ def show_partition(tour: Tour) -> None:
             f"This machine is slow, and the partition has ended before the pings. Again, for {lasts_s} s."
         )
     tour.print_output(text)
-    tour.report_check("node-1 is unreachable from node-3, as expected", code != 0)
-    tour.report_check("node-2 is still reachable", other == 0)
+    tour.report_check_result("node-1 is unreachable from node-3, as expected", code != 0)
+    tour.report_check_result("node-2 is still reachable", other == 0)
     counted = call_node(cluster.node_by_name("node-3"), lambda client: client.fetch_drop_counts())
     lost = sum(drop.count for drop in counted if drop.name == "underlay_fault")
-    tour.report_check("the lost packets are counted", lost > 0, f"underlay_fault {lost}")
+    tour.report_check_result("the lost packets are counted", lost > 0, f"underlay_fault {lost}")
     healed = tour.wait_until(lambda: engine.exec_in_container("web-3", [*ping, "web-1"])[0] == 0)
-    tour.report_check(
+    tour.report_check_result(
         "the partition has ended by itself", healed is not None, f"after {time.monotonic() - begun:.1f} s"
     )
 
@@ -258,7 +260,7 @@ def show_host_crash(tour: Tour) -> None:
     tour.print_title(
         "A host crashes",
         "node-3 $ docker run -d --restart always --name always --network app alpine sleep 600",
-        tour.shoal_command("kill node-3"),
+        tour.format_shoal_command("kill node-3"),
     )
     engine = tour.engine_client("node-3")
     body = {
@@ -277,21 +279,21 @@ def show_host_crash(tour: Tour) -> None:
         return all(row.vtep != victim for segment in tables for row in segment.forwarding)
 
     took = tour.wait_until(is_removed_from_tables)
-    tour.report_check(
+    tour.report_check_result(
         "the other hosts have removed its containers from their tables",
         took is not None,
         f"after {took or 0:.1f} s",
     )
     code, _ = tour.engine_client("node-1").exec_in_container("web-1", ["nslookup", "web-3"])
-    tour.report_check("the names of its containers are gone", code != 0)
+    tour.report_check_result("the names of its containers are gone", code != 0)
     code, _ = tour.retry_until_success(
         lambda: tour.engine_client("node-1").exec_in_container("web-1", ["ping", "-c", "1", "web-2"])
     )
-    tour.report_check("containers on other hosts still work", code == 0)
-    tour.print_title("The host starts again", tour.shoal_command("restart node-3"))
+    tour.report_check_result("containers on other hosts still work", code == 0)
+    tour.print_title("The host starts again", tour.format_shoal_command("restart node-3"))
     restart(cluster.name, "node-3")
 
-    def runs_again() -> bool:
+    def is_restarted_container_reachable() -> bool:
         return (
             tour.engine_client("node-1").exec_in_container("web-1", ["ping", "-c", "1", "-W", "1", "always"])[
                 0
@@ -299,14 +301,14 @@ def show_host_crash(tour: Tour) -> None:
             == 0
         )
 
-    took = tour.wait_until(runs_again)
-    tour.report_check(
+    took = tour.wait_until(is_restarted_container_reachable)
+    tour.report_check_result(
         "the container with --restart always runs again", took is not None, f"after {took or 0:.1f} s"
     )
     states = tour.engine_client("node-3").request_json("GET", "/containers/json", timeout_s=None, all=1)
     for container in states:
         tour.print_output(f"{container['Names'][0][1:]:<8} {container['Status']}")
-    tour.report_check(
+    tour.report_check_result(
         "its other containers have stopped, as after a real crash",
         any("Exited (255)" in container["Status"] for container in states),
     )
@@ -314,7 +316,7 @@ def show_host_crash(tour: Tour) -> None:
 
 def show_drops(tour: Tour) -> None:
     """Demonstrate `shoal drops`: print how many packets each node has dropped, and why."""
-    tour.print_title("Shoal counts every dropped packet, with the reason", tour.shoal_command("drops"))
+    tour.print_title("Shoal counts every dropped packet, with the reason", tour.format_shoal_command("drops"))
     cluster = _reload_cluster(tour)
     answers = call_nodes(cluster.nodes, lambda client: client.fetch_drop_counts())
     meanings = {drop.value: text for drop, text in EXPLANATIONS.items()}
@@ -326,7 +328,7 @@ def show_drops(tour: Tour) -> None:
                 f"{entry.config.name}  {drop.segment or '-':<8} {drop.name:<22} {drop.count:>3}  "
                 f"{meanings.get(drop.name, '')}"
             )
-    tour.report_check(
+    tour.report_check_result(
         "each reason has an explanation", bool(names) and names <= meanings.keys() | {"underlay_overrun"}
     )
 

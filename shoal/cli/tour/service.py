@@ -28,13 +28,13 @@ def show_routing_mesh(tour: Tour) -> None:
     engine.request_json("POST", "/services/create", spec)
     servers: set[str] = set()
 
-    def all_have_answered() -> bool:
+    def have_all_replicas_answered() -> bool:
         first = fetch_body_or_error_text(f"http://{address}:{PORT}/").partition("\n")[0]
         if first.startswith("Server name") and first not in servers:
             servers.add(first)
             tour.print_output(first)
         return len(servers) == REPLICAS
 
-    took = tour.wait_until(all_have_answered)
-    tour.report_check("tasks on three hosts have answered at the address of node-2", took is not None)
+    took = tour.wait_until(have_all_replicas_answered)
+    tour.report_check_result("tasks on three hosts have answered at the address of node-2", took is not None)
     engine.request_json("DELETE", "/services/hello")

@@ -24,7 +24,7 @@ def format_esp_sa_row(esp_key: EspKey) -> str:
     return ",".join(f'"{field}"' for field in fields) + "\n"
 
 
-class KeyFile:
+class EspKeyFileWriter:
     """Appends ESP decryption keys for Wireshark to a file that only its owner can read.
 
     Raises ClusterError.

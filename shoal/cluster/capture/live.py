@@ -15,8 +15,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from shoal.cluster.capture.esp_keys import KeyFile
-from shoal.cluster.capture.packets import FrameConverter, Packet, PacketSorter
+from shoal.cluster.capture.esp_keys import EspKeyFileWriter
+from shoal.cluster.capture.packets import FrameToPacketConverter, Packet, PacketSorter
 from shoal.cluster.capture.recording import CaptureFileEncoder, node_event_packet
 from shoal.cluster.capture.sink import CaptureOutputWriter
 from shoal.cluster.connections import connect_node
@@ -25,7 +25,7 @@ from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 
 ROUND_S = 0.15
@@ -77,7 +77,7 @@ class Capture:
     _sink: CaptureOutputWriter
     _listener: CaptureListener
     _describe: Callable[[ActiveFault], str]
-    _keys: KeyFile | None = None
+    _keys: EspKeyFileWriter | None = None
 
     def __post_init__(self) -> None:
         self._sorter = PacketSorter()
@@ -156,10 +156,10 @@ class Capture:
             try:
                 async with connect_node(entry.config) as client:
                     await self._read_capture_stream(name, client, wanted)
-            except (Unreachable, NodeError) as error:
+            except (NodeUnreachable, NodeError) as error:
                 if name in self._capturing:
                     self._report_node_event(name, "has stopped. Its packets are missing until it is back")
-                elif name not in self._errors and isinstance(error, Unreachable):
+                elif name not in self._errors and isinstance(error, NodeUnreachable):
                     self._listener.emit(f"{name} does not answer. Its packets are missing until it does")
                 elif isinstance(error, Unavailable) and str(error) != str(self._errors.get(name)):
                     self._report_node_event(name, f"does not capture, so its packets are missing: {error}")
@@ -170,7 +170,7 @@ class Capture:
             await asyncio.sleep(RETRY_S)
 
     async def _read_capture_stream(self, node: str, client: NodeClient, wanted: CaptureFilter) -> None:
-        packets, left_out = FrameConverter(node), dict[str, int]()
+        packets, left_out = FrameToPacketConverter(node), dict[str, int]()
         async with client.capture_packets(wanted) as answers:
             self._errors.pop(node, None)
             self._capturing.add(node)
@@ -185,7 +185,10 @@ class Capture:
                 left_out = caught.left_out
                 self._sorter.buffer_packets(packets.convert_frames(caught))
                 self._sorter.buffer_packets(
-                    [self._fault_event_packet(node, change, packets.wall_ns(change.at)) for change in changes]
+                    [
+                        self._fault_event_packet(node, change, packets.monotonic_to_unix_ns(change.at))
+                        for change in changes
+                    ]
                 )
                 if len(self._sorter) > HELD_MAX:
                     self._room.clear()

@@ -13,7 +13,7 @@ import struct
 from dataclasses import dataclass, replace
 from operator import attrgetter
 
-from shoal.node.datapath.drops import EXPLANATIONS, Drop
+from shoal.node.datapath.drops import EXPLANATIONS, DropReason
 from shoal.node.datapath.vtep import SOURCE_PORT_MIN, SOURCE_PORTS, flow_hash
 from shoal.node.model.address import mac_from_ipv4, parse_ipv4
 from shoal.node.model.capture import CapturedFrames, CapturePoint, Outer
@@ -38,7 +38,7 @@ class Packet:
     comments: tuple[str, ...] = ()
 
 
-class FrameConverter:
+class FrameToPacketConverter:
     """Converts one node's captured frames into packets, keeping their order."""
 
     def __init__(self, node: str) -> None:
@@ -66,7 +66,7 @@ class FrameConverter:
             packets.append(self._build_packet(at, point, frame, length))
         return packets
 
-    def wall_ns(self, at: float) -> int:
+    def monotonic_to_unix_ns(self, at: float) -> int:
         """Convert the node's monotonic time to Unix time in nanoseconds.
 
         ``convert_frames`` must have been called before, because the clock offset comes with the frames.
@@ -82,12 +82,17 @@ class FrameConverter:
             headers = _ip_headers(point.outer, esp.PROTOCOL, b"", whole)
             frame, whole = headers + frame, whole + len(headers)
         elif point.outer is not None:
-            is_vxlan = point.verdict != Drop.MALFORMED_VXLAN
+            is_vxlan = point.verdict != DropReason.MALFORMED_VXLAN
             headers = build_tunnel_headers(point.outer, frame, whole, is_vxlan=is_vxlan)
             frame, whole = headers + frame, whole + len(headers)
         interface = f"{self._node} {point.interface}"
         return Packet(
-            self.wall_ns(at), interface, frame, whole, point.is_outgoing, _capture_point_comments(point)
+            self.monotonic_to_unix_ns(at),
+            interface,
+            frame,
+            whole,
+            point.is_outgoing,
+            _capture_point_comments(point),
         )
 
 

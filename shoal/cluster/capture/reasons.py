@@ -14,28 +14,28 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from shoal.cluster.capture.packets import MEANINGS
-from shoal.cluster.capture.walk import HOST, PacketTraceStep, ip_packet_in_frame, is_balancer
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.ipvlan import ip_addresses
-from shoal.node.model.address import BROADCAST_MAC, format_ip, format_mac, with_port
+from shoal.cluster.capture.walk import HOST, PacketTraceStep, ip_packet_in_frame, is_hop_at_balancer
+from shoal.node.datapath.drops import DropReason
+from shoal.node.datapath.ipvlan import source_and_destination_ips
+from shoal.node.model.address import BROADCAST_MAC, format_ip, format_mac, join_address_and_port
 from shoal.node.model.status import ForwardingRow, SegmentTables
 from shoal.node.wire import ipv4, tcp
 
 RULES = {
     drop.value
     for drop in (
-        Drop.ISOLATED_NETWORKS,
-        Drop.INTERNAL_NETWORK,
-        Drop.NOT_PUBLISHED,
-        Drop.PORT_CLOSED,
-        Drop.PORT_ISOLATED,
+        DropReason.ISOLATED_NETWORKS,
+        DropReason.INTERNAL_NETWORK,
+        DropReason.NOT_PUBLISHED,
+        DropReason.PORT_CLOSED,
+        DropReason.PORT_ISOLATED,
     )
 }
 """The drop reasons that come from a host's firewall."""
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterTables:
+class ClusterForwardingTables:
     """The data needed to explain a traced packet's path: all nodes' tables, and the sender's IP route."""
 
     tables: Mapping[str, Sequence[SegmentTables]]
@@ -45,14 +45,14 @@ class ClusterTables:
     route: str = ""
 
 
-def explain_steps(steps: Sequence[PacketTraceStep], known: ClusterTables) -> list[str]:
+def explain_packet_hops(steps: Sequence[PacketTraceStep], known: ClusterForwardingTables) -> list[str]:
     """Return, for each hop of a traced packet, the route, table entry or drop reason behind it, or ""."""
     texts, last_received = [], dict[tuple[str, str], ipv4.Packet]()
     """The last packet that each host and balancer received."""
     for number, step in enumerate(steps):
         packet = ip_packet_in_frame(step.frame)
-        text = _explain_step(step, known)
-        translates = step.point.interface.startswith(HOST) or is_balancer(step)
+        text = _explain_packet_hop(step, known)
+        translates = step.point.interface.startswith(HOST) or is_hop_at_balancer(step)
         place = step.node, step.point.interface.partition(" ")[0]
         if packet is not None and step.point.stage == "transmit":
             if number == 0 or not any(ip_packet_in_frame(before.frame) for before in steps[:number]):
@@ -70,7 +70,7 @@ def explain_steps(steps: Sequence[PacketTraceStep], known: ClusterTables) -> lis
     return texts
 
 
-def _explain_step(step: PacketTraceStep, known: ClusterTables) -> str:
+def _explain_packet_hop(step: PacketTraceStep, known: ClusterForwardingTables) -> str:
     if step.verdict:
         by = "firewall: " if step.verdict in RULES else ""
         return by + MEANINGS.get(step.verdict, "")
@@ -102,7 +102,7 @@ def _explain_step(step: PacketTraceStep, known: ClusterTables) -> str:
 
 def _explain_ipvlan_delivery(tables: Sequence[SegmentTables], step: PacketTraceStep) -> str:
     """Explain which ipvlan port got a packet because of its IP address; "" if the hop is not on ipvlan."""
-    frame, packed = step.frame, ip_addresses(step.frame)[1]
+    frame, packed = step.frame, source_and_destination_ips(step.frame)[1]
     if step.point.interface.startswith(HOST):
         return "ipvlan in mode l3: the host routes it" if frame[0:6] == frame[6:12] else ""
     address, mac = str(ip_address(packed)) if packed else "", format_mac(frame[0:6])
@@ -159,5 +159,5 @@ def _format_flow(packet: ipv4.Packet) -> str:
     ends = [format_ip(packet.source), format_ip(packet.destination)]
     if packet.protocol in (ipv4.PROTOCOL_TCP, ipv4.PROTOCOL_UDP) and len(packet.payload) >= 4:
         ports = (int.from_bytes(packet.payload[at : at + 2], "big") for at in (0, 2))
-        ends = [with_port(address, port) for address, port in zip(ends, ports, strict=True)]
+        ends = [join_address_and_port(address, port) for address, port in zip(ends, ports, strict=True)]
     return " > ".join(ends)

@@ -42,7 +42,7 @@ class PacketTraceStep:
     """The drop reason, if it was dropped."""
 
 
-def steps_from_frames(node: str, caught: CapturedFrames) -> list[PacketTraceStep]:
+def trace_steps_from_frames(node: str, caught: CapturedFrames) -> list[PacketTraceStep]:
     """Convert a node's captured frames to the steps (hops) of a packet trace.
 
     The report of a dropped frame is not a separate step: it sets the drop reason of that frame's step.
@@ -134,12 +134,12 @@ def _ip_packet_or_quoted_packet(frame: bytes) -> tuple[ip.IpHeaderFields, bytes]
     For an ICMP error, return those of the original packet that is embedded in the error.
     """
     data = frame[ethernet.HEADER_BYTES :]
-    if discovery.is_link_control(frame) or (head := ip.peek_frame(frame)) is None:
+    if discovery.is_ipv6_discovery_frame(frame) or (head := ip.peek_ip_header_in_frame(frame)) is None:
         return None
     payload = data[head.payload_at :]
     if head.protocol == ipv4.PROTOCOL_ICMP and head.is_first and icmp.is_error(payload, head.source):
         data = payload[icmp.HEADER_BYTES :]
-        if (quoted := ip.peek(data)) is not None:
+        if (quoted := ip.peek_ip_header(data)) is not None:
             return quoted, data[quoted.payload_at :]
     return head, payload
 
@@ -188,7 +188,7 @@ def steps_before_tcp_close(steps: list[PacketTraceStep]) -> list[PacketTraceStep
     return steps
 
 
-def request_hop_names(steps: Iterable[PacketTraceStep], container: str, target: bytes) -> list[str]:
+def hop_names_on_request_path(steps: Iterable[PacketTraceStep], container: str, target: bytes) -> list[str]:
     """Return the places that a traced request passes, such as "web", "node-1", "tunnel", "node-2", "db"."""
     places, caller = [container], b""
     for step in steps:
@@ -205,19 +205,19 @@ def request_hop_names(steps: Iterable[PacketTraceStep], container: str, target: 
         if is_delivered:
             here.append(step.point.interface.rpartition(" ")[0])
         places += [place for place in here if place not in places]
-        if is_delivered and not is_balancer(step):
+        if is_delivered and not is_hop_at_balancer(step):
             break
     return places
 
 
-def is_balancer(step: PacketTraceStep) -> bool:
+def is_hop_at_balancer(step: PacketTraceStep) -> bool:
     """Return whether the step is at a load balancer, which forwards packets to a service's tasks."""
     return step.point.interface.startswith((f"{INGRESS_SANDBOX} ", BALANCER_PREFIX))
 
 
 def ip_packet_in_frame(frame: bytes) -> ipv4.Packet | None:
     """Return the IP packet in a frame; None if it has no complete packet, or is IPv6 neighbour discovery."""
-    return None if discovery.is_link_control(frame) else ip.parse_frame(frame)
+    return None if discovery.is_ipv6_discovery_frame(frame) else ip.parse_frame(frame)
 
 
 def address_pair_of(frame: bytes) -> Ends:
@@ -225,9 +225,9 @@ def address_pair_of(frame: bytes) -> Ends:
 
     The result is empty for any other frame.
     """
-    if discovery.is_link_control(frame):
+    if discovery.is_ipv6_discovery_frame(frame):
         return Ends(discovery.sender_and_target(frame)) - {b""}
-    if (head := ip.peek_frame(frame)) is not None:
+    if (head := ip.peek_ip_header_in_frame(frame)) is not None:
         return Ends((head.source, head.destination))
     if frame[12:14] == ethernet.ARP:
         return Ends((frame[28:32], frame[38:42]))

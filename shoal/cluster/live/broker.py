@@ -69,7 +69,7 @@ async def serve(address: str) -> None:
     from amqtt.broker import Broker
     from amqtt.session import Session
 
-    class BrokerWithRetainedFix(Broker):  # type: ignore[misc]  # amqtt has no types
+    class BrokerWithRetainedMessageFix(Broker):  # type: ignore[misc]  # amqtt has no types
         """An amqtt broker that sends a client retained messages only for its own subscriptions.
 
         Plain amqtt also sends those that match the subscriptions of other clients.
@@ -94,7 +94,7 @@ async def serve(address: str) -> None:
     anonymous = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": True}}
     is_socket = address.startswith("/")
     listener = {"type": "external" if is_socket else "tcp", "bind": address}
-    broker = BrokerWithRetainedFix({"listeners": {"default": listener}, "plugins": anonymous})
+    broker = BrokerWithRetainedMessageFix({"listeners": {"default": listener}, "plugins": anonymous})
     await broker.start()
     if is_socket:
         await asyncio.start_unix_server(handle_connection, sock=unix_socket.listen(Path(address)))

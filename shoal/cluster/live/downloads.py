@@ -16,7 +16,7 @@ from shoal.machine.cache import cache_folder
 from shoal.node.config import ENVIRONMENT_PREFIX
 from shoal.node.edge.builtin_images.apt import AptRunner
 from shoal.node.errors import InvalidParameter, NodeError, TimedOut, Unavailable
-from shoal.node.settings import convert_setting
+from shoal.node.settings import convert_to_setting_type
 
 INTERNET = f"{ENVIRONMENT_PREFIX}INTERNET"
 RETRY_S = 24 * 3600
@@ -30,12 +30,12 @@ def has_internet() -> bool:
     """
     text = os.environ.get(INTERNET) or "true"
     try:
-        return bool(convert_setting(text, bool))
+        return bool(convert_to_setting_type(text, bool))
     except ValueError:
         raise InvalidParameter(f'{INTERNET} must be true or false, not "{text}"') from None
 
 
-def forget_failures() -> None:
+def forget_failed_downloads() -> None:
     """Allow failed downloads to be retried, by deleting their marker files from the cache. Raises OSError."""
     for note in _programs_cache_folder().glob("*.failed"):
         note.unlink(missing_ok=True)
@@ -46,7 +46,7 @@ def _programs_cache_folder() -> Path:
 
 
 @dataclass(frozen=True, slots=True)
-class PackagedProgram:
+class DownloadableProgram:
     """A program that can be downloaded as part of a distribution's package.
 
     The program must need no library but libc, because the package's dependencies are not downloaded.
@@ -117,17 +117,17 @@ class PackagedProgram:
             raise
 
     def _unpack_package(self, folder: Path, state: Path) -> None:
-        def unpack_with(apt: AptRunner) -> None:
-            source = apt.of_release(self.suite, state / "release") if self.suite else apt
+        def download_and_unpack_with_apt(apt: AptRunner) -> None:
+            source = apt.for_debian_release(self.suite, state / "release") if self.suite else apt
             source.download_and_unpack([self.package], folder)
 
         try:
-            unpack_with(AptRunner())
+            download_and_unpack_with_apt(AptRunner())
         except TimedOut:
             raise
         except Unavailable as error:
             # Only root can update the machine's lists, which may be missing or name a replaced version.
             try:
-                unpack_with(AptRunner.with_fresh_lists(state / "machine"))
+                download_and_unpack_with_apt(AptRunner.with_updated_package_lists(state / "machine"))
             except Unavailable as second:
                 raise Unavailable("; then ".join(dict.fromkeys((str(error), str(second))))) from None

@@ -68,7 +68,7 @@ class EtcdMember:
         return self.directory / "etcd.log"
 
 
-def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]) -> list[str]:
+def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]) -> list[str]:
     """Return the command line that starts or restarts an etcd member.
 
     fsync is off: the data must survive a crash of etcd, but not of the machine. The election timeout is short
@@ -151,7 +151,7 @@ class EtcdProcess:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
         with self.member.log_path.open("ab") as log:
             self._process = subprocess.Popen(  # noqa: S603 - no shell, and no user input
-                command_line(binary, self.member, self._cluster),
+                etcd_command_line(binary, self.member, self._cluster),
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=log,

@@ -15,9 +15,9 @@ from importlib.resources import files
 from pathlib import Path
 
 from shoal.advice.packages import LinuxDistribution, install_command
-from shoal.cluster.live.downloads import PackagedProgram
+from shoal.cluster.live.downloads import DownloadableProgram
 from shoal.cluster.live.etcd_data import data_directory_version
-from shoal.cluster.live.versions import NoVersion, Version, format_version, version_of
+from shoal.cluster.live.versions import ProgramVersionUnknown, Version, format_version, read_program_version
 from shoal.node.errors import Unavailable
 
 SOUND = "3.4.x from 3.4.22, or 3.5.6 or later"
@@ -26,7 +26,7 @@ OLDEST = (3, 4)
 RELEASES = "https://github.com/etcd-io/etcd/releases"
 WITH_OLD_PACKAGE = ("bullseye", "focal", "jammy")
 """Debian 11, and Ubuntu 20.04 and 22.04: their etcd-server is older than 3.4."""
-DOWNLOAD = PackagedProgram("etcd-server", "usr/bin/etcd")
+DOWNLOAD = DownloadableProgram("etcd-server", "usr/bin/etcd")
 
 
 class EtcdFailed(Exception):
@@ -34,7 +34,7 @@ class EtcdFailed(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class ChosenEtcd:
+class EtcdBinaryChoice:
     """The path of the etcd binary that Shoal has chosen, and why it rejected the other binaries."""
 
     path: Path
@@ -42,7 +42,7 @@ class ChosenEtcd:
     """The reason why each other etcd, on PATH or from the distribution, was not chosen."""
 
 
-def is_safe_version(version: Version) -> bool:
+def is_free_of_data_loss_bugs(version: Version) -> bool:
     """Return whether this version of etcd is free of the known data-loss bugs."""
     return (3, 4, 22) <= version < (3, 5) or version >= (3, 5, 6)
 
@@ -58,7 +58,7 @@ def find_binary(name: str = "etcd") -> Path:
     raise EtcdFailed(f"{name} is not installed: {install_command('etcd-client')}")
 
 
-def choose_etcd_binary(data: Path | None = None, *, downloads: bool = True) -> ChosenEtcd:
+def choose_etcd_binary(data: Path | None = None, *, downloads: bool = True) -> EtcdBinaryChoice:
     """Choose the etcd binary to run, preferring a version without known data-loss bugs. Raises EtcdFailed.
 
     Such a version is looked for on PATH, and then in the Linux distribution's package, which is downloaded
@@ -66,16 +66,16 @@ def choose_etcd_binary(data: Path | None = None, *, downloads: bool = True) -> C
     and then any supported version. A binary that is too old to open the data directory ``data`` is never
     chosen.
     """
-    written = _data_version(data)
-    search = _EtcdSearch(max(OLDEST, written))
+    written = _etcd_version_of_data_directory(data)
+    search = _EtcdBinaryFinder(max(OLDEST, written))
     chosen = (
         search.find_safe_version_on_path()
         or search.find_safe_version_in_distro_package(downloads=downloads)
-        or search.find_fallback()
+        or search.find_fallback_binary()
     )
     reasons = tuple(reason for path, reason in search.reasons.items() if path != chosen)
     if chosen:
-        return ChosenEtcd(chosen, reasons)
+        return EtcdBinaryChoice(chosen, reasons)
     found = "; ".join(reasons)
     if written:
         raise EtcdFailed(
@@ -87,7 +87,7 @@ def choose_etcd_binary(data: Path | None = None, *, downloads: bool = True) -> C
     )
 
 
-def _data_version(data: Path | None) -> Version:
+def _etcd_version_of_data_directory(data: Path | None) -> Version:
     try:
         return data_directory_version(data) if data else ()
     except OSError as error:
@@ -96,7 +96,7 @@ def _data_version(data: Path | None) -> Version:
         ) from None
 
 
-class _EtcdSearch:
+class _EtcdBinaryFinder:
     """Searches for an etcd binary of version ``oldest`` or newer, and records why candidates are rejected."""
 
     def __init__(self, oldest: Version) -> None:
@@ -120,21 +120,21 @@ class _EtcdSearch:
             return None
         return path if self._is_safe_and_new_enough(path) else None
 
-    def find_fallback(self) -> Path | None:
+    def find_fallback_binary(self) -> Path | None:
         candidates = filter(None, (wheel_program_path("etcd"), *self._versions))
         return next((path for path in candidates if self._program_version(path) >= self._oldest), None)
 
     def _is_safe_and_new_enough(self, path: Path) -> bool:
         version = self._program_version(path)
-        return version >= self._oldest and is_safe_version(version)
+        return version >= self._oldest and is_free_of_data_loss_bugs(version)
 
     def _program_version(self, path: Path) -> Version:
         """Return the version of a program; () if it does not run."""
         if path not in self._versions:
             try:
-                self._versions[path] = version_of(path)
+                self._versions[path] = read_program_version(path)
                 self.reasons[path] = f"{path} has version {format_version(self._versions[path])}"
-            except NoVersion as error:
+            except ProgramVersionUnknown as error:
                 self._versions[path], self.reasons[path] = (), str(error)
         return self._versions[path]
 

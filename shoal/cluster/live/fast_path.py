@@ -59,7 +59,7 @@ def set_node_frozen(cluster: Path, node: str, *, is_frozen: bool) -> None:
     The fast path must be off for a frozen node, or the kernel would still answer pings to its containers.
     """
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as connection, suppress(OSError):
-        connection.settimeout(ANSWER_S * timeouts.factor())
+        connection.settimeout(ANSWER_S * timeouts.timeout_scale_factor())
         connection.connect(str(cluster / SOCKET))
         messages.send(connection, {"freeze": node, "on": is_frozen}, ())
         timeouts.Deadline(ANSWER_S).wait_readable(connection.fileno())

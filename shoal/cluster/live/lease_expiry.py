@@ -53,7 +53,7 @@ class DeadNodeLeaseRevoker:
             if status:  # another child would fail too, and etcd ends the leases by itself
                 del self._nodes[process]
         for process, config in list(self._nodes.items()):
-            if process in self._children or node_processes.is_up(process, config):
+            if process in self._children or node_processes.is_node_alive_and_unfrozen(process, config):
                 continue
             if notes := list((config.directory / FOLDER).glob(f"{process.pid}-*")):
                 self._children[process] = fork(partial(self._revoke_leases_after_ttl, process, config, notes))
@@ -80,7 +80,7 @@ class DeadNodeLeaseRevoker:
             except (OSError, msgspec.DecodeError):  # the node was writing or deleting it, so no key has it
                 path.unlink(missing_ok=True)
         for path, note in sorted(notes.items(), key=lambda item: item[1].ttl_s):
-            while not node_processes.is_up(process, config):
+            while not node_processes.is_node_alive_and_unfrozen(process, config):
                 if time.monotonic() >= begun + note.ttl_s:
                     asyncio.run(_revoke_lease(config, note, path))
                     break

@@ -16,17 +16,17 @@ from shoal.cluster.processes import (
     ProcessIdentity,
     identify_process,
     is_process_alive,
-    is_stopped,
+    is_stopped_by_signal,
     read_process_name,
     send_signal,
     wait_for_exit,
-    wait_idle,
+    wait_until_processes_idle,
 )
 from shoal.cluster.record import NodeEntry
 from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
 from shoal.node.edge.keeper.disk import status
-from shoal.node.edge.keeper_client.start import is_keeper_of
+from shoal.node.edge.keeper_client.start import is_keeper_command_for_node
 
 PAUSED = "paused"
 """The marker file of a node that Shoal has frozen, which tells that apart from anybody else's SIGSTOP."""
@@ -34,10 +34,10 @@ SYNCS_S = timeouts.HANG_S
 """How long an injected power failure waits for the data folders to finish their pending sync calls."""
 
 
-def is_up(process: ProcessIdentity | None, config: NodeConfig) -> bool:
+def is_node_alive_and_unfrozen(process: ProcessIdentity | None, config: NodeConfig) -> bool:
     """Return whether a node's process is alive and not frozen by Shoal. A merely slow node counts as up."""
     return is_process_alive(process) and not (
-        process and is_stopped(process) and (config.directory / PAUSED).exists()
+        process and is_stopped_by_signal(process) and (config.directory / PAUSED).exists()
     )
 
 
@@ -82,7 +82,11 @@ def kill(node: NodeEntry, on_unfinished: Callable[[], None] = lambda: None) -> b
     """
     # A host without power sends no FIN or RST, so cut the fast path before the kernel closes its sockets.
     fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
-    if (node.config.directory / status.RELAY_LOCK).exists() and freeze(node) and not _finish_syncs(node):
+    if (
+        (node.config.directory / status.RELAY_LOCK).exists()
+        and freeze(node)
+        and not _finish_pending_disk_syncs(node)
+    ):
         on_unfinished()
     if not send_signal(node.process, signal.SIGKILL):
         return False
@@ -94,7 +98,7 @@ def kill(node: NodeEntry, on_unfinished: Callable[[], None] = lambda: None) -> b
     return True
 
 
-def _finish_syncs(node: NodeEntry) -> bool:
+def _finish_pending_disk_syncs(node: NodeEntry) -> bool:
     """Let pending disk syncs finish on a frozen node. Return False if that times out.
 
     A program's sync(2) can return before the FUSE servers behind its data folders have completed the sync
@@ -105,7 +109,7 @@ def _finish_syncs(node: NodeEntry) -> bool:
     ]
     for process in serving:
         send_signal(process, signal.SIGCONT)
-    return wait_idle(serving, SYNCS_S)
+    return wait_until_processes_idle(serving, SYNCS_S)
 
 
 def _keeper_processes(node: NodeEntry) -> Iterator[ProcessIdentity]:
@@ -114,7 +118,9 @@ def _keeper_processes(node: NodeEntry) -> Iterator[ProcessIdentity]:
             arguments = (entry / "cmdline").read_bytes().decode(errors="replace").split("\0")
         except OSError:
             continue
-        if is_keeper_of(node.config.directory, arguments) and (process := identify_process(int(entry.name))):
+        if is_keeper_command_for_node(node.config.directory, arguments) and (
+            process := identify_process(int(entry.name))
+        ):
             yield process
 
 

@@ -16,7 +16,9 @@ from shoal.node.errors import NodeError
 
 def _prefetch_redis() -> None:
     try:
-        programs.find_or_download("redis-cli", "redis-tools", programs.DebianPackageCache(IMAGES_CACHE))
+        programs.find_or_download_program(
+            "redis-cli", "redis-tools", programs.DebianPackageCache(IMAGES_CACHE)
+        )
     except NodeError as error:
         raise type(error)(f"the built-in image redis is not ready, because {error}") from None
 
@@ -26,7 +28,7 @@ def main() -> None:
     # The variable is for clusters. They can do without the internet because the set-up uses it.
     os.environ.pop(downloads.INTERNET, None)
     for step in (
-        downloads.forget_failures,
+        downloads.forget_failed_downloads,
         etcd_binary.choose_etcd_binary,
         compose_binary.find_compose,
         _prefetch_redis,

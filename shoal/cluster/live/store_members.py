@@ -19,7 +19,7 @@ LOST_S_MAX = 3600.0
 RETRY_S = 1.0
 
 
-class EtcdMemberProcesses:
+class EtcdMemberSupervisor:
     """Starts, kills and restarts the etcd processes of a live cluster. Members are numbered from 1."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -50,7 +50,7 @@ class EtcdMemberProcesses:
         """Wait until all members are ready. Raises EtcdFailed."""
         await asyncio.gather(*(process.wait_ready() for process in self._processes))
 
-    def kill_temporarily(self, number: int, duration_s: float) -> None:
+    def kill_member_temporarily(self, number: int, duration_s: float) -> None:
         """Kill a member, and schedule its restart after ``duration_s``. Raises ClusterError."""
         count = len(self._processes)
         if count < 2:

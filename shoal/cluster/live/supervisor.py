@@ -29,9 +29,9 @@ from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
-from shoal.cluster.live.store_members import EtcdMemberProcesses
-from shoal.cluster.live.supervisor_commands import CommandServer
-from shoal.cluster.live.swarm_stores import SwarmEtcdProcesses
+from shoal.cluster.live.store_members import EtcdMemberSupervisor
+from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
+from shoal.cluster.live.swarm_stores import PerSwarmEtcdSupervisor
 from shoal.cluster.log_files import start_log_rotation
 from shoal.cluster.ownership import lock_cluster_directory
 from shoal.cluster.processes import ProcessIdentity, fork, identify_process, send_signal, wait_for_exit
@@ -52,7 +52,7 @@ class StartupProgressPipe:
     def __init__(self, descriptor: int) -> None:
         self._descriptor: int | None = descriptor
 
-    def signal_record_changed(self, cluster: Cluster) -> None:
+    def signal_cluster_state_changed(self, cluster: Cluster) -> None:
         """Signal that the cluster's record has changed. Close the pipe once all nodes are ready."""
         if self._descriptor is not None:
             with contextlib.suppress(OSError):  # `shoal up` has exited
@@ -67,15 +67,15 @@ class StartupProgressPipe:
             self._descriptor = None
 
 
-class Supervisor:
+class LiveClusterSupervisor:
     """Starts the processes of a live cluster, restarts them on request, and stops them."""
 
     def __init__(self, cluster: Cluster, changes: int) -> None:
         """Prepare to run a cluster. Progress is signalled to `shoal up` on the pipe ``changes``."""
         self.cluster = cluster
         self.changes = StartupProgressPipe(changes)
-        self.store = EtcdMemberProcesses(cluster) if cluster.swarm else None
-        self.swarm_stores = SwarmEtcdProcesses(cluster)
+        self.store = EtcdMemberSupervisor(cluster) if cluster.swarm else None
+        self.swarm_stores = PerSwarmEtcdSupervisor(cluster)
         self.broker = BrokerProcess(cluster) if cluster.own_broker else None
         self.selector = selectors.DefaultSelector()
         self.children: dict[int, NodeEntry] = {}
@@ -99,7 +99,7 @@ class Supervisor:
                 create_credentials(self.cluster, time.time())
             if self.store is not None:
                 self.store.start()
-                self.changes.signal_record_changed(self.cluster)
+                self.changes.signal_cluster_state_changed(self.cluster)
             import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
 
             if self.cluster.code is None:
@@ -114,7 +114,7 @@ class Supervisor:
             gc.enable()
             for entry in self.cluster.nodes:
                 self._fork_agent(entry, self.cluster.nodes)
-            self._save_and_notify()
+            self._save_and_announce_cluster_state()
             self._run_event_loop()
         except (ClusterError, EtcdFailed) as error:
             print(f"the cluster cannot start: {error}", file=sys.stderr, flush=True)
@@ -125,7 +125,7 @@ class Supervisor:
 
     def _listen_for_commands_and_signals(self) -> None:
         """Open the command socket, and route signals to the selector through a wakeup pipe."""
-        self.commands = CommandServer(
+        self.commands = SupervisorCommandServer(
             self.cluster.command_socket, self.selector, self._execute_command, self._is_command_done
         )
         reader, writer = os.pipe()
@@ -143,12 +143,12 @@ class Supervisor:
         The child signals that it is ready by closing a pipe. If etcd has a quorum, the child first waits
         until it sees all of ``members`` in the swarm.
         """
-        from shoal.cluster.wrong_host import ApiWithHostHints
+        from shoal.cluster.wrong_host import WrongHostHintMiddleware
         from shoal.node.edge.process import SupervisorOptions
 
         has_store = self.store is not None and self.store.has_quorum
         awaited = tuple(member.config.name for member in members) if has_store else ()
-        wrap_api = partial(ApiWithHostHints, self.cluster.name, entry.config.name)
+        wrap_api = partial(WrongHostHintMiddleware, self.cluster.name, entry.config.name)
         supervision = SupervisorOptions(os.getpid(), awaited, wrap_api)
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         (entry.config.directory / node_processes.PAUSED).unlink(missing_ok=True)
@@ -195,7 +195,7 @@ class Supervisor:
         self._reap_agents()
         if entry.process is not None and entry.process.pid == pid:
             entry.state = "ready"
-        self._save_and_notify()
+        self._save_and_announce_cluster_state()
         if self.broker is not None and all(node.state == "ready" for node in self.cluster.nodes):
             self.broker.start()  # not earlier: it would take processor time from the nodes
 
@@ -228,13 +228,13 @@ class Supervisor:
                 del self.children[pid]
                 if entry.process is not None and entry.process.pid == pid:
                     entry.process, entry.state = None, "dead"
-                self._save_and_notify()
+                self._save_and_announce_cluster_state()
 
-    def _save_and_notify(self) -> None:
+    def _save_and_announce_cluster_state(self) -> None:
         """Save cluster.json, answer the commands that have finished, and tell `shoal up` to read the file."""
         self.cluster.save_record()
         self.commands.answer_finished_commands()
-        self.changes.signal_record_changed(self.cluster)
+        self.changes.signal_cluster_state_changed(self.cluster)
 
     def _execute_command(self, command: Command) -> str:
         """Carry out a command from the supervisor's socket. Raises ClusterError, EtcdFailed, OSError.
@@ -255,7 +255,7 @@ class Supervisor:
             case _ if self.store is None:
                 raise ClusterError(f'cluster "{self.cluster.name}" has no swarm, so it has no store')
             case "lose-store-member":
-                self.store.kill_temporarily(command.member, command.duration_s)
+                self.store.kill_member_temporarily(command.member, command.duration_s)
             case "restore-store-members":
                 self.store.restart_killed_members()
         return ""
@@ -277,7 +277,7 @@ class Supervisor:
                 raise ClusterError(f"{entry.config.name} does not stop (process {process.pid}): try again")
         self.leases.start_due_revocations()
         self._fork_agent(entry, [entry])
-        self._save_and_notify()
+        self._save_and_announce_cluster_state()
 
     # -- stopping ---------------------------------------------------------------------------------
 
@@ -320,7 +320,7 @@ def main() -> int:
         print(f'there is no record of cluster "{sys.argv[1]}"', file=sys.stderr)
         return 1
     os.chdir("/")
-    supervisor = Supervisor(cluster, int(sys.argv[2]))
+    supervisor = LiveClusterSupervisor(cluster, int(sys.argv[2]))
     if not sys.argv[3:]:
         return supervisor.run()
     code, cluster.code = 0, ""

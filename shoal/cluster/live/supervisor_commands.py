@@ -18,7 +18,7 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_command
+from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_supervisor_command
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.record import ClusterError
 from shoal.node.edge.sockets import unix_socket
@@ -27,7 +27,7 @@ UNFINISHED_MAX = 64
 """The limit on connections with an incomplete command. Beyond it, the oldest is closed."""
 
 
-class CommandServer:
+class SupervisorCommandServer:
     """Reads commands from a unix socket and answers them, driven by the caller's selector."""
 
     def __init__(
@@ -108,7 +108,7 @@ class CommandServer:
         command, which is answered when it is done.
         """
         try:
-            command = parse_command(sent)
+            command = parse_supervisor_command(sent)
             store = self._execute(command)
         except (ClusterError, EtcdFailed, OSError) as error:
             return {"error": str(error)}

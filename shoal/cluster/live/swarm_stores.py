@@ -17,7 +17,7 @@ FIRST = 201
 """The last octet of the first store's address. Nodes use lower ones, extra etcd members higher ones."""
 
 
-class SwarmEtcdProcesses:
+class PerSwarmEtcdSupervisor:
     """Runs one etcd process for each swarm that users create in a cluster with `docker swarm init`."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -35,10 +35,10 @@ class SwarmEtcdProcesses:
             raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
         if member.certificates is not None and not member.certificates.exists():
             from shoal.cluster.authority import CLOCK_BACK_S, issue_certificate
-            from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, Subject
+            from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject
 
             assert self._cluster.certificate_directory is not None
-            subject = Subject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))
+            subject = CertificateSubject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))
             issue_certificate(
                 self._cluster.certificate_directory, subject, time.time() - CLOCK_BACK_S, AUTHORITY_DAYS
             )

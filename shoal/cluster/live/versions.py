@@ -15,21 +15,21 @@ SETTINGS = ("ETCD_", "NODE_OPTIONS")
 """Variables that the user may have set for another purpose, and that can make even --version fail."""
 
 
-class NoVersion(Exception):
+class ProgramVersionUnknown(Exception):
     """A program's version cannot be determined. The message names the program and the reason."""
 
 
-class NonNumericVersion(NoVersion):
+class NonNumericVersion(ProgramVersionUnknown):
     """Raised when a program reports a version such as "dev" instead of a version number."""
 
 
-def version_of(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> Version:
-    """Return the version of a program as numbers. Raises NoVersion."""
-    return parse_version(version_text(program, arguments))
+def read_program_version(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> Version:
+    """Return the version of a program as numbers. Raises ProgramVersionUnknown."""
+    return parse_version(read_program_version_text(program, arguments))
 
 
-def version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> str:
-    """Run a program, and return the first version in its output. Raises NoVersion."""
+def read_program_version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> str:
+    """Run a program, and return the first version in its output. Raises ProgramVersionUnknown."""
     command_line = " ".join((str(program), *arguments))
     environment = {name: value for name, value in os.environ.items() if not name.startswith(SETTINGS)}
     try:
@@ -38,12 +38,12 @@ def version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",
             environment["XDG_RUNTIME_DIR"] = runtime_directory
             done = timeouts.run([program, *arguments], timeouts.Deadline(what=command_line), env=environment)
     except TimeoutError:
-        raise NoVersion(f"{command_line} did not end within {timeouts.HANG_S:g} s") from None
+        raise ProgramVersionUnknown(f"{command_line} did not end within {timeouts.HANG_S:g} s") from None
     except OSError as error:
-        raise NoVersion(f"{program} does not start: {error.strerror}") from None
+        raise ProgramVersionUnknown(f"{program} does not start: {error.strerror}") from None
     if done.returncode:
         reason = done.stderr.strip().rpartition("\n")[2] or f"exit code {done.returncode}"
-        raise NoVersion(f"{command_line} fails: {reason}")
+        raise ProgramVersionUnknown(f"{command_line} fails: {reason}")
     if (found := re.search(r"\d+(\.\d+)+", done.stdout)) is None:
         raise NonNumericVersion(f"{command_line} prints no version")
     return found[0]

@@ -7,7 +7,12 @@ from collections.abc import AsyncGenerator
 from dataclasses import replace
 
 from shoal.cluster.simulated.driver import SimulationDriver
-from shoal.cluster.simulated.exchange import POLL_S, Output, StreamControlSignal, lists_converging_services
+from shoal.cluster.simulated.exchange import (
+    POLL_S,
+    Output,
+    StreamControlSignal,
+    response_shows_converging_service,
+)
 from shoal.cluster.simulated.recording import Ask, Leave, Read, Send
 from shoal.node.api.http import (
     Answer,
@@ -35,7 +40,7 @@ class SimulatedEngineApiProxy:
         return False
 
     async def handle_request(self, request: Request) -> Answer:
-        client = _ClientRelay(self._driver)
+        client = _DockerClientRelay(self._driver)
         headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
         self._driver.apply_and_record_input(
             Ask(client.number, self._node, request.method, request.path, request.query, headers, request.body)
@@ -46,12 +51,12 @@ class SimulatedEngineApiProxy:
         if isinstance(head, HijackResponse):
             return replace(head, talk=client.relay_hijacked_connection, close=client.close)
         client.close()
-        if isinstance(head, Response) and lists_converging_services(request, head):
+        if isinstance(head, Response) and response_shows_converging_service(request, head):
             await self._driver.advance_virtual_time(POLL_S)
         return head if isinstance(head, Response) else json_response({"message": "the node stops"}, 503)
 
 
-class _ClientRelay:
+class _DockerClientRelay:
     """Relays the input and output of one real Docker client's request to and from the simulation."""
 
     def __init__(self, driver: SimulationDriver) -> None:

@@ -107,7 +107,7 @@ class ClientRequestHandler:
         if self.has_left or self._unread_bytes >= WINDOW_BYTES:
             return TimeAdvanceUrgency.NONE
         if isinstance(self.answer, HijackResponse):
-            if self._is_attached_before_start():
+            if self._is_attached_to_stopped_container():
                 return TimeAdvanceUrgency.STANDBY
             return TimeAdvanceUrgency.WATCH if self._can_type else TimeAdvanceUrgency.PROGRAM
         if isinstance(self.answer, StreamingResponse):
@@ -121,7 +121,7 @@ class ClientRequestHandler:
                 return TimeAdvanceUrgency.WATCH
         return TimeAdvanceUrgency.ANSWER
 
-    def _is_attached_before_start(self) -> bool:
+    def _is_attached_to_stopped_container(self) -> bool:
         """Return whether the client is attached to a container that is not running yet."""
         if (found := _ATTACH.search(self._request.path)) is None:
             return False
@@ -165,7 +165,7 @@ def http_status_of(answer: Answer) -> int:
     return answer.status if isinstance(answer, Response) else 200
 
 
-def lists_converging_services(request: Request, response: Response) -> bool:
+def response_shows_converging_service(request: Request, response: Response) -> bool:
     """Return whether this is a `docker service ls` response in which a service is updating or scaling."""
     if request.method != "GET" or response.status != 200 or not request.path.endswith("/services"):
         return False

@@ -15,9 +15,9 @@ from shoal.node.chaos.faults import Fault, FaultInjectionRequest
 from shoal.node.chaos.table import ActiveFault, FaultCount
 from shoal.node.edge.grpc.chaos import ChaosService
 from shoal.node.edge.grpc.inspection import InspectionService, LogService
-from shoal.node.edge.grpc.messages import injection_message
+from shoal.node.edge.grpc.messages import fault_injection_to_protobuf
 from shoal.node.edge.grpc.server import CALLS_MAX, OPTIONS
-from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
 from shoal.node.model.status import CheckerState
 from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
@@ -35,7 +35,7 @@ class RecordingFaultInjector:
         self._agent = agent
 
     def inject_fault(self, injection: FaultInjectionRequest, now: float) -> Fault:
-        request = injection_message(injection).SerializeToString()
+        request = fault_injection_to_protobuf(injection).SerializeToString()
         fault: Fault = self._driver.apply_and_record_input(Inject(self._agent.config.name, request))
         return fault
 
@@ -49,7 +49,7 @@ class RecordingFaultInjector:
         return self._agent.faults.fault_counts(now)
 
 
-async def serve(driver: SimulationDriver, agent: Agent, log: LogTelemetry, path: Path) -> Any:
+async def serve(driver: SimulationDriver, agent: Agent, log: TelemetryEventLogger, path: Path) -> Any:
     """Serve a node's gRPC services on the unix socket ``path``; return the grpc.aio.Server."""
 
     async def checker_state() -> CheckerState:

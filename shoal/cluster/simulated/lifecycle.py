@@ -6,14 +6,14 @@ from pathlib import Path
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster import lifecycle
-from shoal.cluster.layout import ClusterOptions, node_entries
+from shoal.cluster.layout import ClusterOptions, build_node_entries
 from shoal.cluster.record import (
     NAME,
     RECORDING,
     Cluster,
     ClusterError,
     cluster_directory_path,
-    require_cluster,
+    require_running_cluster,
 )
 from shoal.cluster.simulated import recording
 
@@ -27,7 +27,7 @@ NO_BLOCK = -1
 def start(name: str, initial: recording.InitialState) -> Cluster:
     """Start a simulated cluster; return when its nodes answer. Raises ClusterError."""
     options = ClusterOptions(name, initial.nodes, initial.managers, settings=initial.settings)
-    nodes = node_entries(options, 0)  # the supervisor gives them the addresses of its world
+    nodes = build_node_entries(options, 0)  # the supervisor gives them the addresses of its world
     lifecycle.remove_dead_cluster(name)
     cluster = Cluster(
         name=name, directory=cluster_directory_path(name), block=NO_BLOCK, swarm=initial.swarm, nodes=nodes
@@ -43,7 +43,7 @@ def start(name: str, initial: recording.InitialState) -> Cluster:
 
 def require_simulated_cluster(name: str) -> Cluster:
     """Return a running simulated cluster. Raises ClusterError."""
-    cluster = require_cluster(name)
+    cluster = require_running_cluster(name)
     if not cluster.is_simulated:
         other = suggested_command("up -d --simulated --name other")
         raise ClusterError(f'cluster "{name}" runs in real time: "{other}" starts one on virtual time')

@@ -137,7 +137,7 @@ def append(path: Path, *entries: Timed) -> None:
             file.write(msgspec.json.Encoder().encode_lines(entries))
 
 
-def check_version(path: Path) -> None:
+def check_recording_format_version(path: Path) -> None:
     """Raise ClusterError if a recording file's format is too new for this Shoal. May also raise OSError."""
     with path.open("rb") as file:
         try:
@@ -148,7 +148,7 @@ def check_version(path: Path) -> None:
 
 def read(path: Path) -> tuple[InitialState, list[Timed]]:
     """Read a recording. Raises ClusterError if it cannot be replayed in full, and OSError."""
-    check_version(path)
+    check_recording_format_version(path)
     content = path.read_bytes()
     if len(content) >= RECORDING_BYTES_MAX:
         raise ClusterError(

@@ -105,7 +105,7 @@ class _ReplayAttempt:
                                 self._requests[client], "its stream", "closed", "still open"
                             )
                     case Chosen():
-                        self._check_allocated_values(entry)
+                        self._check_allocations_match_recording(entry)
                     case _:
                         self._apply_input(entry, f"line {line}")
             failing.pop_all()
@@ -179,24 +179,24 @@ class _ReplayAttempt:
             reason = msgspec.json.decode(answer.body)["message"]
             raise _divergence_error(request, "the status", recorded.status, f"{answer.status} ({reason})")
 
-    def _check_allocated_values(self, recorded: Chosen) -> None:
+    def _check_allocations_match_recording(self, recorded: Chosen) -> None:
         choices = self._simulation.choices
         if self._is_exact:
-            if self._simulation.record_choices() != recorded.values:
+            if self._simulation.record_allocated_ids_and_addresses() != recorded.values:
                 raise ReplayDiverged
             return
 
-        def differing_choices() -> list[str]:
+        def mismatched_allocations() -> list[str]:
             got = choices.handed_back
             due = (what for what in recorded.values if what in got or what in recorded.stored)
             return [what for what in due if got.get(what) != choices.recorded[what]]
 
-        if not self._wait_for_result(lambda: not differing_choices()):
-            what = differing_choices()[0]
+        if not self._wait_for_result(lambda: not mismatched_allocations()):
+            what = mismatched_allocations()[0]
             now = choices.handed_back.get(what, "missing")
             raise _divergence_error(self._latest, f"the {what}", choices.recorded[what], now)
         if self._was_refused:  # it may have drawn fewer ids now, and the next request must not get them
-            choices.advance_counters_past(recorded.values)
+            choices.skip_used_key_numbers(recorded.values)
 
 
 def _divergence_error(last_input: str, what: str, before: object, now: object) -> ReplayDiverged:

@@ -30,8 +30,8 @@ from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import Conflict, Failed
 from shoal.node.interfaces import HostPort, NullPortPublisher
-from shoal.node.model.address import with_port
-from shoal.node.model.choices import RecordedRng, ReplayableChoices, Values
+from shoal.node.model.address import join_address_and_port
+from shoal.node.model.choices import GeneratedValueReplayLog, RecordedRng, Values
 from shoal.node.model.network import ANY_IPV4, ANY_IPV6, lan_address6
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.node.state.keys import ROOT
@@ -39,8 +39,8 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.worlds.testbed import StepFailed
 from shoal.simulator.latencies import Timing
-from shoal.simulator.loop import PausableVirtualLoop
-from shoal.simulator.testbed import open_world
+from shoal.simulator.loop import PausableVirtualTimeLoop
+from shoal.simulator.testbed import open_simulation
 from shoal.simulator.world import World
 
 HURRY_S_MAX = 120.0
@@ -48,7 +48,7 @@ HURRY_S_MAX = 120.0
 Result = TypeVar("Result")
 
 
-class PublishedPortWarner(NullPortPublisher):
+class WarnOnlyPortPublisher(NullPortPublisher):
     """Warns that a published port exists only inside the simulation, instead of opening a real port."""
 
     def __init__(self, lan_address: str, on_warning: Callable[[str], None]) -> None:
@@ -57,7 +57,7 @@ class PublishedPortWarner(NullPortPublisher):
 
     def unavailable_reason(self, port: HostPort) -> str:
         address = self._wildcards.get(port.address, port.address)
-        url = shlex.quote(with_port(address, port.number))
+        url = shlex.quote(join_address_and_port(address, port.number))
         ask = f"wget -qO- {url}" if port.protocol == "tcp" else f"nc -u {address} {port.number}"
         warning = (
             f"this cluster is simulated, so your browser does not reach port {port.number}. "
@@ -81,14 +81,14 @@ class Simulation:
         self.outputs: list[tuple[int, Output]] = []
         self.entries: list[recording.Timed] = []
         """The inputs and results that are not yet written to the recording."""
-        self.choices = ReplayableChoices(recorded or {})
+        self.choices = GeneratedValueReplayLog(recorded or {})
         self.exchanges: dict[int, tuple[ClientRequestHandler, asyncio.Task[float], float]] = {}
         """Maps each client number to its open exchange, the task that serves it, and its virtual start time.
         """
         self.last_client = 0
         self.on_warning: Callable[[str], None] = lambda text: None
         """Called with each warning about a published port."""
-        self._loop = PausableVirtualLoop()
+        self._loop = PausableVirtualTimeLoop()
         self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
         self._settled_at = 0.0
         self._applied = -1
@@ -104,7 +104,7 @@ class Simulation:
         def configure(world: World) -> None:
             for number, host in enumerate(world.hosts.values()):
                 host.config = replace(host.config, role="manager" if number < initial.managers else "worker")
-                host.outside = PublishedPortWarner(
+                host.outside = WarnOnlyPortPublisher(
                     host.config.lan_address,
                     lambda text: self.on_warning(text),  # noqa: PLW0108 - on_warning is replaced later
                 )
@@ -113,7 +113,7 @@ class Simulation:
             if initial.is_migrated:
                 old_recordings.apply_legacy_behavior(world, initial.earlier_inputs, lambda: self._applied)
 
-        self.world, self.testbed = await open_world(
+        self.world, self.testbed = await open_simulation(
             initial.seed,
             initial.nodes,
             swarm=initial.swarm,
@@ -166,7 +166,7 @@ class Simulation:
 
         Return the new fault if the input injects a fault, the ids if it heals faults, and otherwise None.
         """
-        self.record_choices()
+        self.record_allocated_ids_and_addresses()
         place, at = len(self.entries), self.elapsed_virtual_seconds
         result = self.run_coroutine(self._dispatch_input(entry))
         self.entries.insert(place, (at, entry))  # before its results, and only if it has not raised
@@ -174,7 +174,7 @@ class Simulation:
         self._applied += 1
         return result
 
-    def record_choices(self) -> Values:
+    def record_allocated_ids_and_addresses(self) -> Values:
         """Record the ids, addresses and ports that nodes have allocated since the last call; return them."""
         choices, world = self.choices, self.world
         if chosen := choices.chosen:

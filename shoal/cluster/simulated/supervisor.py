@@ -23,7 +23,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_command
+from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_supervisor_command
 from shoal.cluster.ownership import lock_cluster_directory
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import (
@@ -33,21 +33,21 @@ from shoal.cluster.record import (
     Cluster,
     ClusterError,
     NodeEntry,
-    require_cluster,
+    require_running_cluster,
 )
 from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
 from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, checkpoint_names, checkpoint_path
-from shoal.cluster.wrong_host import ApiWithHostHints
+from shoal.cluster.wrong_host import WrongHostHintMiddleware
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.edge.sockets import unix_socket
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
+from shoal.node.edge.telemetry.log_output import LogLineWriter
 from shoal.node.errors import NodeError
 
 
-class Supervisor:
+class SimulatedClusterSupervisor:
     """Serves the sockets of a simulated cluster's running nodes, and executes supervisor commands."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -87,7 +87,7 @@ class Supervisor:
         recording.create_recording_file(self._recording, initial)
         driver.apply_and_record_input(recording.Mark())  # writes all entries anew, in today's format
         world = driver.simulation.world
-        self._logs: dict[str, LogTelemetry] = {}
+        self._logs: dict[str, TelemetryEventLogger] = {}
         for entry in self._cluster.nodes:
             name, directory = entry.config.name, entry.config.directory
             directory.mkdir(exist_ok=True)
@@ -98,8 +98,10 @@ class Supervisor:
                 socket=directory / SIMULATED_SOCKET,
             )
             config.log_path.unlink(missing_ok=True)
-            output = LogOutput(config.log_path)
-            self._logs[name] = LogTelemetry(name, output, world.clock, config.log_level, config.log_format)
+            output = LogLineWriter(config.log_path)
+            self._logs[name] = TelemetryEventLogger(
+                name, output, world.clock, config.log_level, config.log_format
+            )
             entry.state = "dead"
             await self._update_node_sockets(entry)
         driver.after_step = self._write_logs
@@ -128,7 +130,9 @@ class Supervisor:
         if agent is None:
             await self._engines[name].aclose()
         elif entry.state == "dead":
-            api = ApiWithHostHints(self._cluster.name, name, SimulatedEngineApiProxy(self._driver, name))
+            api = WrongHostHintMiddleware(
+                self._cluster.name, name, SimulatedEngineApiProxy(self._driver, name)
+            )
             engine = HttpServer(api, config.socket_path)
             await engine.start()
             self._engines[name].push_async_callback(engine.stop)
@@ -147,7 +151,9 @@ class Supervisor:
         simulation = self._driver.simulation
         for event in simulation.world.log.events:
             log = self._logs.get(event.node) or next(iter(self._logs.values()))  # some belong to no node
-            log.emit_earlier(simulation.elapsed_virtual_seconds - event.at, event.event, dict(event.fields))
+            log.emit_backdated_event(
+                simulation.elapsed_virtual_seconds - event.at, event.event, dict(event.fields)
+            )
         simulation.world.log.events.clear()
 
     # -- commands ---------------------------------------------------------------------------------
@@ -157,7 +163,7 @@ class Supervisor:
     ) -> None:
         with closing(writer):
             try:
-                command = parse_command(await reader.read(COMMAND_BYTES_MAX))
+                command = parse_supervisor_command(await reader.read(COMMAND_BYTES_MAX))
                 async with self._one_at_a_time:
                     await self._execute_command(command)
                 writer.write(msgspec.json.encode({"now_s": self._driver.simulation.elapsed_virtual_seconds}))
@@ -190,7 +196,7 @@ class Supervisor:
             raise ClusterError(f"{SAVED_MAX} moments are saved already: use one of their names again")
         recording.read(self._recording)  # raises if the recording is full, and so lacks inputs
         if path.exists():
-            recording.check_version(path)
+            recording.check_recording_format_version(path)
         path.parent.mkdir(exist_ok=True)
         shutil.copyfile(self._recording, path)
 
@@ -204,7 +210,7 @@ def main() -> int:
     os.chdir("/")
     gc.freeze()
     try:
-        asyncio.run(Supervisor(require_cluster(sys.argv[1])).run(int(sys.argv[2])))
+        asyncio.run(SimulatedClusterSupervisor(require_running_cluster(sys.argv[1])).run(int(sys.argv[2])))
     except (ClusterError, NodeError, OSError) as error:
         print(error, file=sys.stderr)
         return 1

@@ -17,7 +17,7 @@ from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.compose_files import compose_command, run_command, run_compose_config
 from shoal.cluster.testbed.compose_readiness import (
     ProjectStartFailed,
-    health_or_status,
+    container_health_or_status,
     raise_if_startup_failed,
 )
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
@@ -25,13 +25,13 @@ from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.machine import timeouts
 from shoal.node.model.network import GATEWAY_BRIDGE
-from shoal.node.model.reference import parse_reference
+from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text, without_terminal_codes
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import subnets_of, subnets_overlap
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
@@ -54,7 +54,7 @@ COMPLETED = "service_completed_successfully"
 Log = Callable[[str], None]
 
 
-class InvalidProject(Unsupported):
+class InvalidComposeProject(Unsupported):
     """Raised for a mistake in the Compose project itself, rather than in the machine or its environment."""
 
 
@@ -62,7 +62,7 @@ class ComposeWarning(UserWarning):
     """A warning from Docker Compose, for example about an unset variable."""
 
 
-class ComposeOutput:
+class ComposeProgressLogger:
     """Forwards Docker Compose's progress messages and warnings to the callback ``log``.
 
     If ``log`` is None, progress is discarded, and warnings go to Python's `warnings` module.
@@ -121,7 +121,7 @@ def read_model(
     )
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
-        error = Unsupported if depends_on_caller else InvalidProject
+        error = Unsupported if depends_on_caller else InvalidComposeProject
         raise error(f"Compose cannot read {named}: {last_line(done.stderr)}")
     for warning in parse_compose_warnings(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
@@ -132,11 +132,11 @@ def read_model(
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
     if reason := next(describe_unsupported_keys(model), None):
-        raise InvalidProject(f"{named}: {reason}")
+        raise InvalidComposeProject(f"{named}: {reason}")
     return model
 
 
-def variable_assignments(file: Path | Sequence[Path]) -> list[str]:
+def project_env_var_assignments(file: Path | Sequence[Path]) -> list[str]:
     """Return NAME=VALUE, quoted for a shell, for each environment variable that a Compose project uses.
 
     Reports and CI logs show the result, so a value that looks secret is written as "$NAME".
@@ -158,7 +158,7 @@ def variable_assignments(file: Path | Sequence[Path]) -> list[str]:
     ]
 
 
-def _read_dockerfiles(project: Project) -> dict[str, str]:
+def _read_dockerfiles(project: DeployableComposeProject) -> dict[str, str]:
     return {
         name: _read_dockerfile(service["build"])
         for name, service in project.services_in_dependency_order.items()
@@ -166,12 +166,12 @@ def _read_dockerfiles(project: Project) -> dict[str, str]:
     }
 
 
-def _compose_stdin_command() -> tuple[str, ...]:
+def _compose_command_reading_stdin() -> tuple[str, ...]:
     """Return the Compose command that reads its project from stdin, which keeps passwords out of files."""
     return *compose_command(), "--project-name", NAME, "--file", "-", "--progress", "plain"
 
 
-def _environment(socket: Path) -> dict[str, str]:
+def _docker_environment_for_socket(socket: Path) -> dict[str, str]:
     own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
     return {**own, "DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
 
@@ -181,15 +181,21 @@ def _log_output_tail(output: str, log: Log) -> None:
         log(f"  {line}")
 
 
-def build_images(project: Project, socket: Path, log: Log) -> None:
+def build_images(project: DeployableComposeProject, socket: Path, log: Log) -> None:
     """Build all images of a Compose project on the one host at ``socket``. Raises Unsupported."""
     dockerfiles, file = _read_dockerfiles(project), json.dumps(project.compose_file_for_hosts())
     services = (
-        service for node in project.nodes for service in project.services_to_build_on(node, dockerfiles)
+        service for node in project.nodes for service in project.services_to_build_on_host(node, dockerfiles)
     )
     for name in dict.fromkeys(services):
         log(f"Building {name}")
-        done = run_command(*_compose_stdin_command(), "build", name, input=file, env=_environment(socket))
+        done = run_command(
+            *_compose_command_reading_stdin(),
+            "build",
+            name,
+            input=file,
+            env=_docker_environment_for_socket(socket),
+        )
         if done.returncode:
             _log_output_tail(output := without_terminal_codes(done.stdout + done.stderr), log)
             raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
@@ -200,7 +206,7 @@ def pull_image(name: str, socket: Path) -> str:
 
     Raises Unsupported.
     """
-    done = run_command("docker", "pull", "--", name, env=_environment(socket))
+    done = run_command("docker", "pull", "--", name, env=_docker_environment_for_socket(socket))
     if done.returncode:
         raise Unsupported(last_line(done.stderr).removeprefix("Error response from daemon: "))
     return done.stdout
@@ -223,7 +229,7 @@ class ComposeProjectRunner:
 
     def __init__(
         self,
-        project: Project,
+        project: DeployableComposeProject,
         testbed: LiveTestbed,
         log: Callable[[str], None],
         warn: Callable[[str], None] = lambda _: None,
@@ -236,7 +242,7 @@ class ComposeProjectRunner:
         testbed.project = NAME
 
     def _docker_cli_environment(self, node: str) -> dict[str, str]:
-        return _environment(self._testbed.configs[node].socket_path)
+        return _docker_environment_for_socket(self._testbed.configs[node].socket_path)
 
     def _compose_file_for(self, node: str, services: Mapping[str, Any] | None = None) -> str:
         """Return the Compose file for a host, as JSON. ``services`` overrides service definitions by name."""
@@ -252,9 +258,9 @@ class ComposeProjectRunner:
         try:
             self._volumes = await volumes_by_host(project, self._testbed, self._warn)
             for node in self._volumes:
-                await self._check_volumes(node)
-                await self._check_subnets(node)
-                for name in project.services_to_build_on(node, dockerfiles):
+                await self._reject_existing_volumes(node)
+                await self._warn_if_subnets_overlap_gwbridge(node)
+                for name in project.services_to_build_on_host(node, dockerfiles):
                     self._log(f"Building {name} on {node}")
                     await self._run_compose(node, "build", name)
                 self._used.append(node)
@@ -275,7 +281,7 @@ class ComposeProjectRunner:
                 raise Unsupported(next(iter(troubles))) from None
             raise StepFailed(str(error)) from None
 
-    async def _check_image(self, docker: DockerClient, name: str, node: str) -> None:
+    async def _reject_substituted_image(self, docker: DockerClient, name: str, node: str) -> None:
         """Check that a container runs the image that its Compose file asks for.
 
         When a registry fails, a node may substitute one of Shoal's built-in images. Raises Unsupported if
@@ -285,11 +291,11 @@ class ComposeProjectRunner:
         logs.scan_new_lines()
         if logs.stand_ins and ok(answer := await docker.send_container_request(name, "GET", "/json")):
             shown = json.loads(answer.text)
-            reason = logs.stand_ins.get((node, str(parse_reference(shown["Config"]["Image"]))))
+            reason = logs.stand_ins.get((node, str(parse_image_reference(shown["Config"]["Image"]))))
             if reason and shown["Image"] in catalogue.built_in_image_records():
                 raise Unsupported(reason)
 
-    async def _check_subnets(self, node: str) -> None:
+    async def _warn_if_subnets_overlap_gwbridge(self, node: str) -> None:
         """Warn if a subnet of the Compose project overlaps the node's docker_gwbridge network.
 
         Containers on overlay networks reach the outside through that bridge, so packets could be misrouted.
@@ -303,7 +309,7 @@ class ComposeProjectRunner:
                         "the wrong way. Without --name, Shoal starts a cluster with other addresses"
                     )
 
-    async def _check_volumes(self, node: str) -> None:
+    async def _reject_existing_volumes(self, node: str) -> None:
         """Raise ProjectStartFailed if one of the project's own volumes already exists on the node.
 
         Its old data would affect the run, and the cleanup afterwards would delete it.
@@ -322,7 +328,7 @@ class ComposeProjectRunner:
     ) -> str:
         """Run Compose against a host, and return its output."""
         process = await asyncio.create_subprocess_exec(
-            *_compose_stdin_command(),
+            *_compose_command_reading_stdin(),
             *arguments,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -367,8 +373,8 @@ class ComposeProjectRunner:
                 raise ProjectStartFailed(
                     f"the container of {service} cannot get the name {name}: {error_message(renamed)}"
                 )
-            docker.containers[name] = self._project.placed_container(service, container)
-            await self._check_image(docker, name, node)
+            docker.containers[name] = self._project.make_tracked_container(service, container)
+            await self._reject_substituted_image(docker, name, node)
 
     async def _wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         for name in self._project.containers_of(service):
@@ -381,7 +387,7 @@ class ComposeProjectRunner:
                 state, restarts = shown["State"], shown["RestartCount"]
                 if state["StartedAt"] != started:
                     started, changed = state["StartedAt"], now
-                status = health_or_status(state)
+                status = container_health_or_status(state)
                 if status == "exited" and not state["ExitCode"]:
                     docker.containers[name].expected = False
                     break
@@ -398,7 +404,7 @@ class ComposeProjectRunner:
         """Run `docker compose down --volumes` on the project's hosts; return a message for each failure."""
         problems = []
         for node in self._used:
-            command = (*_compose_stdin_command(), "down", "--volumes", "--timeout", "0")
+            command = (*_compose_command_reading_stdin(), "down", "--volumes", "--timeout", "0")
             done = await asyncio.to_thread(
                 run_command,
                 *command,

@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed.env_file import env_file_options, variable_options
+from shoal.cluster.testbed.env_file import compose_options_for_utf8_env_file, compose_options_for_variables
 from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -42,7 +42,7 @@ def run_command(*command: str, **options: Any) -> subprocess.CompletedProcess[st
     return subprocess.run(command, capture_output=True, errors="replace", check=False, **options)  # noqa: S603 - no shell
 
 
-def find_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[Path, ...]:
+def find_compose_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[Path, ...]:
     """Return the absolute paths of a project's Compose files, in the order in which Compose merges them.
 
     ``given`` holds the user's paths, relative to ``folder`` or else the working directory. With no paths or a
@@ -78,21 +78,21 @@ def run_compose_config(
     if folder := _ancestor_with_env_file(
         paths
     ):  # with --file, Compose would miss the other variables of that .env
-        with variable_options(folder, variables) as env_file:
+        with compose_options_for_variables(folder, variables) as env_file:
             return run_command(*compose_command(), *env_file, *arguments, cwd=folder, env=environment)
-    with variable_options(files[0].parent, variables) as env_file:
+    with compose_options_for_variables(files[0].parent, variables) as env_file:
         named = [word for file in files for word in ("--file", str(file))]
         return run_command(*compose_command(), *env_file, *named, *arguments, env=environment)
 
 
-def is_named_after_folder(files: Sequence[Path]) -> bool:
+def is_project_named_after_folder(files: Sequence[Path]) -> bool:
     """Return whether a Compose project gets its name from its folder. Raises Unsupported.
 
     It does unless a file has the key `name`, or COMPOSE_PROJECT_NAME is set.
     """
     paths = tuple(Path(os.path.abspath(file)) for file in files)
     folders = filter(None, (paths[0].parent, _ancestor_with_env_file(paths)))
-    if any(_read_variable("COMPOSE_PROJECT_NAME", folder) for folder in folders):
+    if any(_read_env_variable("COMPOSE_PROJECT_NAME", folder) for folder in folders):
         return False
     for file in files:
         try:
@@ -126,12 +126,12 @@ def _first_existing_file(names: Sequence[str], folder: Path) -> tuple[Path, ...]
 
 
 def _files_from_compose_file_variable(folder: Path) -> tuple[Path, ...]:
-    listed = _read_variable("COMPOSE_FILE", folder)
-    separator = _read_variable("COMPOSE_PATH_SEPARATOR", folder) or os.pathsep
+    listed = _read_env_variable("COMPOSE_FILE", folder)
+    separator = _read_env_variable("COMPOSE_PATH_SEPARATOR", folder) or os.pathsep
     return tuple(Path(os.path.abspath(folder / name)) for name in listed.split(separator) if name)
 
 
-def _read_variable(name: str, folder: Path) -> str:
+def _read_env_variable(name: str, folder: Path) -> str:
     """Return a variable's value from the environment, or else from the folder's .env as Compose reads it."""
     if name in os.environ:
         return os.environ[name]
@@ -142,7 +142,7 @@ def _read_variable(name: str, folder: Path) -> str:
         "name": "probe",
         "services": {"probe": {"image": "probe", "labels": {"value": f"${{{name}:-}}"}}},
     }
-    with env_file_options(folder) as env_file:
+    with compose_options_for_utf8_env_file(folder) as env_file:
         command = (*compose_command(), *env_file, "--file", "-", "config", "--format", "json")
         done = run_command(*command, input=json.dumps(probe), cwd=folder)
     if done.returncode:

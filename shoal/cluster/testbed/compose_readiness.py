@@ -15,7 +15,7 @@ class ProjectStartFailed(Exception):
     """The Compose project failed to start. The message has the reason."""
 
 
-def health_or_status(state: Mapping[str, Any]) -> str:
+def container_health_or_status(state: Mapping[str, Any]) -> str:
     """Return a container's health if it is running and has a health check, and otherwise its status."""
     if state["Status"] == "running" and "Health" in state:
         return str(state["Health"]["Status"])
@@ -24,7 +24,7 @@ def health_or_status(state: Mapping[str, Any]) -> str:
 
 def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, waited_s: float) -> None:
     """Raise ProjectStartFailed if a container keeps crashing, has exited, is unhealthy or takes too long."""
-    status = health_or_status(state)
+    status = container_health_or_status(state)
     code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
     if status == "restarting" and restarts >= RESTARTS_MAX and waited_s > RESTARTING_S:
         raise ProjectStartFailed(f"the service {name} does not come up: it has ended {restarts} times{code}")

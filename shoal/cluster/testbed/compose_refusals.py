@@ -74,7 +74,9 @@ def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[
             yield f"has a mount at {mount['target']}: write an absolute path"
         if mount["type"] == "bind" and os.path.isabs(mount.get("source", "")):
             binds.append(
-                _bind_mount(mount["source"], read_only=mount.get("read_only", False), may_be_missing=True)
+                _make_bind_mount_point(
+                    mount["source"], read_only=mount.get("read_only", False), may_be_missing=True
+                )
             )
     for kind in ("secrets", "configs"):
         for key in (used["source"] for used in service.get(kind, ())):
@@ -82,12 +84,12 @@ def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[
             if entry.get("external"):
                 yield f"has {key} under {kind}, which is external: Compose needs a file or a variable for it"
             elif "file" in entry:
-                binds.append(_bind_mount(entry["file"], read_only=True, may_be_missing=False))
+                binds.append(_make_bind_mount_point(entry["file"], read_only=True, may_be_missing=False))
     try:
         of_machine = [
             bind for bind in binds if not is_emulated_host_path(bind.source) and bind.source != "/dev"
         ]
-        BindMountChecker(cache_folder() / "layers", Path.home()).check_now(of_machine)
+        BindMountChecker(cache_folder() / "layers", Path.home()).check_source_paths_blocking(of_machine)
         for key in named_volumes(service):
             volume = model.get("volumes", {}).get(key, {})
             spec = VolumeSpec(driver=volume.get("driver", ""), options=volume.get("driver_opts", {}))
@@ -96,7 +98,7 @@ def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[
         yield f"cannot start: {error}"
 
 
-def _bind_mount(source: str, *, read_only: bool, may_be_missing: bool) -> MountPoint:
+def _make_bind_mount_point(source: str, *, read_only: bool, may_be_missing: bool) -> MountPoint:
     path = os.path.normpath(source.replace("$$", "$"))
     return MountPoint(
         type="bind", source=path, destination="/", read_only=read_only, create_source=may_be_missing

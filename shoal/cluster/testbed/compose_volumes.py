@@ -6,13 +6,13 @@ from collections.abc import Callable, Sequence
 from urllib.parse import quote
 
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.project import Project
-from shoal.scenario.compose.volumes import Volume, shared_volume_definitions, with_prefixed_name
+from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.compose.volumes import Volume, shared_volume_definitions, volume_with_prefixed_name
 from shoal.scenario.docker.client import ok
 
 
 async def volumes_by_host(
-    project: Project, testbed: LiveTestbed, warn: Callable[[str], None]
+    project: DeployableComposeProject, testbed: LiveTestbed, warn: Callable[[str], None]
 ) -> dict[str, dict[str, Volume]]:
     """Build the top-level `volumes` section of each host's Compose file, keyed by host name.
 
@@ -23,8 +23,8 @@ async def volumes_by_host(
     }
     shared_keys = project.shared_volumes()
     for key, written in project.model.get("volumes", {}).items():
-        volume, empty = with_prefixed_name(key, written), with_prefixed_name(key, {})
-        hosts = [node for name in project.users_of(key) for node in project.hosts_of(name)]
+        volume, empty = volume_with_prefixed_name(key, written), volume_with_prefixed_name(key, {})
+        hosts = [node for name in project.services_mounting_volume(key) for node in project.hosts_of(name)]
         holders = (
             await _hosts_with_volume(testbed, volume["name"], hosts) if volume.get("external") else hosts
         )

@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping
 from datetime import datetime
 
-from shoal.cluster.log_files import LogFile
+from shoal.cluster.log_files import NodeLogFollower
 from shoal.cluster.record import Cluster, disk_full_message, is_disk_full
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
@@ -24,7 +24,7 @@ class NodeCrashLogScanner:
     """
 
     def __init__(self, cluster: Cluster, *, is_new: bool) -> None:
-        self._logs = {entry.config.name: LogFile(entry.config) for entry in cluster.nodes}
+        self._logs = {entry.config.name: NodeLogFollower(entry.config) for entry in cluster.nodes}
         self._crashes = NodeCrashCollector()
         remote = ", ".join(entry.config.name for entry in cluster.nodes if entry.state == "elsewhere")
         reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
@@ -70,14 +70,16 @@ class NodeCrashLogScanner:
             )
             self.troubles[message] = None
 
-    def take_crash_verdict(self, start: float) -> Verdict:
+    def verdict_for_new_crashes(self, start: float) -> Verdict:
         """Return a verdict with the node crashes that were logged since the previous call.
 
         ``start`` is the start of the run in time.monotonic(); crash times are relative to it.
         """
         self.scan_new_lines()
         return (
-            self._crashes.take_new_crashes(start) + Verdict(undecided=tuple(self.troubles)) + self.unchecked
+            self._crashes.pop_new_crashes_as_verdict(start)
+            + Verdict(undecided=tuple(self.troubles))
+            + self.unchecked
         )
 
     def close(self) -> None:

@@ -8,19 +8,19 @@ from pathlib import Path
 
 from shoal.node.edge.keeper.disk import fault_files, status
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
-from shoal.node.model.crash_points import Point
+from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.validation.data_folders import ADVICE
-from shoal.scenario.worlds.testbed import DataLoss, Unsupported
+from shoal.scenario.worlds.testbed import PowerFailureDataLoss, Unsupported
 
 OUTSIDE_MAX = 3
 """The maximum number of files outside the data folders that a message lists."""
 
 
 @dataclass(frozen=True, slots=True)
-class LiveDataFolders:
+class LiveDataFolderFaultInjector:
     """Injects crash points and power failures into the data folders of one container on a live cluster."""
 
     name: str
@@ -37,7 +37,7 @@ class LiveDataFolders:
         Raises Unsupported.
         """
         folders = {volume.name: path for path, volume in self.volumes.items()}
-        wanted = Point(point.when, point.call, point.file, point.nth)
+        wanted = CrashPointSpec(point.when, point.call, point.file, point.nth)
         try:
             file = CrashPointFile(self.node_directory, folders, wanted, seed, point.within)
         except OSError as error:
@@ -49,7 +49,7 @@ class LiveDataFolders:
             raise
         return file
 
-    def cut_power(self, model: DiskModel) -> DataLoss:
+    def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Inject a power failure: at its next start, the container loses its unsynced writes."""
         losses = []
         for path, volume in self.volumes.items():
@@ -61,7 +61,7 @@ class LiveDataFolders:
             idle = f"{self.name} wrote nothing to {' or '.join(self.volumes)}"
             idle += f", but to {elsewhere}: {ADVICE}" if elsewhere else ": cut the power later"
         kept = [f"it keeps what it wrote elsewhere: {elsewhere}"] if elsewhere else []
-        return DataLoss(
+        return PowerFailureDataLoss(
             idle,
             lambda: "; ".join([*(f"{self.name} {loss.describe()}" for loss in losses), *kept]),
             lambda: any(
@@ -84,7 +84,7 @@ class _VolumeDataLoss:
 
         They are known only once the container has restarted. Until then, return None.
         """
-        self._lost = self._lost or status.changes_lost_after_mount(self.volume, self.counters.mounts)
+        self._lost = self._lost or status.changes_lost_in_power_failure(self.volume, self.counters.mounts)
         return self._lost
 
     def describe(self) -> str:

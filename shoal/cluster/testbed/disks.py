@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path, PurePosixPath
 from urllib.parse import quote
 
-from shoal.cluster.testbed.data_folders import LiveDataFolders
+from shoal.cluster.testbed.data_folders import LiveDataFolderFaultInjector
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.edge.keeper.disk import fault_files, status
@@ -21,7 +21,7 @@ from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.mount import DATA_LABEL
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.validation.data_folders import ADVICE
-from shoal.scenario.worlds.testbed import DataLoss, Outcome, Unsupported
+from shoal.scenario.worlds.testbed import Outcome, PowerFailureDataLoss, Unsupported
 
 ASK_S = 5.0
 """How long a node may take to list its containers. Without an answer, the last list counts."""
@@ -38,8 +38,10 @@ class LiveDiskFaultInjector:
         self, directories: Mapping[str, Path], get: Callable[[str, str], Awaitable[Outcome]]
     ) -> None:
         self._directories, self._get = directories, get
-        self._containers: dict[str, dict[str, LiveDataFolders]] = {node: {} for node in directories}
-        self._faults: dict[fault_files.FaultFile, str] = {}
+        self._containers: dict[str, dict[str, LiveDataFolderFaultInjector]] = {
+            node: {} for node in directories
+        }
+        self._faults: dict[fault_files.DiskFaultInjectionFile, str] = {}
         """Maps the file of each injected fault to the id of its step."""
         self._since_ns = dict.fromkeys(directories, time.time_ns())
         """For each node, a Unix time: the FUSE servers that started after it are expected to be alive."""
@@ -67,14 +69,14 @@ class LiveDiskFaultInjector:
         )
         fault = fault_files.DiskFault(volumes, now + step.lasts, float(step.delay), step.injected_errno)
         try:
-            file = fault_files.FaultFile(self._directories[node], fault)
+            file = fault_files.DiskFaultInjectionFile(self._directories[node], fault)
         except OSError as error:
             raise Unsupported(f"the fault cannot be written for {node}: {error}") from None
         self._faults[file] = step.id
         await asyncio.sleep(fault_files.NOTICE_S)
         return file.affected_call_count
 
-    async def folders_of_container(self, node: str, name: str) -> LiveDataFolders:
+    async def folders_of_container(self, node: str, name: str) -> LiveDataFolderFaultInjector:
         """Return the data folders of a container that is about to crash. Raises Unsupported and NodeError."""
         if node in self._away:
             raise Unavailable(f"{node} is down or frozen: choose a time at which the host runs")
@@ -93,14 +95,14 @@ class LiveDiskFaultInjector:
             self._remove_faults(faults)
             await asyncio.sleep(fault_files.NOTICE_S)
 
-    def _remove_faults(self, faults: list[fault_files.FaultFile]) -> None:
+    def _remove_faults(self, faults: list[fault_files.DiskFaultInjectionFile]) -> None:
         for fault in faults:
             fault.end_fault()
             del self._faults[fault]
 
     # -- nodes that go and come -------------------------------------------------------------------
 
-    async def before_node_stops(self, node: str) -> None:
+    async def prepare_for_node_stop(self, node: str) -> None:
         """Prepare for a node being killed, frozen or restarted, while it can still be queried.
 
         Remember its containers with data folders, and check that the FUSE servers of those folders are alive.
@@ -117,9 +119,9 @@ class LiveDiskFaultInjector:
         self._away.discard(node)
         self._since_ns[node] = max(self._since_ns[node], since_ns)
 
-    def cut_power(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
+    def cut_power(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
         """Simulate a power failure on a killed node's volumes, and return the data loss by container name."""
-        for volume in self._watched_volumes(node):
+        for volume in self._data_folder_volume_paths(node):
             status.mark_power_cut(volume, model)
         return {name: folders.cut_power(model) for name, folders in self._containers[node].items()}
 
@@ -137,15 +139,15 @@ class LiveDiskFaultInjector:
         if node in self._away:
             return
         directory = self._directories[node]
-        for volume in self._watched_volumes(node):
+        for volume in self._data_folder_volume_paths(node):
             server = status.read(volume)
             if server is None or server.started_ns < self._since_ns[node]:
                 continue
-            if not (server.is_served and status.is_locked(directory / status.RELAY_LOCK)):
+            if not (server.is_served and status.is_file_locked(directory / status.RELAY_LOCK)):
                 what = f"a process that serves the data folders of {node} has died"
                 self._deaths[f"{what}: see {directory / 'keeper.log'}"] = None
 
-    def _watched_volumes(self, node: str) -> list[Path]:
+    def _data_folder_volume_paths(self, node: str) -> list[Path]:
         if not (self._directories[node] / status.RELAY_LOCK).exists():
             return []
         return [disk.parent for disk in self._directories[node].glob(f"volumes/*/{status.DISK}")]
@@ -156,18 +158,20 @@ class LiveDiskFaultInjector:
         Do nothing if the node is down or has no data folders.
         """
         if node in self._away or not (
-            watched := {volume.name: volume for volume in self._watched_volumes(node)}
+            watched := {volume.name: volume for volume in self._data_folder_volume_paths(node)}
         ):
             return
         containers = {}
         query = quote(json.dumps({"label": [DATA_LABEL]}))
-        if (answer := await self._get_with_timeout(node, f"/containers/json?all=1&filters={query}")) is None:
+        if (
+            answer := await self._api_get_with_timeout(node, f"/containers/json?all=1&filters={query}")
+        ) is None:
             return
         for container in json.loads(answer):
             mounts = {mount["Destination"]: mount.get("Name") for mount in container["Mounts"]}
             volumes = {path: watched[name] for path, name in mounts.items() if name in watched}
             changes = (
-                await self._get_with_timeout(node, f"/containers/{container['Id']}/changes")
+                await self._api_get_with_timeout(node, f"/containers/{container['Id']}/changes")
                 if with_files
                 else None
             )
@@ -181,12 +185,12 @@ class LiveDiskFaultInjector:
                     container["Names"][0].lstrip("/"),
                     container["State"] not in ("created", "exited"),
                 )
-                containers[name] = LiveDataFolders(
+                containers[name] = LiveDataFolderFaultInjector(
                     name, self._directories[node], volumes, outside, is_running
                 )
         self._containers[node] = containers
 
-    async def _get_with_timeout(self, node: str, path: str) -> str | None:
+    async def _api_get_with_timeout(self, node: str, path: str) -> str | None:
         try:
             async with timeouts.timeout(ASK_S):
                 outcome = await self._get(node, path)

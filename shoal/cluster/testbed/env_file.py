@@ -11,14 +11,14 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.worlds.testbed import Unsupported
 
 _ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "$": "$$", "\n": "\\n"})
 
 
 @contextmanager
-def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
+def compose_options_for_utf8_env_file(folder: Path) -> Iterator[tuple[str, ...]]:
     """Yield the options that make Compose read a UTF-8 copy of .env, if needed. Raises Unsupported."""
     file, content = folder / ".env", b""
     with suppress(OSError):  # Compose reports that itself
@@ -29,7 +29,7 @@ def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
         return
     try:
         text = decode_text(content)
-    except NotText as error:
+    except TextDecodeError as error:
         raise Unsupported(f"{file}: {error}") from None
     with tempfile.NamedTemporaryFile(prefix="shoal-env-") as copy:  # only its user can read it
         copy.write(text.encode())
@@ -38,13 +38,13 @@ def env_file_options(folder: Path) -> Iterator[tuple[str, ...]]:
 
 
 @contextmanager
-def variable_options(folder: Path, variables: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
+def compose_options_for_variables(folder: Path, variables: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
     """Yield --env-file options that pass ``variables`` to Compose, in addition to the project's env files.
 
     They are not put in Compose's environment, where a variable such as LD_PRELOAD would let a scenario run
     code on this machine. Raises Unsupported.
     """
-    with env_file_options(folder) as converted:
+    with compose_options_for_utf8_env_file(folder) as converted:
         usual = converted
         if not variables:
             yield usual

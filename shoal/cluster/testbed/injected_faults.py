@@ -8,7 +8,7 @@ from collections.abc import Callable
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 
 ARRIVAL_S = 10.0
 """How long an injection whose response was lost may still take to reach the node."""
@@ -39,7 +39,7 @@ class NodeFaultTracker:
             if is_new:
                 self._ends.pop(injection.id, None)
             raise
-        except Unreachable as error:
+        except NodeUnreachable as error:
             kind = TimedOut if self._is_alive() else Unavailable
             raise kind(f"the fault cannot be injected into {self._node}: {error}") from None
         self._ends[injected.id] = time.monotonic() + injection.duration_s
@@ -59,7 +59,7 @@ class NodeFaultTracker:
             return
         try:
             await self._client.end_faults(ids)
-        except Unreachable as error:
+        except NodeUnreachable as error:
             self._forget_expired_faults()
             if self._healed and self._is_alive():  # faults end with their node
                 left = ", ".join(sorted(self._healed))

@@ -7,22 +7,22 @@ from functools import partial
 
 from shoal.cluster.connections import connect_node
 from shoal.cluster.live import node_processes
-from shoal.cluster.record import ClusterError, require_cluster
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.cluster.testbed.user_changes import POLL_S
 from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 
 
 def is_up(cluster: str, node: str) -> bool:
     """Return whether a node's process is running on this machine and has not been frozen."""
     try:
-        entry = require_cluster(cluster).node_by_name(node)
+        entry = require_running_cluster(cluster).node_by_name(node)
     except ClusterError:
         return False
-    return node_processes.is_up(entry.process, entry.config)
+    return node_processes.is_node_alive_and_unfrozen(entry.process, entry.config)
 
 
 def connect(cluster: str, config: NodeConfig) -> NodeClient:
@@ -36,7 +36,7 @@ async def wait_until_node_answers(node: str, client: NodeClient) -> None:
     while True:
         try:
             await client.fetch_status()
-        except (Unreachable, NodeError):
+        except (NodeUnreachable, NodeError):
             if deadline.is_over():
                 raise TimedOut(f"{node} has started, but does not answer") from None
             await asyncio.sleep(POLL_S)

@@ -20,7 +20,7 @@ from pathlib import Path
 import msgspec
 
 from shoal.cluster.connections import connect_node
-from shoal.cluster.processes import is_process_alive, is_stopped
+from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
 from shoal.cluster.record import NodeEntry
 from shoal.node.config import NodeConfig
 from shoal.node.edge.telemetry.output_journal import (
@@ -34,7 +34,7 @@ from shoal.node.edge.telemetry.output_journal import (
     append,
 )
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.output_events import Named, Wrote
 from shoal.scenario.docker.commands import STARTING_S
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput, ContainerOutputCollector
@@ -45,7 +45,7 @@ SYNC_S = 20.0
 _decode = msgspec.json.Decoder(Record).decode
 
 
-class _OutputJournal:
+class _ContainerOutputJournal:
     """Creates and reads the journal file to which one node appends the output of its containers.
 
     Raises OSError if the file cannot be created.
@@ -137,7 +137,7 @@ class LiveOutputCollector:
     ) -> None:
         self._configs, self._entry, self._is_timed = configs, entry, is_timed
         self._transcript = ContainerOutputCollector(STARTING_S)
-        self._journals: dict[str, _OutputJournal] = {}
+        self._journals: dict[str, _ContainerOutputJournal] = {}
         self._unfollowed: list[ContainerLogGap] = []
 
     async def start(self) -> None:
@@ -147,7 +147,7 @@ class LiveOutputCollector:
         """
         for node, config in self._configs.items():
             try:
-                self._journals[node] = _OutputJournal(
+                self._journals[node] = _ContainerOutputJournal(
                     node, config.directory, self._transcript, is_timed=self._is_timed
                 )
             except OSError as error:
@@ -167,13 +167,13 @@ class LiveOutputCollector:
         """Make a node save all output left in its containers' pipes. Freeze the containers first."""
         self._journals[node].is_held = await self._flush_output(node) is None
 
-    def record_resume(self, node: str) -> None:
+    def record_node_resumed(self, node: str) -> None:
         """Record that the containers of a node are about to be resumed."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
             journal.append_record(Resumed(time.monotonic()))
 
-    def record_kill(self, node: str) -> None:
+    def record_node_killed(self, node: str) -> None:
         """Mark a killed node's container output as complete, provided the node saved all of it beforehand."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
@@ -234,7 +234,7 @@ class LiveOutputCollector:
 
     def _is_node_running(self, node: str) -> bool:
         process = self._entry(node).process
-        return process is not None and is_process_alive(process) and not is_stopped(process)
+        return process is not None and is_process_alive(process) and not is_stopped_by_signal(process)
 
     async def _flush_output(self, node: str) -> ContainerLogGap | None:
         """Ask a node to save its containers' pending output.
@@ -245,7 +245,7 @@ class LiveOutputCollector:
             return ContainerLogGap("", f"{node} ended or was frozen before it had read all of it")
         try:
             async with connect_node(self._configs[node], SYNC_S) as client:
-                await client.sync_output()
-        except (Unreachable, NodeError) as error:
+                await client.flush_container_output()
+        except (NodeUnreachable, NodeError) as error:
             return ContainerLogGap("", f"{node} does not hand over the output of its containers: {error}")
         return None

@@ -15,15 +15,15 @@ from typing import Protocol
 
 from shoal.cluster.record import ClusterError
 from shoal.machine import timeouts
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.hop import Hop, ObservationPoint
+from shoal.node.datapath.drops import DropReason
+from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model import capture
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.scenario.worlds.packets import FRAME_BYTES, KEPT
-from shoal.scenario.worlds.testbed import RunObserver
+from shoal.scenario.worlds.testbed import TestbedObserver
 
 RETRY_S = 0.5
 """The delay before reconnecting to a node."""
@@ -37,7 +37,7 @@ class NodeClientProvider(Protocol):
     def node_names(self) -> tuple[str, ...]:
         """Return the names of all nodes, whether they can answer or not."""
 
-    def since_start(self, monotonic: float) -> float:
+    def seconds_since_scenario_start(self, monotonic: float) -> float:
         """Convert time.monotonic() to seconds since the start of the scenario."""
 
     def reachable_node_clients(self) -> Iterable[tuple[str, NodeClient]]:
@@ -51,7 +51,7 @@ class ClusterPacketMonitor:
         self._hosts = hosts
         self._tasks: list[asyncio.Task[None]] = []
 
-    def start(self, observer: RunObserver) -> None:
+    def start(self, observer: TestbedObserver) -> None:
         """Start capturing packets on all nodes, and report them to ``observer``."""
         for node in self._hosts.node_names():
             self._start_capture(node, WANTED, self._frame_handler_for(node, observer))
@@ -75,20 +75,20 @@ class ClusterPacketMonitor:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _frame_handler_for(self, node: str, observer: RunObserver) -> FrameHandler:
+    def _frame_handler_for(self, node: str, observer: TestbedObserver) -> FrameHandler:
         left_out: dict[str, int] = {}
 
-        def report_hops(caught: CapturedFrames) -> None:
+        def report_frames_to_observer(caught: CapturedFrames) -> None:
             nonlocal left_out
             for at, point, _, frame in deque(caught.iter_frames(), maxlen=KEPT):
-                observer.on_delayed_hop_report(
-                    node, frame_to_hop(at, point, frame), self._hosts.since_start(at)
+                observer.on_frame_hop_reported_late(
+                    node, frame_to_hop(at, point, frame), self._hosts.seconds_since_scenario_start(at)
                 )
             if caught.left_out not in ({}, left_out):
                 left_out = caught.left_out
-                observer.on_hop_reports_lost()
+                observer.on_frame_hop_reports_lost()
 
-        return report_hops
+        return report_frames_to_observer
 
     def _start_capture(self, node: str, wanted: CaptureFilter, take: FrameHandler) -> asyncio.Event:
         has_begun = asyncio.Event()
@@ -101,7 +101,7 @@ class ClusterPacketMonitor:
         while True:
             client = dict(self._hosts.reachable_node_clients()).get(node)
             if client is not None:
-                with contextlib.suppress(Unreachable, NodeError):  # the node may come back
+                with contextlib.suppress(NodeUnreachable, NodeError):  # the node may come back
                     async with client.capture_packets(wanted) as answers:
                         async for caught, _ in answers:
                             has_begun.set()
@@ -109,7 +109,7 @@ class ClusterPacketMonitor:
             await asyncio.sleep(RETRY_S)
 
 
-def frame_to_hop(at: float, point: capture.CapturePoint, frame: bytes) -> Hop:
+def frame_to_hop(at: float, point: capture.CapturePoint, frame: bytes) -> ObservedFrameHop:
     """Convert a captured frame to a Hop: the record of a frame passing one place in the network.
 
     The place is named after the capture interface, such as "web eth0".
@@ -123,6 +123,6 @@ def frame_to_hop(at: float, point: capture.CapturePoint, frame: bytes) -> Hop:
         segment=point.interface,
         peer=peer,
         vni=outer.vni if outer is not None else 0,
-        drop=Drop(point.verdict) if point.verdict else None,
+        drop=DropReason(point.verdict) if point.verdict else None,
     )
-    return Hop(at, place, frame)
+    return ObservedFrameHop(at, place, frame)

@@ -10,17 +10,17 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.ownership import reserve_temporary_name
-from shoal.cluster.testbed.compose import ComposeOutput, ComposeProjectRunner, Log, read_model
+from shoal.cluster.ownership import reserve_temporary_cluster_name
+from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
     describe_cluster_mismatch,
-    describe_local_commands,
     describe_why_unplayable,
+    local_commands_error_message,
 )
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.networks import address_pool_settings
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.timeline import TimelinePlayer
@@ -62,7 +62,7 @@ def play(
         describe_cluster_mismatch(scenario, name) if name else ""
     ):
         raise Unsupported(f"this scenario cannot be played here: {reason}")
-    if not allow_local and (reason := describe_local_commands(scenario)):
+    if not allow_local and (reason := local_commands_error_message(scenario)):
         raise Unsupported(reason)
     scenario = generate_scenario_for_seed(
         scenario, seed
@@ -77,7 +77,7 @@ def play(
     model = None
     if scenario.compose:
         variables = variable_values_for_seed(scenario, seed)
-        model = read_model(scenario.compose_files, ComposeOutput(log).warn_once, variables=variables)
+        model = read_model(scenario.compose_files, ComposeProgressLogger(log).warn_once, variables=variables)
 
     def play_there(testbed: LiveTestbed) -> Awaitable[Result]:
         return play_on_testbed(testbed, scenario, lambda whole: build_timeline(whole, testbed), log, model)
@@ -96,7 +96,7 @@ def temporary_cluster(
     etcd_members: int = 0,
 ) -> Iterator[str]:
     """Start a temporary live cluster configured for the scenario, yield its name, and stop it afterwards."""
-    name = reserve_temporary_name("play")
+    name = reserve_temporary_cluster_name("play")
     options = ClusterOptions(
         name=name,
         nodes=scenario.nodes,
@@ -145,13 +145,16 @@ async def play_on_testbed(
     """
     start, notes = None, []
     if scenario.compose:
-        output = ComposeOutput(log)
-        project = Project.from_compose_model(
+        output = ComposeProgressLogger(log)
+        project = DeployableComposeProject.from_compose_model(
             model or read_model(scenario.compose_files, output.warn_once), scenario
         )
         running = ComposeProjectRunner(project, testbed, output.log, output.warn_once)
         testbed.undo_first.append(running.compose_down)
         notes = list(project.multi_host_notes(scenario))
-        scenario, start = project.add_networks_and_client(scenario), running.build_and_start_services
+        scenario, start = (
+            project.add_networks_and_client_container(scenario),
+            running.build_and_start_services,
+        )
     result = await timeline(scenario).play(project=start)
     return replace(result, notes=(*notes, *result.notes))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.processes import is_process_alive, is_stopped
-from shoal.cluster.record import require_cluster
+from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
+from shoal.cluster.record import require_running_cluster
 from shoal.node.edge.keeper.disk.requests import fuse_unavailable_reason
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
@@ -33,7 +33,7 @@ def describe_why_unplayable(scenario: model.Scenario, *, is_guest: bool = False)
     return fuse_unavailable_reason() if not is_guest and data_folders.has_data_folders(scenario) else ""
 
 
-def describe_local_commands(scenario: model.Scenario) -> str:
+def local_commands_error_message(scenario: model.Scenario) -> str:
     """Return an error message that lists the commands that a scenario runs on the user's machine, or ""."""
     commands = [
         shlex.join(step.command)
@@ -51,9 +51,9 @@ def describe_local_commands(scenario: model.Scenario) -> str:
 
 def describe_cluster_mismatch(scenario: model.Scenario, cluster: str) -> str:
     """Return why this running cluster cannot play this scenario, or ""."""
-    entries = require_cluster(cluster).nodes
+    entries = require_running_cluster(cluster).nodes
     for step in scenario.timeline:
-        if isinstance(step, StoreMemberLostStep) and require_cluster(cluster).etcd_members < 2:
+        if isinstance(step, StoreMemberLostStep) and require_running_cluster(cluster).etcd_members < 2:
             return (
                 "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
             )
@@ -75,6 +75,6 @@ def describe_cluster_mismatch(scenario: model.Scenario, cluster: str) -> str:
             return "its nodes run on other machines"
         if not is_process_alive(entry.process):
             return f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
-        if entry.process is not None and is_stopped(entry.process):
+        if entry.process is not None and is_stopped_by_signal(entry.process):
             return f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
     return ""

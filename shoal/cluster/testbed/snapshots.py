@@ -13,25 +13,25 @@ from collections.abc import Mapping
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import EtcdStore
-from shoal.kvstore.store import KeyValue, Listing
+from shoal.kvstore.store import KeyValue, PrefixSnapshot
 from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.status import SegmentTables, StoredItem
 from shoal.node.observe.status import TUNNEL
 from shoal.node.state import keys
-from shoal.scenario.invariants.records import StoreRecords, combine_stores, fault_snapshot, node_snapshot
+from shoal.scenario.invariants.records import DecodedStoreCache, combine_stores, fault_snapshot, node_snapshot
 from shoal.scenario.invariants.snapshot import (
     SWARM,
     FaultSnapshot,
+    ForwardingTablesSnapshot,
     NodeSnapshot,
     SwarmSnapshot,
-    TablesSnapshot,
 )
 
 TRIES = 3
-EMPTY = Listing(0, ())
+EMPTY = PrefixSnapshot(0, ())
 
 
 class ClusterStateReader:
@@ -51,11 +51,11 @@ class ClusterStateReader:
         ``at`` is the snapshot's timestamp, in seconds since the start of the run.
         """
         for _ in range(TRIES):
-            before, reached = await self._list_store()
+            before, reached = await self._list_store_keys()
             answers = await asyncio.gather(
-                *(self._read_node(name, client) for name, client in clients.items())
+                *(self._fetch_node_report(name, client) for name, client in clients.items())
             )
-            after, _ = await self._list_store()
+            after, _ = await self._list_store_keys()
             if before.revision == after.revision:
                 break
         silent = (client for client, answer in zip(clients.values(), answers, strict=True) if answer is None)
@@ -65,7 +65,7 @@ class ClusterStateReader:
             at, before, [answer for answer in answers if answer is not None], is_consistent
         )
 
-    async def _list_store(self) -> tuple[Listing, bool]:
+    async def _list_store_keys(self) -> tuple[PrefixSnapshot, bool]:
         """Return the store's keys and True; if etcd is unreachable, the last listing and False."""
         if self._store is None:
             return EMPTY, True
@@ -75,7 +75,7 @@ class ClusterStateReader:
             return self._last, False
         return self._last, True
 
-    async def _read_node(self, name: str, client: NodeClient) -> NodeReport | None:
+    async def _fetch_node_report(self, name: str, client: NodeClient) -> NodeReport | None:
         try:
             state, tables, drops, faults = await asyncio.gather(
                 client.checker_state(),
@@ -83,26 +83,26 @@ class ClusterStateReader:
                 client.fetch_drop_counts(),
                 client.list_active_faults(),
             )
-        except (Unreachable, NodeError):
+        except (NodeUnreachable, NodeError):
             return None
         node = node_snapshot(
             self._configs[name],
             state,
-            tuple(_tables_snapshot(segment) for segment in tables),
+            tuple(_snapshot_forwarding_tables(segment) for segment in tables),
             ((drop.name, drop.count) for drop in drops),
         )
         return node, state.records, tuple(fault_snapshot(name, fault) for fault in faults)
 
     def _build_snapshot(
-        self, at: float, listing: Listing, answers: list[NodeReport], is_consistent: bool
+        self, at: float, listing: PrefixSnapshot, answers: list[NodeReport], is_consistent: bool
     ) -> SwarmSnapshot:
-        swarm = StoreRecords(SWARM)
+        swarm = DecodedStoreCache(SWARM)
         swarm.update_from_listing(listing)
         stores = [swarm]
         for node, items, _ in answers:
-            own = StoreRecords(node.name)
+            own = DecodedStoreCache(node.name)
             own.update_from_listing(
-                Listing(0, tuple(KeyValue(i.key, i.value, i.revision, i.revision) for i in items))
+                PrefixSnapshot(0, tuple(KeyValue(i.key, i.value, i.revision, i.revision) for i in items))
             )
             stores.append(own)
         records = combine_stores(stores)
@@ -130,9 +130,9 @@ NodeReport = tuple[NodeSnapshot, tuple[StoredItem, ...], tuple[FaultSnapshot, ..
 """One node's part of a snapshot: its state, the records of its local store, and its faults."""
 
 
-def _tables_snapshot(segment: SegmentTables) -> TablesSnapshot:
+def _snapshot_forwarding_tables(segment: SegmentTables) -> ForwardingTablesSnapshot:
     static = [row for row in segment.forwarding if row.age_s is None]
-    return TablesSnapshot(
+    return ForwardingTablesSnapshot(
         network=segment.segment,
         vni=segment.vni or 0,
         local=tuple(row.mac for row in static if row.port != TUNNEL),

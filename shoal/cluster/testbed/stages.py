@@ -9,14 +9,14 @@ from contextlib import asynccontextmanager
 from functools import partial
 
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose import ComposeOutput, ComposeProjectRunner
+from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.packet_observers import ClusterPacketMonitor
 from shoal.cluster.testbed.play import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.scenario.compose.names import CLIENT, NAME
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.observers.calls import FRAME_BYTES, ServiceCallTracker
 from shoal.scenario.observers.invariant_runner import SPARSE_INTERVAL_S
@@ -32,7 +32,7 @@ LINES_MAX = 30
 
 
 def run_experiments_on_live_cluster(
-    planner: FaultExperimentRunner, output: ComposeOutput, progress: lifecycle.Progress
+    planner: FaultExperimentRunner, output: ComposeProgressLogger, progress: lifecycle.Progress
 ) -> None:
     """Run the fault experiments of `shoal try` on a temporary live cluster.
 
@@ -42,7 +42,7 @@ def run_experiments_on_live_cluster(
         run_until_interrupt(planner.run(partial(_deploy_project_for_experiments, cluster, planner, output)))
 
 
-def check_ports(project: Project, warn: Callable[[str], None]) -> None:
+def require_published_ports_free(project: DeployableComposeProject, warn: Callable[[str], None]) -> None:
     """Raise Unsupported if another program on this machine uses a port that the Compose project publishes.
 
     The user's tests would otherwise connect to that program.
@@ -64,14 +64,17 @@ def check_ports(project: Project, warn: Callable[[str], None]) -> None:
 
 @asynccontextmanager
 async def _deploy_project_for_experiments(
-    cluster: str, planner: FaultExperimentRunner, output: ComposeOutput
+    cluster: str, planner: FaultExperimentRunner, output: ComposeProgressLogger
 ) -> AsyncIterator[ProjectUnderTest]:
     """Start the Compose project for experiments of `shoal try`, and remove it with its volumes afterwards.
 
     Raises ExperimentsStopped if the project does not start.
     """
     project, calls = planner.project, ServiceCallTracker()
-    scenario, is_first = project.add_networks_and_client(planner.scenario), not planner.result.graph.services
+    scenario, is_first = (
+        project.add_networks_and_client_container(planner.scenario),
+        not planner.result.graph.services,
+    )
     async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:
         running = ComposeProjectRunner(
             project, testbed, output.log if is_first else lambda _: None, output.warn_once
@@ -103,7 +106,7 @@ async def _deploy_project_for_experiments(
             await run.tasks.close()
 
 
-def _services_by_container(project: Project) -> dict[str, str]:
+def _services_by_container(project: DeployableComposeProject) -> dict[str, str]:
     """Map the name of each container in a Compose project to the name of its service.
 
     Each container is listed under both its name in Shoal and Compose's name for it, PROJECT-SERVICE-NUMBER.
@@ -123,4 +126,6 @@ def _record_service_calls(
         if point.stage in ("transmit", "deliver") and (
             service := services.get(point.interface.partition(" ")[0])
         ):
-            calls.observe_frame(testbed.since_start(at), service, frame, is_outgoing=point.is_outgoing)
+            calls.observe_frame(
+                testbed.seconds_since_scenario_start(at), service, frame, is_outgoing=point.is_outgoing
+            )

@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 
 from shoal.cluster import lifecycle
-from shoal.cluster.record import ClusterError, ClusterTimedOut, require_cluster
+from shoal.cluster.record import ClusterError, ClusterTimedOut, require_running_cluster
 from shoal.node.errors import TimedOut
 from shoal.scenario.worlds.testbed import Unsupported
 
 
-async def lose_member(cluster: str, member: int, duration_s: float) -> None:
+async def kill_store_member_temporarily(cluster: str, member: int, duration_s: float) -> None:
     """Take one member of the store down for ``duration_s``. Raises TimedOut or Unsupported."""
     try:
         await asyncio.to_thread(
-            lifecycle.send_command,
-            require_cluster(cluster),
+            lifecycle.send_supervisor_command,
+            require_running_cluster(cluster),
             command="lose-store-member",
             member=str(member),
             duration_s=f"{duration_s:g}",
@@ -26,6 +26,8 @@ async def lose_member(cluster: str, member: int, duration_s: float) -> None:
         raise Unsupported(str(error)) from None
 
 
-async def restore_members(cluster: str) -> None:
+async def restart_killed_store_members(cluster: str) -> None:
     """Bring back all members that are down. Raises ClusterError."""
-    await asyncio.to_thread(lifecycle.send_command, require_cluster(cluster), command="restore-store-members")
+    await asyncio.to_thread(
+        lifecycle.send_supervisor_command, require_running_cluster(cluster), command="restore-store-members"
+    )

@@ -16,14 +16,14 @@ from typing import TypeVar
 
 from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_store
-from shoal.cluster.engine_client import TIMED_OUT, EngineClient, EngineError
+from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import (
     ClusterError,
     ClusterTimedOut,
     NodeEntry,
-    require_cluster,
     require_live_cluster,
+    require_running_cluster,
 )
 from shoal.cluster.testbed import attached, store_members
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
@@ -41,15 +41,20 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.channel import ExecStreams
-from shoal.scenario.worlds.engine_api import CommandNotStarted, exec_id, interactive_exec_request
-from shoal.scenario.worlds.testbed import DataFolders, DataLoss, Outcome, RunObserver
+from shoal.scenario.worlds.engine_api import CommandNotStarted, interactive_exec_request, parse_exec_id
+from shoal.scenario.worlds.testbed import (
+    DataFolderFaultInjector,
+    Outcome,
+    PowerFailureDataLoss,
+    TestbedObserver,
+)
 from shoal.scenario.worlds.transcript import ContainerOutput
 
 REQUESTS_MAX = 200
@@ -95,7 +100,7 @@ class LiveTestbed:
         self._paused: dict[str, None] = {}
         self._faults = {node: self._new_fault_tracker(node) for node in self._clients}
         self._unfinished: list[str] = []
-        """The nodes that were killed with unfinished syncs, until ``take_crashes`` reports them."""
+        """The nodes killed with unfinished syncs, until ``collect_new_node_crashes`` reports them."""
         self._lost_members = False
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.configs, self.read_node_entry, is_timed=times_output)
@@ -147,7 +152,7 @@ class LiveTestbed:
     def now(self) -> float:
         return time.monotonic() - self._start
 
-    def since_start(self, monotonic: float) -> float:
+    def seconds_since_scenario_start(self, monotonic: float) -> float:
         """Convert time.monotonic(), which all processes of a machine share, to seconds since the start."""
         return monotonic - self._start
 
@@ -168,32 +173,32 @@ class LiveTestbed:
 
     def read_node_entry(self, node: str) -> NodeEntry:
         """Return a node's config, process and state, freshly read from the cluster's file cluster.json."""
-        return require_cluster(self._cluster).node_by_name(node)
+        return require_running_cluster(self._cluster).node_by_name(node)
 
     # -- lifecycle --------------------------------------------------------------------------------
 
     async def kill_node(self, node: str) -> None:
-        await self._disks.before_node_stops(node)
+        await self._disks.prepare_for_node_stop(node)
         await self._freeze_and_drain_output(node)
         self._killed[node] = None
         self._paused.pop(node, None)
-        await self._run_in_order(
+        await self._run_serially_in_thread(
             lambda: node_processes.kill(self.read_node_entry(node), partial(self._unfinished.append, node))
         )
-        self._output.record_kill(node)
+        self._output.record_node_killed(node)
 
-    async def halt_nodes(self, nodes: Sequence[str]) -> None:
+    async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
         await self._freeze_and_drain_output(*nodes)
         self._paused |= dict.fromkeys(nodes)
-        await self._run_in_order(lambda: node_processes.freeze(*map(self.read_node_entry, nodes)))
+        await self._run_serially_in_thread(lambda: node_processes.freeze(*map(self.read_node_entry, nodes)))
 
     async def start(self, node: str) -> None:
         """Start or restart a node, and wait until it answers. Raises Unavailable."""
-        await self._disks.before_node_stops(node)
+        await self._disks.prepare_for_node_stop(node)
         since_ns = time.time_ns()
-        self._output.record_resume(node)  # a frozen node is resumed, to shut down gracefully
+        self._output.record_node_resumed(node)  # a frozen node is resumed, to shut down gracefully
         try:
-            await self._run_in_order(lambda: lifecycle.restart(self._cluster, node))
+            await self._run_serially_in_thread(lambda: lifecycle.restart(self._cluster, node))
         except ClusterError as error:
             raise (TimedOut if isinstance(error, ClusterTimedOut) else Unavailable)(str(error)) from None
         self._killed.pop(node, None)
@@ -208,8 +213,8 @@ class LiveTestbed:
         await self.start(node)
 
     async def pause_node(self, node: str) -> None:
-        await self._disks.before_node_stops(node)
-        await self.halt_nodes((node,))
+        await self._disks.prepare_for_node_stop(node)
+        await self.freeze_nodes_simultaneously((node,))
 
     async def resume_node(self, node: str) -> None:
         """Resume a frozen node, and remove the faults that were healed while it was frozen.
@@ -218,9 +223,9 @@ class LiveTestbed:
         """
         if node not in self._killed:
             self._disks.mark_node_up(node)
-        self._output.record_resume(node)
+        self._output.record_node_resumed(node)
         self._paused.pop(node, None)
-        await self._run_in_order(lambda: node_processes.resume(self.read_node_entry(node)))
+        await self._run_serially_in_thread(lambda: node_processes.resume(self.read_node_entry(node)))
         await self._faults[node].heal_marked_faults()
 
     async def _freeze_and_drain_output(self, *nodes: str) -> None:
@@ -228,15 +233,17 @@ class LiveTestbed:
         if not (held := [*filter(self._output.needs_draining, nodes)]):
             return
         try:
-            await self._run_in_order(lambda: node_processes.freeze_programs(*map(self.read_node_entry, held)))
+            await self._run_serially_in_thread(
+                lambda: node_processes.freeze_programs(*map(self.read_node_entry, held))
+            )
             await asyncio.gather(*map(self._output.drain_pipes, held))
         except asyncio.CancelledError:
-            await self._run_in_order(
+            await self._run_serially_in_thread(
                 lambda: [node_processes.resume(self.read_node_entry(node)) for node in held]
             )
             raise
 
-    async def _run_in_order(self, work: Callable[[], Result]) -> Result:
+    async def _run_serially_in_thread(self, work: Callable[[], Result]) -> Result:
         """Run ``work`` on a single worker thread, so that calls never overlap, even if a caller is cancelled.
 
         This matters when a scenario is interrupted while it freezes a node. If the cleanup resumed the node
@@ -273,23 +280,23 @@ class LiveTestbed:
             return ()
         try:
             return await self._clients[node].fault_counts()
-        except Unreachable:
+        except NodeUnreachable:
             return ()
 
     async def inject_disk_fault(self, node: str, step: model.DiskStep) -> Callable[[], int]:
         return await self._disks.inject_fault(node, step)
 
     async def inspect_disks(self, node: str) -> None:
-        await self._disks.before_node_stops(node)
+        await self._disks.prepare_for_node_stop(node)
 
-    async def data_folders(self, node: str, container: str) -> DataFolders:
+    async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
         return await self._disks.folders_of_container(node, container)
 
-    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, DataLoss]:
+    def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
         return self._disks.cut_power(node, model)
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        await store_members.lose_member(self._cluster, member, duration_s)
+        await store_members.kill_store_member_temporarily(self._cluster, member, duration_s)
         self._lost_members = True
 
     # -- what a user does -------------------------------------------------------------------------
@@ -302,7 +309,7 @@ class LiveTestbed:
             status, data = self._engines[node].request(method, path, body)
             return Outcome(status, data.decode(errors="replace"))
 
-        return await self._call_engine(node, ask)
+        return await self._call_engine_api_in_thread(node, ask)
 
     async def exec_in_container(
         self,
@@ -312,14 +319,16 @@ class LiveTestbed:
         timeout_s: float = COMMAND_S,
         received: bytearray | None = None,
     ) -> Outcome:
-        return await self._call_engine(
+        return await self._call_engine_api_in_thread(
             node, lambda: self._engines[node].exec_and_capture(container, command, timeout_s, received)
         )
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
-        identity = exec_id(await self._send_api_request(node, *interactive_exec_request(container, command)))
+        identity = parse_exec_id(
+            await self._send_api_request(node, *interactive_exec_request(container, command))
+        )
         return await attached.attach(self.configs[node].socket_path, identity)
 
     async def read_container_output(
@@ -336,14 +345,14 @@ class LiveTestbed:
             self._start, is_own, others=others, project=self.project, with_lines=with_lines
         )
 
-    async def _call_engine(self, node: str, ask: Callable[[], Outcome]) -> Outcome:
+    async def _call_engine_api_in_thread(self, node: str, ask: Callable[[], Outcome]) -> Outcome:
         """Run a blocking Engine API call in a thread.
 
-        An EngineError is returned as an Outcome with code -1.
+        An EngineApiError is returned as an Outcome with code -1.
         """
         try:
             return await asyncio.get_running_loop().run_in_executor(self._threads, ask)
-        except EngineError as error:
+        except EngineApiError as error:
             is_late = error.status == TIMED_OUT and is_up(self._cluster, node)
             if is_late:
                 self.crash_logs.troubles[f"{node} has not answered in time: {timeouts.REMEDY}"] = None
@@ -359,17 +368,17 @@ class LiveTestbed:
         self.crash_logs.scan_new_lines()
         return self.crash_logs.troubles
 
-    def take_crashes(self) -> Verdict:
+    def collect_new_node_crashes(self) -> Verdict:
         busy = "{} lost its power before it had finished all syncs: run it again, with less load"
         unfinished = Verdict(undecided=tuple(map(busy.format, self._unfinished)))
         self._unfinished.clear()
         return (
-            self.crash_logs.take_crash_verdict(self._start)
+            self.crash_logs.verdict_for_new_crashes(self._start)
             + self._disks.collect_fuse_server_crashes()
             + unfinished
         )
 
-    def register_observer(self, observer: RunObserver, *, closely: bool) -> None:
+    def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Start passing captured packets to ``observer``, if ``closely`` is true and capturing is enabled.
 
         Unlike in a simulation, the observer is not notified of state changes. Poll ``take_swarm_snapshot`` to
@@ -390,7 +399,7 @@ class LiveTestbed:
                 problems.append(str(error))
         if self._lost_members:
             try:
-                await store_members.restore_members(self._cluster)
+                await store_members.restart_killed_store_members(self._cluster)
             except ClusterError as error:
                 problems.append(str(error))
         for node in list(self._killed):

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.guest.archives.cpio import CachedArchive, CpioWriter, cached_archive
-from shoal.guest.inputs import RunInput, hash_of
+from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
+from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.messages import BUILT_IN
 from shoal.node.edge.builtin_images import machine
@@ -27,31 +27,33 @@ PACKAGE_LISTS = ("/var/lib/dpkg/status", "/var/lib/rpm", "/var/lib/pacman/local"
 
 
 @dataclass(slots=True)
-class BuiltInImages:
+class BuiltInImageArchives:
     """The archives of the built-in images that a guest needs, and the host folders that they mount."""
 
     archives: dict[str, CachedArchive] = field(default_factory=dict)
     shared: list[str] = field(default_factory=list)
     """The folders of this machine from which some built-in images take their programs."""
 
-    def hashed_run_inputs(self) -> Iterator[RunInput]:
+    def input_hashes_for_replay(self) -> Iterator[RunInputHash]:
         """Yield a named hash for each built-in image, so that a replay can tell which image has changed.
 
         If the images mount this machine's programs, another hash covers the machine's installed packages.
         """
         for name, archive in self.archives.items():
-            yield RunInput("images", f"the built-in image {name}", archive.digest)
+            yield RunInputHash("images", f"the built-in image {name}", archive.digest)
         if self.shared:
             paths = [path for path in map(Path, PACKAGE_LISTS) if path.exists()]
             for folder in self.shared:
                 paths += sorted(Path(folder).glob("lib/python3*/site-packages"))
-            state = hash_of(self.shared, [path.stat().st_mtime_ns for path in paths])
-            yield RunInput("machine", "shared", state, f"the programs in {', '.join(self.shared)}")
+            state = sha256_of_values(self.shared, [path.stat().st_mtime_ns for path in paths])
+            yield RunInputHash("machine", "shared", state, f"the programs in {', '.join(self.shared)}")
 
 
-def pack_built_in_images(names: Collection[str], python: Path | None, *, downloads: bool) -> BuiltInImages:
+def pack_built_in_images(
+    names: Collection[str], python: Path | None, *, downloads: bool
+) -> BuiltInImageArchives:
     """Assemble the named built-in images on this machine, and pack them into archives. Raises NodeError."""
-    images, shared = BuiltInImages(), set[str]()
+    images, shared = BuiltInImageArchives(), set[str]()
     for image in catalogue.IMAGES:
         if image.name in names:
             making = builtin_root_file_system(image, IMAGES_CACHE, python, downloads=downloads)
@@ -82,12 +84,12 @@ def _pack_image(tree: MountableRootFileSystem) -> CachedArchive:
             parts[package] = f"{BUILT_IN}/{package.name}"
 
     def write_archive(write: Callable[[bytes], object]) -> None:
-        writer = CpioWriter(write, mode_of=_normalize_group_write)
+        writer = CpioWriter(write, mode_of=_normalize_group_write_bit)
         for source, name in parts.items():
             writer.add_file_or_folder(source, name)
         writer.close()
 
-    return cached_archive(CACHE / f"image-{layer.name}", write_archive)
+    return get_or_create_cached_archive(CACHE / f"image-{layer.name}", write_archive)
 
 
 def _packages_of_netshoot() -> Iterator[Path]:
@@ -99,5 +101,5 @@ def _packages_of_netshoot() -> Iterator[Path]:
         yield packages.ensure_unpacked(["busybox-static"])
 
 
-def _normalize_group_write(mode: int) -> int:
+def _normalize_group_write_bit(mode: int) -> int:
     return mode if mode & stat.S_IWOTH else mode & ~stat.S_IWGRP

@@ -118,7 +118,7 @@ def _exclude_nothing(_: Path) -> bool:
     return False
 
 
-def proc_path_of(file: IO[bytes]) -> Path:
+def proc_fd_path_of(file: IO[bytes]) -> Path:
     """Return a path under /proc/self/fd through which an unnamed temporary file can be opened again."""
     return Path(f"/proc/self/fd/{file.fileno()}")
 
@@ -131,7 +131,9 @@ class CachedArchive:
     digest: str
 
 
-def cached_archive(folder: Path, fill: Callable[[Callable[[bytes], object]], None]) -> CachedArchive:
+def get_or_create_cached_archive(
+    folder: Path, fill: Callable[[Callable[[bytes], object]], None]
+) -> CachedArchive:
     """Return the cpio archive that is cached in ``folder``, creating it if needed. Raises NodeError.
 
     To create the archive, ``fill`` is called with a function that appends bytes to the archive's file.

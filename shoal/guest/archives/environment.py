@@ -17,7 +17,7 @@ from pathlib import Path
 
 from shoal.guest.archives import mounts, system
 from shoal.guest.archives.cpio import CachedArchive, walk_sorted
-from shoal.guest.archives.images import ScenarioImages
+from shoal.guest.archives.images import ScenarioImageArchives
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import PythonInterpreter
 from shoal.node.edge.builtin_images.layers import cache_key
@@ -40,7 +40,7 @@ class VirtualEnvironment:
 
     @classmethod
     def of_interpreter(
-        cls, python: PythonInterpreter, images: ScenarioImages, progress: Progress
+        cls, python: PythonInterpreter, images: ScenarioImageArchives, progress: Progress
     ) -> VirtualEnvironment | None:
         """Return an interpreter's virtual environment; None if there is none, or it cannot be relocated."""
         environment = cls(python)
@@ -76,7 +76,7 @@ class VirtualEnvironment:
         moved = (self.root_folder, *self.python.editable)
         return any(path.resolve().is_relative_to(folder.resolve()) for folder in moved)
 
-    def pack_cpio_archive(self, mounted: mounts.GuestMounts, progress: Progress) -> CachedArchive:
+    def pack_cpio_archive(self, mounted: mounts.GuestMountMapper, progress: Progress) -> CachedArchive:
         """Pack the virtual environment into a cached cpio archive. Raises NodeError.
 
         Host paths in its scripts, symlinks and .pth files are rewritten to the matching paths in the guest.
@@ -105,8 +105,8 @@ class VirtualEnvironment:
             if top.is_dir() or top.name == "pyvenv.cfg":
                 yield from walk_sorted(top, _is_excluded_from_archive)
 
-    def _why_not_relocatable(self, images: ScenarioImages) -> str:
-        if images.mention_host_folder(self.root_folder):
+    def _why_not_relocatable(self, images: ScenarioImageArchives) -> str:
+        if images.any_image_refers_to_folder(self.root_folder):
             return "a built image refers to that path"
         if self.contains_path(self.python.executable):
             return "it has its own copy of Python"

@@ -22,13 +22,13 @@ from typing import IO
 from urllib.parse import quote, urlencode
 
 from shoal.cluster import lifecycle
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.ownership import reserve_temporary_name
-from shoal.cluster.record import require_cluster
+from shoal.cluster.ownership import reserve_temporary_cluster_name
+from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.compose import build_images, pull_image
-from shoal.guest.archives.cpio import CachedArchive, CpioWriter, cached_archive, proc_path_of
-from shoal.guest.inputs import RunInput, hash_of
+from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
+from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import LAYERS, SAVED, Data, Image, Unpack
@@ -38,10 +38,10 @@ from shoal.node.edge.builtin_images.layers import build_folder_once
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.images.images import built_in_substitute_for
 from shoal.node.model.image import parse_image_document
-from shoal.node.model.reference import parse_reference
+from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
-from shoal.scenario.compose.portable import portable_image_names
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.portable import folder_independent_image_names
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
@@ -55,7 +55,7 @@ IN_GROUP_0 = re.compile(r"[1-9]\d*|(?!0:|root:).+:(0|root)")
 
 
 @dataclass(slots=True)
-class ScenarioImages:
+class ScenarioImageArchives:
     """The container images that a scenario needs in the guest, with an archive for each of their layers."""
 
     stored: list[Image] = field(default_factory=list)
@@ -70,7 +70,7 @@ class ScenarioImages:
     built: set[str] = field(default_factory=set)
     """The layers that the project's Dockerfiles have made."""
 
-    def mention_host_folder(self, folder: Path) -> bool:
+    def any_image_refers_to_folder(self, folder: Path) -> bool:
         """Return whether any image derived from the built-in image `python` refers to the path ``folder``.
 
         The path is searched for in each image's configuration and in the contents of its layers.
@@ -85,13 +85,15 @@ class ScenarioImages:
                     return True
         return False
 
-    def hashed_run_inputs(self) -> Iterator[RunInput]:
+    def input_hashes_for_replay(self) -> Iterator[RunInputHash]:
         """Yield a named hash of each pulled or built image, so that a replay can tell which has changed."""
         for image in self.stored:
             layers = [
                 self.layers[layer].digest for layer in parse_image_document(image.document).rootfs.diff_ids
             ]
-            yield RunInput("images", f"the image {image.tags[0]}", hash_of(image.document, layers))
+            yield RunInputHash(
+                "images", f"the image {image.tags[0]}", sha256_of_values(image.document, layers)
+            )
 
 
 def _file_contains(path: Path, wanted: bytes) -> bool:
@@ -99,13 +101,13 @@ def _file_contains(path: Path, wanted: bytes) -> bool:
         return content.find(wanted) >= 0
 
 
-def gather_images(
+def collect_scenario_images(
     scenario: Scenario,
-    project: Project | None,
+    project: DeployableComposeProject | None,
     cluster: str,
     boot: Callable[[], BootConfig],
     progress: Progress,
-) -> ScenarioImages:
+) -> ScenarioImageArchives:
     """Pull or build a scenario's images, and pack their layers for the guest.
 
     ``cluster`` names a running cluster on which to pull and build. If it is empty, a temporary cluster is
@@ -119,7 +121,7 @@ def gather_images(
     needed |= {service["image"] for service in services}
     later = {program.image for _, program in all_programs(scenario)}
     later |= {step.image for step in scenario.timeline if isinstance(step, UpdateServiceStep) and step.image}
-    images, has_builds = ScenarioImages(), any("build" in service for service in services)
+    images, has_builds = ScenarioImageArchives(), any("build" in service for service in services)
     images.needs_group_0 = any(
         IN_GROUP_0.fullmatch(service.get("user", "")) or service.get("group_add") for service in services
     )
@@ -136,13 +138,13 @@ def gather_images(
         for name in sorted(needed | later):
             try:
                 identities[name] = _find_or_pull_image(engine, socket, name, progress)
-            except (EngineError, Unsupported) as error:
+            except (EngineApiError, Unsupported) as error:
                 if name in needed:
                     raise Unsupported(f"the image {name} is not available: {error}") from None
                 progress.log(f"The guest will lack the image {name}: {error}")  # a step may expect that
         built = {identities[service["image"]] for service in services if "build" in service}
         pulled = _pulled_layers(engine) if built else set()
-        renamed = portable_image_names(project) if project else {}
+        renamed = folder_independent_image_names(project) if project else {}
         for name, other in renamed.items():
             identities[other] = identities[name] if name in later else identities.pop(name)
         for name, identity in sorted(identities.items()):
@@ -156,18 +158,18 @@ def gather_images(
 
 def _is_built_in_image(name: str) -> bool:
     """Return whether an image name resolves to a built-in image, so that no registry is needed."""
-    reference = parse_reference(name)
+    reference = parse_image_reference(name)
     return built_in_substitute_for(reference) is not None and (
-        reference.digest_or_tag == "latest" or catalogue.must_be_built_in_image(reference)
+        reference.digest_or_tag == "latest" or catalogue.can_only_name_built_in_image(reference)
     )
 
 
 @contextmanager
 def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
     if cluster:
-        yield require_cluster(cluster).nodes[0].config.socket_path
+        yield require_running_cluster(cluster).nodes[0].config.socket_path
         return
-    name = reserve_temporary_name("images")
+    name = reserve_temporary_cluster_name("images")
     options = ClusterOptions(name=name, nodes=1, settings=scenario.settings, temporary=True, broker="")
     started = lifecycle.start(options, lambda _: None)
     try:
@@ -177,7 +179,7 @@ def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
 
 
 def _find_or_pull_image(engine: EngineClient, socket: Path, name: str, progress: Progress) -> str:
-    """Return the id of an image; pull it if the host lacks it. Raises EngineError, Unsupported."""
+    """Return the id of an image; pull it if the host lacks it. Raises EngineApiError, Unsupported."""
     path = f"/images/{quote(name)}/json"
     if engine.request("GET", path)[0] == 200:
         return str(engine.request_json("GET", path)["Id"])
@@ -194,8 +196,8 @@ def _find_or_pull_image(engine: EngineClient, socket: Path, name: str, progress:
 
 
 def _pull_anonymously(engine: EngineClient, name: str) -> list[str]:
-    """Pull an image, and return the lines of progress. Raises EngineError, Unsupported."""
-    response = engine.request_bytes("POST", "/images/create", fromImage=str(parse_reference(name)))
+    """Pull an image, and return the lines of progress. Raises EngineApiError, Unsupported."""
+    response = engine.request_bytes("POST", "/images/create", fromImage=str(parse_image_reference(name)))
     messages = [json.loads(line) for line in response.splitlines()]
     if errors := [message["error"] for message in messages if "error" in message]:
         raise Unsupported(errors[0])
@@ -203,7 +205,7 @@ def _pull_anonymously(engine: EngineClient, name: str) -> list[str]:
 
 
 def _pulled_layers(engine: EngineClient) -> set[str]:
-    """Return the layer ids of all images that a Docker host has pulled. Raises EngineError."""
+    """Return the layer ids of all images that a Docker host has pulled. Raises EngineApiError."""
     layers: set[str] = set()
     for image in engine.request_json("GET", "/images/json"):
         if image["RepoDigests"]:
@@ -231,7 +233,7 @@ def _read_layer_id(archive: CachedArchive) -> str:
 
 
 def _pack_and_add_image(
-    images: ScenarioImages, name: str, unpacker: _ImageUnpacker, pulled: set[str], *, is_built: bool
+    images: ScenarioImageArchives, name: str, unpacker: _ImageUnpacker, pulled: set[str], *, is_built: bool
 ) -> None:
     """Pack each layer of an image into a cached archive, and add the image to ``images``.
 
@@ -254,7 +256,7 @@ def _pack_and_add_image(
                 request = Unpack(layer, is_built=True, drops_umask=not images.needs_group_0)
                 kind = "portable" if request.drops_umask else "undated"
             folder = store / layer.replace("sha256:", f"{kind}-")
-            archive = cached_archive(folder, partial(unpacker.write_layer, request))
+            archive = get_or_create_cached_archive(folder, partial(unpacker.write_layer, request))
             layers.append(_read_layer_id(archive))
             images.layers[layers[-1]] = archive
             if request.is_built:
@@ -263,7 +265,7 @@ def _pack_and_add_image(
         document = _config_without_build_times(document, layers)
     if description.base:
         images.built_in.add(description.base)
-    if (reference := parse_reference(name)).digest:
+    if (reference := parse_image_reference(name)).digest:
         images.renamed[name] = f"{reference.repository_name}:{reference.digest.replace(':', '-')}"
     images.stored.append(Image((images.renamed.get(name, name),), document))
 
@@ -297,7 +299,7 @@ class _ImageUnpacker:
             writer.add_file(self._save_image(), SAVED)
             writer.close()
             file.flush()
-            boot = replace(boot, archives=[*boot.archives, proc_path_of(file)])
+            boot = replace(boot, archives=[*boot.archives, proc_fd_path_of(file)])
             boot = replace(
                 boot, memory_mb=boot.memory_mb + 6 * (file.tell() >> 20)
             )  # copies, and their files
@@ -314,7 +316,7 @@ class _ImageUnpacker:
                 file := self._new_temporary_file(),
             )
             file.flush()
-            self._saved = proc_path_of(file)
+            self._saved = proc_fd_path_of(file)
         return self._saved
 
     def _new_temporary_file(self) -> IO[bytes]:

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from shoal.guest.archives.cpio import CpioWriter, walk_sorted
-from shoal.guest.dates import certificate_dates
-from shoal.guest.inputs import RunInput
+from shoal.guest.dates import certificate_validity_dates
+from shoal.guest.inputs import RunInputHash
 from shoal.guest.kernel.build import CACHE
 from shoal.node.containers.host_paths import is_emulated_host_path
 from shoal.node.edge.oci.bind_sources import BindMountChecker
@@ -39,7 +39,7 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
     sources = [program.files for _, program in all_programs(scenario) if program.files]
     sources += [mount[key] for mount, key in _mount_source_fields(model)]
     paths = [Path(source) for source in dict.fromkeys(sources) if _is_copied_into_guest(source)]
-    BindMountChecker(CACHE, Path.home()).check_now(
+    BindMountChecker(CACHE, Path.home()).check_source_paths_blocking(
         [MountPoint(type="bind", source=str(path), destination="/") for path in paths if os.path.exists(path)]
     )
     return paths
@@ -92,19 +92,19 @@ def _normalize_mode(mode: int) -> int:
 
 
 @dataclass(slots=True)
-class ArchiveContents:
+class MountedFilesSummary:
     """A summary of the mounted files in an archive.
 
     It holds their hashes, their total size, and the validity dates of any TLS certificates among them.
     """
 
-    files: dict[Path, RunInput] = field(default_factory=dict)
+    files: dict[Path, RunInputHash] = field(default_factory=dict)
     deadlines: set[int] = field(default_factory=set)
     """The Unix times at which a certificate in the archive becomes valid or invalid."""
     size: int = 0
 
 
-class GuestMounts:
+class GuestMountMapper:
     """Maps the host paths that containers mount to fixed paths in the guest, and packs their files.
 
     The paths become /shoal/mounts/0, /shoal/mounts/1 and so on. A path inside another mounted folder stays
@@ -130,16 +130,16 @@ class GuestMounts:
 
     def write(
         self, output: Callable[[bytes], object], left_out: Collection[Path] = (), *, keeps_modes: bool = False
-    ) -> ArchiveContents:
+    ) -> MountedFilesSummary:
         """Write a cpio archive of all mounted files to ``output``, and return a summary of its contents.
 
         Generated output and the paths in ``left_out`` are skipped. Raises Unsupported, NodeError.
         """
-        contents, digest = ArchiveContents(), hashlib.sha256()
+        contents, digest = MountedFilesSummary(), hashlib.sha256()
 
         def write(data: bytes) -> None:
             digest.update(data)  # of the entry that the loop below is writing
-            contents.deadlines |= certificate_dates(data)
+            contents.deadlines |= certificate_validity_dates(data)
             output(data)
 
         writer = CpioWriter(write) if keeps_modes else CpioWriter(write, mode_of=_normalize_mode)
@@ -158,7 +158,7 @@ class GuestMounts:
                         )
                     digest, place = hashlib.sha256(), self._guest_path(path)
                     writer.add_entry(path, place)
-                    contents.files[path] = RunInput(
+                    contents.files[path] = RunInputHash(
                         "project", ascii(place), digest.hexdigest(), _describe_path(path)
                     )
             except OSError as error:

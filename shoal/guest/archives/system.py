@@ -19,14 +19,14 @@ from pathlib import Path
 
 from shoal.advice.packages import install_command
 from shoal.cluster.live import compose_binary, etcd_binary
-from shoal.guest.archives.cpio import CachedArchive, CpioWriter, cached_archive
+from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images import programs
 from shoal.node.edge.builtin_images.layers import cache_key, delete_unused_cache_entries
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Unavailable
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.versions import code_digest
 
 PYTHON, SITE = "shoal/python", "shoal/site"
@@ -54,7 +54,7 @@ ETC = {
 }
 
 
-def system_archives(progress: Progress) -> dict[str, CachedArchive]:
+def pack_system_archives(progress: Progress) -> dict[str, CachedArchive]:
     """Return the cpio archives that every guest needs: Python, its packages, tools, and Shoal's code.
 
     The result maps a human-readable label, such as "Shoal's code", to each archive. Raises NodeError.
@@ -64,13 +64,13 @@ def system_archives(progress: Progress) -> dict[str, CachedArchive]:
     sizes = {name: path.stat().st_size for name, path in tools.items()}
     key = cache_key(sys.version, versions, sizes, Path(__file__).read_bytes())
 
-    def stage_runtime(root: Path) -> None:
+    def stage_python_and_tools(root: Path) -> None:
         progress.log("Packing Python and Shoal's packages for the guest, once.")
         _copy_python_and_tools(root, tools, packages)
 
     return {
         "Shoal's Python, packages or tools (etcd, crun, ip, nft)": pack_staged_folder(
-            f"runtime-{key}", stage_runtime
+            f"runtime-{key}", stage_python_and_tools
         ),
         "Shoal's code": pack_staged_folder(
             f"shoal-{cache_key(key, code_digest.code_digest())}", _copy_shoal_package
@@ -78,13 +78,17 @@ def system_archives(progress: Progress) -> dict[str, CachedArchive]:
     }
 
 
-def docker_compose_archives(project: Project, *, downloads: bool) -> dict[str, CachedArchive]:
+def pack_docker_compose_archives(
+    project: DeployableComposeProject, *, downloads: bool
+) -> dict[str, CachedArchive]:
     """Return the cpio archives that install Docker Compose in the guest. Raises NodeError.
 
     An archive with docker-init is included if a service of the project may need that program.
     """
     try:
-        archives = {"Docker Compose": _program_archive("docker-compose", compose_binary.compose_executable())}
+        archives = {
+            "Docker Compose": _pack_program_archive("docker-compose", compose_binary.compose_executable())
+        }
     except compose_binary.ComposeNotFound as error:
         raise Unavailable(str(error)) from None
     services = project.services_in_dependency_order.values()
@@ -92,14 +96,14 @@ def docker_compose_archives(project: Project, *, downloads: bool) -> dict[str, C
     if has_init or "docker.sock" in str([service.get("volumes") for service in services]):
         try:
             init = programs.find_init_program(IMAGES_CACHE, downloads=downloads)
-            archives["the program for init"] = _program_archive("docker-init", init)
+            archives["the program for init"] = _pack_program_archive("docker-init", init)
         except Unavailable:
             if has_init:  # a service with its host's socket only might ask for it
                 raise
     return archives
 
 
-def _program_archive(name: str, path: Path) -> CachedArchive:
+def _pack_program_archive(name: str, path: Path) -> CachedArchive:
     key = cache_key(name, path, path.stat().st_size, path.stat().st_mtime_ns)
     return pack_staged_folder(f"program-{key}", lambda root: _copy_programs(root, {name: path}))
 
@@ -129,7 +133,7 @@ def pack_staged_folder(
             writer.add_entry_from_memory("/dev/console", stat.S_IFCHR | 0o600, device=CONSOLE)
             writer.close()
 
-    return cached_archive(CACHE / name, write_archive)
+    return get_or_create_cached_archive(CACHE / name, write_archive)
 
 
 def _compile_bytecode(root: Path, python: Path) -> None:

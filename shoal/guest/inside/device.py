@@ -18,7 +18,7 @@ from shoal.guest.messages import (
     Deployed,
     KernelStatus,
     Message,
-    MissingFeature,
+    MissingKernelFeature,
     Play,
     Request,
     encode_frame,
@@ -31,7 +31,7 @@ _MISSING = struct.Struct("<8x2Q16s96s")
 _STATUS = struct.Struct("<5Q16s72s")
 
 
-class HostConnection:
+class GuestToHostConnection:
     """The guest's connection to the host and to the kernel patch, through /dev/seeded.
 
     While a call waits for the host, the whole guest stands still, and no virtual time passes.
@@ -82,7 +82,7 @@ class HostConnection:
         first = f'"{thread}" on {host}, at {at_ns / 1e9 - origin:.3f} s' if forced else ""
         return KernelStatus(f"{fingerprint:016x}", calls, faults, forced, first)
 
-    def missing_features(self, origin: float) -> tuple[MissingFeature, ...]:
+    def missing_kernel_features(self, origin: float) -> tuple[MissingKernelFeature, ...]:
         """Return the kernel features that containers have tried to use, but that the guest kernel lacks.
 
         Times in the result are relative to ``origin``, the monotonic time at which the scenario began.
@@ -90,7 +90,7 @@ class HostConnection:
         table = bytearray(_MISSING.size * MISSING_MAX)
         fcntl.ioctl(self._file, MISSING, table)
         return tuple(
-            MissingFeature(
+            MissingKernelFeature(
                 _decode_c_string(what),
                 _decode_c_string(program),
                 error,

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
-from shoal.guest.inside.device import HostConnection
+from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.messages import HOME, Deploy, Unpack
 from shoal.linux import syscalls
 
@@ -57,7 +57,7 @@ def main() -> None:
         resource.setrlimit(kind, (resource.getrlimit(kind)[0], resource.RLIM_INFINITY))
     syscalls.sethostname("guest")
     subprocess.run(["/shoal/bin/ip", "link", "set", "lo", "up"], check=True)
-    device = HostConnection()
+    device = GuestToHostConnection()
     request = device.receive()
     if isinstance(request, Deploy):
         from shoal.guest.inside.play import play
@@ -65,10 +65,10 @@ def main() -> None:
         _mount_host_folders(request.shared)
         play(device, request)
     else:
-        from shoal.guest.inside.layers import send_layers
+        from shoal.guest.inside.layers import send_image_layers_to_host
 
         assert isinstance(request, Unpack), "the other requests follow Deploy"
-        send_layers(device, request)
+        send_image_layers_to_host(device, request)
 
 
 def _mount_file_systems() -> None:

@@ -23,7 +23,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.guest.archives.cpio import PIECE_BYTES, TIME, CpioWriter, walk_sorted
-from shoal.guest.inside.device import HostConnection
+from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.messages import (
     ATTRIBUTES,
     HOME,
@@ -45,11 +45,11 @@ Attributes = list[tuple[bytes, str, bytes]]
 """The path, name and value of each extended attribute."""
 
 
-class LoadFailed(Exception):
+class ImageLoadFailed(Exception):
     """A node has refused an image archive. The message is the node's error."""
 
 
-def send_layers(device: HostConnection, request: Request) -> None:
+def send_image_layers_to_host(device: GuestToHostConnection, request: Request) -> None:
     """Unpack a `docker save` archive inside this guest, and send the image's layers to the host.
 
     The host asks for each layer with an Unpack message, and receives it as a cpio archive. ``request`` is the
@@ -59,7 +59,7 @@ def send_layers(device: HostConnection, request: Request) -> None:
     with open(SAVED, "rb") as saved:
         try:
             _load_image_archive(EngineClient(cluster.nodes[0].config.socket_path), saved)
-        except LoadFailed as error:
+        except ImageLoadFailed as error:
             device.send(Unplayable(str(error)))
     while isinstance(request, Unpack):
         folder = STORE.folder_for_digest("layer", request.layer)
@@ -71,14 +71,14 @@ def send_layers(device: HostConnection, request: Request) -> None:
         ]
         (folder / ATTRIBUTES).write_bytes(msgspec.msgpack.encode(attributes))
         if request.drops_umask:
-            _drop_group_write(folder)
+            _remove_group_write_permission(folder)
         _reset_timestamps(folder, is_built=request.is_built)
         layer = _assign_content_id(request.layer) if request.is_built else request.layer
         _send_layer(device, folder, STORE.folder_for_digest("layer", layer).name)
         request = device.receive()
 
 
-def _drop_group_write(folder: Path) -> None:
+def _remove_group_write_permission(folder: Path) -> None:
     """Remove the group write permission from a layer's files that have root's group and mode 664 or 775."""
     root_group = folder.stat().st_gid
     for path in walk_sorted(folder / "files"):
@@ -111,7 +111,7 @@ def _assign_content_id(layer: str) -> str:
     return renamed.id
 
 
-def _send_layer(device: HostConnection, folder: Path, name: str) -> None:
+def _send_layer(device: GuestToHostConnection, folder: Path, name: str) -> None:
     waiting = bytearray()
 
     def write(data: bytes, least: int = PIECE_BYTES) -> None:
@@ -137,7 +137,7 @@ def install_image_layers() -> None:
 
 
 def add_images(socket: Path, images: Iterable[Image]) -> None:
-    """Register images with the node at ``socket``. Raises LoadFailed.
+    """Register images with the node at ``socket``. Raises ImageLoadFailed.
 
     Only configurations and tags are sent, so the layers must already be in the node's layer directory.
     """
@@ -159,9 +159,9 @@ def add_images(socket: Path, images: Iterable[Image]) -> None:
 
 
 def _load_image_archive(engine: EngineClient, saved: IO[bytes]) -> None:
-    """Send an image archive to a node, as `docker load` does. Raises LoadFailed."""
+    """Send an image archive to a node, as `docker load` does. Raises ImageLoadFailed."""
     answer = io.BytesIO()
     engine.stream_request("POST", "/images/load?quiet=1", answer, saved)
     for message in map(json.loads, answer.getvalue().splitlines()):
         if error := message.get("error"):
-            raise LoadFailed(error)
+            raise ImageLoadFailed(error)

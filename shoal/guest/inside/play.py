@@ -14,18 +14,18 @@ import threading
 from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.compose import ComposeOutput, ComposeProjectRunner
+from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.play import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.guest.inside.device import HostConnection
-from shoal.guest.inside.layers import LoadFailed, add_images, install_image_layers
+from shoal.guest.inside.device import GuestToHostConnection
+from shoal.guest.inside.layers import ImageLoadFailed, add_images, install_image_layers
 from shoal.guest.inside.testbed import GuestTestbed
 from shoal.guest.messages import (
     Command,
     Data,
     Deploy,
     KernelStatus,
-    MissingFeature,
+    MissingKernelFeature,
     Played,
     Said,
     Stopped,
@@ -33,23 +33,23 @@ from shoal.guest.messages import (
 )
 from shoal.node.config import ConfigError
 from shoal.node.errors import InvalidParameter, NodeError
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
-from shoal.scenario.faults.fork import apply_forks
+from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.files.load import parse
-from shoal.scenario.play.deployment import Deployment, deploy
+from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.prompt import DebugPrompt
 from shoal.scenario.play.timeline import TimelinePlayer
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
-from shoal.web.runs import Recording, record_live_cluster
+from shoal.web.runs import RunRecording, record_live_cluster
 
 
 class _DebugPromptServer:
     """Waits for the time at which the host wants to stop the run, and then serves the debug prompt."""
 
-    def __init__(self, device: HostConnection, testbed: LiveTestbed, cluster: str) -> None:
+    def __init__(self, device: GuestToHostConnection, testbed: LiveTestbed, cluster: str) -> None:
         self._device, self._testbed, self._cluster = device, testbed, cluster
         self.is_reached = asyncio.Event()
         self._waiting: threading.Thread | None = None
@@ -57,14 +57,14 @@ class _DebugPromptServer:
     def kernel_status(self) -> KernelStatus:
         return self._device.kernel_status(self._timeline_start())
 
-    def missing_features(self) -> tuple[MissingFeature, ...]:
-        return self._device.missing_features(self._timeline_start())
+    def missing_kernel_features(self) -> tuple[MissingKernelFeature, ...]:
+        return self._device.missing_kernel_features(self._timeline_start())
 
     def _timeline_start(self) -> float:
         """Return the monotonic time at which the timeline began."""
-        return -self._testbed.since_start(0.0)
+        return -self._testbed.seconds_since_scenario_start(0.0)
 
-    def start_waiting(self) -> None:
+    def start_waiting_for_debug_stop(self) -> None:
         """Start a thread that waits for the time at which the run is to pause for debugging.
 
         Call this after the scenario's timeline has begun. Further calls do nothing.
@@ -104,24 +104,26 @@ class _DebugPromptServer:
         return stderr.decode(errors="replace").strip()
 
 
-def play(device: HostConnection, asked: Deploy) -> None:
+def play(device: GuestToHostConnection, asked: Deploy) -> None:
     """Deploy the user's system, play the scenario that the host then requests, and send back the result."""
     try:
         scenario = parse(asked.scenario)
         install_image_layers()
         with temporary_cluster(scenario, lambda _: None, asked.model, asked.etcd_members) as name:
             asyncio.run(_deploy_and_play(device, asked, scenario, name))
-    except (Unsupported, LoadFailed, ClusterError, ConfigError, NodeError) as error:
+    except (Unsupported, ImageLoadFailed, ClusterError, ConfigError, NodeError) as error:
         device.send(Unplayable(str(error)))
 
 
-async def _deploy_and_play(device: HostConnection, asked: Deploy, deployed: Scenario, name: str) -> None:
+async def _deploy_and_play(
+    device: GuestToHostConnection, asked: Deploy, deployed: Scenario, name: str
+) -> None:
     testbed = GuestTestbed(name, observes=asked.observes_packets, times_output=asked.times_output)
-    stop, recording = _DebugPromptServer(device, testbed, name), Recording(keeps_output=True)
-    project = Project.from_compose_model(asked.model, deployed) if asked.model else None
+    stop, recording = _DebugPromptServer(device, testbed, name), RunRecording(keeps_output=True)
+    project = DeployableComposeProject.from_compose_model(asked.model, deployed) if asked.model else None
 
     def emit(at: float, what: str) -> None:
-        stop.start_waiting()
+        stop.start_waiting_for_debug_stop()
         device.send(Said(at, what))
 
     if asked.images:
@@ -134,7 +136,7 @@ async def _deploy_and_play(device: HostConnection, asked: Deploy, deployed: Scen
             gc.freeze()  # a collection would touch every page, which each branch must map again
             scenario, seed = _receive_scenario_and_seed(device)
             notes = tuple(project.multi_host_notes(scenario)) if project else ()
-            whole = project.add_networks_and_client(scenario) if project else scenario
+            whole = project.add_networks_and_client_container(scenario) if project else scenario
             result = await TimelinePlayer(whole, testbed, seed, emit=emit, deployment=deployment).play()
         result = replace(result, notes=(*notes, *result.notes))
         journal, status = recording.journal, stop.kernel_status()
@@ -145,8 +147,8 @@ async def _deploy_and_play(device: HostConnection, asked: Deploy, deployed: Scen
                 status,
                 recording.printed,
                 *times,
-                tuple(journal.records_for_new_page),
-                stop.missing_features(),
+                tuple(journal.records_for_initial_page_load),
+                stop.missing_kernel_features(),
             )
         )
         device.restore_snapshot()
@@ -155,20 +157,23 @@ async def _deploy_and_play(device: HostConnection, asked: Deploy, deployed: Scen
 
 
 async def _deploy(
-    device: HostConnection, testbed: LiveTestbed, scenario: Scenario, project: Project | None
-) -> Deployment:
+    device: GuestToHostConnection,
+    testbed: LiveTestbed,
+    scenario: Scenario,
+    project: DeployableComposeProject | None,
+) -> DeploymentResult:
     docker = DockerClient(testbed)
     if project is None:
         return await deploy(scenario, testbed, docker, None)
-    output = ComposeOutput(lambda what: device.send(Said(None, what)))
+    output = ComposeProgressLogger(lambda what: device.send(Said(None, what)))
     running = ComposeProjectRunner(project, testbed, output.log, output.warn_once)
     testbed.undo_first.append(running.compose_down)
     return await deploy(
-        project.add_networks_and_client(scenario), testbed, docker, running.build_and_start_services
+        project.add_networks_and_client_container(scenario), testbed, docker, running.build_and_start_services
     )
 
 
-def _receive_scenario_and_seed(device: HostConnection) -> tuple[Scenario, int]:
+def _receive_scenario_and_seed(device: GuestToHostConnection) -> tuple[Scenario, int]:
     """Wait for the host's next Play request, and return the scenario and the seed to play.
 
     The scenario's random faults are already generated from the seed. Raises InvalidParameter if the request
@@ -177,18 +182,18 @@ def _receive_scenario_and_seed(device: HostConnection) -> tuple[Scenario, int]:
     asked = device.snapshot_and_await_play_request()
     scenario = generate_scenario_for_seed(parse(asked.scenario), asked.seed)
     try:
-        return apply_forks(scenario, asked.without), asked.seed
+        return remove_faults_after_times(scenario, asked.without), asked.seed
     except InvalidParameter as error:
         device.send(Unplayable(str(error)))
         device.restore_snapshot()
         raise
 
 
-def _nodes_by_container(scenario: Scenario, project: Project | None) -> dict[str, str]:
+def _nodes_by_container(scenario: Scenario, project: DeployableComposeProject | None) -> dict[str, str]:
     """Map the name of each container in the scenario and its Compose project to the node it runs on."""
     containers = scenario.containers
     if project is not None:
-        containers = project.add_networks_and_client(scenario).containers
+        containers = project.add_networks_and_client_container(scenario).containers
         for service in project.services_in_dependency_order:
             containers = containers | project.containers_of(service)
     return {name: container.on for name, container in containers.items()}

@@ -35,7 +35,7 @@ class _NodeEventWatcher:
         """The monotonic time of the last change; infinity while no events can arrive."""
         self.task = asyncio.create_task(self._follow_events())
 
-    def note_change(self) -> None:
+    def update_last_change_time(self) -> None:
         self.changed_at = max(self.changed_at, time.monotonic())
 
     async def _follow_events(self) -> None:
@@ -83,15 +83,17 @@ class GuestTestbed(LiveTestbed):
 
     async def resume_node(self, node: str) -> None:
         await super().resume_node(node)
-        self._events[node].note_change()
+        self._events[node].update_last_change_time()
 
     async def inject_fault(self, node: str, injection: FaultInjectionRequest) -> str:
         warning = await super().inject_fault(node, injection)
-        self._events[node].note_change()
-        asyncio.get_running_loop().call_later(injection.duration_s, self._events[node].note_change)
+        self._events[node].update_last_change_time()
+        asyncio.get_running_loop().call_later(
+            injection.duration_s, self._events[node].update_last_change_time
+        )
         return warning
 
     async def end_faults(self, ids: tuple[str, ...] = ()) -> None:
         await super().end_faults(ids)
         for events in self._events.values():
-            events.note_change()
+            events.update_last_change_time()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from shoal.advice.packages import install_command
 from shoal.advice.suggestions import suggested_command
-from shoal.guest.kernel.source import OTHERS, KernelSource, version_of
+from shoal.guest.kernel.source import OTHERS, KernelSource, read_kernel_source_version
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.layers import build_folder_once
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
@@ -102,7 +102,7 @@ def find_or_build_kernel(
         finally:
             progress.status("")
         shutil.copy(tree / "linux", folder)
-        (folder / "version").write_text(".".join(map(str, version_of(tree))))
+        (folder / "version").write_text(".".join(map(str, read_kernel_source_version(tree))))
         shutil.rmtree(work)
         progress.log("The guest kernel is built.")
 

@@ -63,7 +63,7 @@ class KernelSource:
     def unpack(self, work: Path, progress: Progress, *, downloads: bool) -> Path:
         """Copy or extract the source into ``work``, and return its root folder. Raises NodeError, OSError."""
         if self.given == DISTRIBUTION:
-            origin = _distribution_source(work, downloads=downloads)
+            origin = _find_or_download_distro_source(work, downloads=downloads)
         elif self.given:
             origin = Path(self.given)
         elif downloads:
@@ -77,16 +77,18 @@ class KernelSource:
         progress.status("Unpacking the source")
         tree = work / "tree"
         if origin.is_dir():
-            version_of(origin)
+            read_kernel_source_version(origin)
             shutil.copytree(origin, tree, symlinks=True, ignore=shutil.ignore_patterns(".git", "*.o"))
         else:
             _extract(_extract_archive_from_deb(origin, work) if origin.suffix == ".deb" else origin, tree)
-        if version_of(tree) < OLDEST:
-            raise InvalidParameter(f"{self} has Linux {'.'.join(map(str, version_of(tree)))}: {OTHERS}")
+        if read_kernel_source_version(tree) < OLDEST:
+            raise InvalidParameter(
+                f"{self} has Linux {'.'.join(map(str, read_kernel_source_version(tree)))}: {OTHERS}"
+            )
         return tree
 
 
-def version_of(tree: Path) -> tuple[int, ...]:
+def read_kernel_source_version(tree: Path) -> tuple[int, ...]:
     """Return the version of a source tree. Raises InvalidParameter."""
     makefile = tree / "Makefile"
     text = makefile.read_text(errors="replace") if makefile.is_file() else ""
@@ -118,7 +120,7 @@ def _download(address: str, file: Path, progress: Progress) -> str:
     return digest.hexdigest()
 
 
-def _distribution_source(work: Path, *, downloads: bool) -> Path:
+def _find_or_download_distro_source(work: Path, *, downloads: bool) -> Path:
     """Return the distribution's newest installed kernel source, or download it with apt, without root."""
 
     def version_numbers(name: object) -> tuple[int, ...]:

@@ -95,13 +95,15 @@ def _judge_transactions(history: Operations, terms: JudgeOptions, *, has_lists: 
         if kind not in kinds:
             reason = f"no transaction with a {kind} has committed, so there is nothing to judge"
             return ModelVerdict(Verdict(undecided=(reason,)), "", isolation)
-    if not (verdict := _prove_claimed_levels(history, terms, isolation)):
+    if not (verdict := _prove_claimed_isolation_levels(history, terms, isolation)):
         return ModelVerdict(verdict, "", isolation)
     number, levels = counted(len(committed), "committed transaction"), " or ".join(terms.isolation)
     return ModelVerdict(verdict, f"{number} show no anomaly that {levels} forbids; {allows}", isolation)
 
 
-def _prove_claimed_levels(history: Operations, terms: JudgeOptions, isolation: Isolation) -> Verdict:
+def _prove_claimed_isolation_levels(
+    history: Operations, terms: JudgeOptions, isolation: Isolation
+) -> Verdict:
     """Try to prove that a history satisfies the isolation levels that the system claims.
 
     Finding no anomaly is not always proof, because the reads may not reveal the order of the writes. In that

@@ -14,19 +14,19 @@ from dataclasses import replace
 
 from shoal.judge.by_model.missing import confirmed_writes, written_key_value_pairs
 from shoal.judge.by_model.replicas import (
-    ReplicaReads,
-    as_read,
+    ReplicaReadComparison,
     describe_missing_writes,
     find_order_conflicts,
     find_skipped_writes,
+    unwrap_single_read_transaction,
 )
 from shoal.judge.by_model.terms import (
     FinalState,
     JudgeOptions,
     MissingWrites,
-    ModelJudge,
     ModelVerdict,
     Operations,
+    WorkloadModelJudge,
 )
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.linearizability import with_hashable_values
@@ -49,7 +49,7 @@ BEST_FIRST = ("passed", "undecided", "failed")
 
 
 def judge_with_final_reads(
-    model: ModelJudge, whole: Operations, terms: JudgeOptions, ending: FinalState
+    model: WorkloadModelJudge, whole: Operations, terms: JudgeOptions, ending: FinalState
 ) -> ModelVerdict:
     """Judge a workload's history with its final reads, for lost writes and for replicas that differ.
 
@@ -57,7 +57,7 @@ def judge_with_final_reads(
     and the reads after them, are used only to compare replicas.
     """
     history = [operation for operation in whole if operation.phase != "marker"]
-    final, confirmed = ReplicaReads(model, history, "final"), confirmed_writes(history)
+    final, confirmed = ReplicaReadComparison(model, history, "final"), confirmed_writes(history)
     judged, names = _judge_with_each_replica(model, history, terms, final)
     reasons = [*_why_final_reads_are_incomplete(final, ending)]
     lost = None if reasons else final.writes_missing_from_all_replicas()
@@ -88,18 +88,18 @@ def judge_with_final_reads(
         reasons = [*judged.verdict.undecided]
     return judged._replace(
         verdict=Verdict((*losses, *findings, *differences), tuple(reasons)),
-        headlines=(*losses, *first_finding_as_summary(findings, judged.sentence), *differences),
+        headlines=(*losses, *keep_only_first_finding(findings, judged.sentence), *differences),
         lost=lost,
     )
 
 
-def first_finding_as_summary(findings: tuple[Finding, ...], sentence: str) -> tuple[Finding, ...]:
+def keep_only_first_finding(findings: tuple[Finding, ...], sentence: str) -> tuple[Finding, ...]:
     """Reduce ``findings`` to the first finding. If ``sentence`` is not empty, use it as the message."""
     return tuple(replace(finding, sentence=sentence or finding.sentence) for finding in findings[:1])
 
 
 def _judge_with_each_replica(
-    model: ModelJudge, history: Operations, terms: JudgeOptions, final: ReplicaReads
+    model: WorkloadModelJudge, history: Operations, terms: JudgeOptions, final: ReplicaReadComparison
 ) -> tuple[ModelVerdict, list[str]]:
     """Judge a history whose replicas may disagree, using the final reads of one replica at a time.
 
@@ -133,7 +133,9 @@ def _has_read_of_unwritten_value(judged: ModelVerdict) -> bool:
     return not kinds.isdisjoint(INVENTIONS)
 
 
-def _find_unwritten_values_in_lagging_replicas(history: Operations, final: ReplicaReads) -> Iterator[Finding]:
+def _find_unwritten_values_in_lagging_replicas(
+    history: Operations, final: ReplicaReadComparison
+) -> Iterator[Finding]:
     """Yield a finding for each value that nobody wrote, but that a lagging replica's final read returned.
 
     The main check of the history skips the reads of lagging replicas, so it would miss these values.
@@ -149,7 +151,7 @@ def _find_unwritten_values_in_lagging_replicas(history: Operations, final: Repli
                     yield Finding("value from nowhere", sentence, read.end, (read,))
 
 
-def _why_final_reads_are_incomplete(final: ReplicaReads, ending: FinalState) -> Iterator[str]:
+def _why_final_reads_are_incomplete(final: ReplicaReadComparison, ending: FinalState) -> Iterator[str]:
     """Yield the reason, if any, why the final reads are too incomplete to prove that a write is lost."""
     late = f"{ending.settle_s:g} s after the last fault"
     if silent := [name for name in final.unanswered if name not in ending.down]:
@@ -162,7 +164,7 @@ def _why_final_reads_are_incomplete(final: ReplicaReads, ending: FinalState) -> 
 
 
 def _describe_lagging_replicas(
-    final: ReplicaReads, ending: FinalState, confirmed: int, lost: MissingWrites | None
+    final: ReplicaReadComparison, ending: FinalState, confirmed: int, lost: MissingWrites | None
 ) -> Iterator[str]:
     """Yield messages about replicas whose final reads lack writes or differ from those of other replicas.
 
@@ -203,20 +205,20 @@ def _container_of(operation: Operation) -> str:
     return operation.client.partition("/")[0]
 
 
-def _lost_write_finding(final: ReplicaReads, confirmed: int, lost: MissingWrites) -> Finding:
+def _lost_write_finding(final: ReplicaReadComparison, confirmed: int, lost: MissingWrites) -> Finding:
     least, are = "" if lost.writes else "at least ", "was" if lost.number == 1 else "were"
     sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
     at = max(read.end for reads in final.answers.values() for read in reads.values())
     return Finding("lost write", sentence + describe_missing_writes(lost), at, lost.writes[:1])
 
 
-def judge_duplicates(history: Operations) -> tuple[int, Verdict]:
+def judge_duplicated_values(history: Operations) -> tuple[int, Verdict]:
     """Look for values that were written once, but appear several times in one read.
 
     Only the read with the most repeats is examined. Return the number of such values in it, and a verdict.
     """
     reads = [
-        as_read(operation)
+        unwrap_single_read_transaction(operation)
         for operation in history
         if operation.outcome is Outcome.OK
         and (operation.phase == "final" or (operation.phase, operation.function) == ("run", "read"))

@@ -77,7 +77,7 @@ def missing_queue_items(history: Operations, _read: Operation) -> MissingWrites:
     return MissingWrites(max(0, len(writes) - unanswered), (), doubt)
 
 
-def has_marker_write_of_each_client(markers: Operations, _before: Operation, after: Operation) -> bool:
+def has_collection_replica_caught_up(markers: Operations, _before: Operation, after: Operation) -> bool:
     """Return whether a replica of a set or list has caught up with every client.
 
     ``markers`` are extra writes made for this test. The replica's read, ``after``, must contain at least one
@@ -89,7 +89,7 @@ def has_marker_write_of_each_client(markers: Operations, _before: Operation, aft
     }
 
 
-def register_holds_last_marker_write(markers: Operations, _before: Operation, after: Operation) -> bool:
+def has_register_replica_caught_up(markers: Operations, _before: Operation, after: Operation) -> bool:
     """Return whether a replica of a register has caught up with the latest writes.
 
     ``markers`` are extra writes made for this test. The replica's read, ``after``, must return the value of a
@@ -98,7 +98,7 @@ def register_holds_last_marker_write(markers: Operations, _before: Operation, af
     return any(marker.argument == after.result and marker.client == markers[-1].client for marker in markers)
 
 
-def counter_includes_marker_writes(markers: Operations, before: Operation, after: Operation) -> bool:
+def has_counter_replica_caught_up(markers: Operations, before: Operation, after: Operation) -> bool:
     """Return whether a counter rose by exactly the number of ``markers`` between two reads.
 
     Markers are extra increments that test whether a replica has caught up.

@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from shoal.judge.by_model.missing import confirmed_writes, written_key_value_pairs
-from shoal.judge.by_model.terms import MissingWrites, ModelJudge, Operations
+from shoal.judge.by_model.terms import MissingWrites, Operations, WorkloadModelJudge
 from shoal.judge.history import Operation, Outcome, Phase
 from shoal.judge.isolation.anomalies import describe_transaction_steps
 from shoal.judge.jepsen import TRANSACTION
@@ -27,13 +27,13 @@ Reads: TypeAlias = Mapping[Hashable, Operation]
 ALLOW = "if replicas may differ, write `may_differ: true`"
 
 
-class ReplicaReads:
+class ReplicaReadComparison:
     """Collects what each replica returned at the end of a workload phase, so that they can be compared.
 
     For each replica, it holds the last read of every key, and the confirmed writes that these reads lack.
     """
 
-    def __init__(self, model: ModelJudge, history: Operations, phase: Phase) -> None:
+    def __init__(self, model: WorkloadModelJudge, history: Operations, phase: Phase) -> None:
         self._model = model
         self._by_key: dict[Hashable, list[Operation]] = {}
         last: dict[str, dict[Hashable, Operation]] = {}
@@ -42,7 +42,7 @@ class ReplicaReads:
             for key in keys or {operation.key}:
                 self._by_key.setdefault(key, []).append(operation)
             if operation.phase == phase and not keys:
-                read = as_read(operation)
+                read = unwrap_single_read_transaction(operation)
                 last.setdefault(read.client, {})[read.key] = read
         self.answers: dict[str, Reads] = {
             name: last[name]
@@ -85,7 +85,7 @@ class ReplicaReads:
         return sorted(by_state.values(), key=len, reverse=True)
 
 
-def as_read(operation: Operation) -> Operation:
+def unwrap_single_read_transaction(operation: Operation) -> Operation:
     """Convert a transaction with a single read into a plain read. Return a plain read unchanged."""
     if operation.function != TRANSACTION:
         return operation
@@ -93,7 +93,7 @@ def as_read(operation: Operation) -> Operation:
     return replace(operation, function="read", key=key, argument=None, result=values or ())
 
 
-def find_order_conflicts(final: ReplicaReads, names: Sequence[str]) -> Iterator[Finding]:
+def find_order_conflicts(final: ReplicaReadComparison, names: Sequence[str]) -> Iterator[Finding]:
     """Yield a finding wherever the final reads of two replicas have two values in opposite order.
 
     Replication lag cannot explain such a difference. The replica that comes later in ``names`` is blamed.
@@ -115,7 +115,7 @@ def find_order_conflicts(final: ReplicaReads, names: Sequence[str]) -> Iterator[
 
 
 def find_skipped_writes(
-    model: ModelJudge, history: Operations, final: ReplicaReads, settle_s: float
+    model: WorkloadModelJudge, history: Operations, final: ReplicaReadComparison, settle_s: float
 ) -> Iterator[Finding]:
     """Yield a finding for each replica that has skipped writes, rather than merely lagging behind.
 
@@ -126,18 +126,18 @@ def find_skipped_writes(
     if not markers or model.shows_markers is None:
         return
     ((key, _),) = written_key_value_pairs(markers[0])
-    later = ReplicaReads(model, history, "marker")
+    later = ReplicaReadComparison(model, history, "marker")
     marked = [
         name
         for name, reads in later.answers.items()
         if name in final.answers and model.shows_markers(markers, final.answers[name][key], reads[key])
     ]
     for name, witness in itertools.permutations(marked, 2):
-        hole = _writes_missing_only_from_first(later.missing[name], later.missing[witness])
+        hole = _writes_only_other_replica_has(later.missing[name], later.missing[witness])
         if not hole.number or not final.missing[name].number:
             continue
         written_by = Counter(marker.client for marker in markers)
-        if not hole.writes and could_be_mistaken_for_marker_writes(hole.number, name, written_by):
+        if not hole.writes and could_falsely_appear_caught_up(hole.number, name, written_by):
             continue
         reads = later.answers[name].values()
         read = next(
@@ -154,7 +154,7 @@ def find_skipped_writes(
         yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read))
 
 
-def could_be_mistaken_for_marker_writes(late: int, name: str, written_by: Mapping[str, int]) -> bool:
+def could_falsely_appear_caught_up(late: int, name: str, written_by: Mapping[str, int]) -> bool:
     """Return whether a lagging replica of a counter could wrongly appear to have caught up.
 
     Catching up is tested with extra increments, called markers; ``written_by`` gives their number for each
@@ -166,7 +166,7 @@ def could_be_mistaken_for_marker_writes(late: int, name: str, written_by: Mappin
     return late >= sum(written_by.values()) or (late > 0 and SubsetSums(others).has_subset_with_sum(late))
 
 
-def _writes_missing_only_from_first(own: MissingWrites, other: MissingWrites) -> MissingWrites:
+def _writes_only_other_replica_has(own: MissingWrites, other: MissingWrites) -> MissingWrites:
     """Return the writes that one replica lacks but a second replica has.
 
     ``own`` holds the writes missing from the first replica, and ``other`` those missing from the second.

@@ -27,7 +27,7 @@ def check_strict_serializability(history: Sequence[Operation], steps_max: int | 
             "lower the rate or the concurrency"
         )
         return Verdict(undecided=(reason,))
-    return Verdict(tuple(map(_reword_finding, verdict.findings)))
+    return Verdict(tuple(map(_reword_finding_for_transactions, verdict.findings)))
 
 
 class SerialDatabaseModel(Model):
@@ -87,7 +87,7 @@ def _committed_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operatio
                 yield transaction, key, value
 
 
-def _reword_finding(finding: Finding) -> Finding:
+def _reword_finding_for_transactions(finding: Finding) -> Finding:
     """Reword a linearizability finding in terms of the transactions that contradict each other."""
     *others, last = finding.operations
     against = ", ".join(map(_describe_transaction, others[-NAMED_MAX:])) or "what was there before"

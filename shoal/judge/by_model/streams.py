@@ -74,7 +74,7 @@ def _writes_by_value(history: Operations, function: str) -> dict[Hashable, Opera
     return {write.argument: write for write in writes}
 
 
-def _undecided_if_unread(writes: Operations, values: Counter[Hashable]) -> Verdict:
+def _undecided_if_writes_never_read(writes: Operations, values: Counter[Hashable]) -> Verdict:
     """Return an undecided verdict if some confirmed ``writes`` are not among the ``values`` read.
 
     Such a write may be only delayed. It takes a final read to prove that it is lost.
@@ -98,7 +98,9 @@ def _check_unordered_queue(history: Operations) -> Verdict:
         if sent.outcome is Outcome.FAILED:
             sentence = f"{got}, although its enqueue had failed"
             return Verdict((Finding("failed write that happened", sentence, dequeue.end, (sent, dequeue)),))
-    return _undecided_if_unread(answered(history, "enqueue"), Counter(dequeue.result for dequeue in dequeues))
+    return _undecided_if_writes_never_read(
+        answered(history, "enqueue"), Counter(dequeue.result for dequeue in dequeues)
+    )
 
 
 def _check_log(history: Operations) -> Verdict:
@@ -116,7 +118,7 @@ def _check_log(history: Operations) -> Verdict:
             )
             return Verdict(undecided=(reason,))
     if not reads:
-        return _undecided_if_unread(confirmed, Counter())
+        return _undecided_if_writes_never_read(confirmed, Counter())
     longest = max(reads, key=lambda read: len(read.result))
     findings = [*_check_as_kafka_log(appends, reads, longest).findings]
     begins = (appends[value].begin if value in appends else -math.inf for value in longest.result)
@@ -125,7 +127,11 @@ def _check_log(history: Operations) -> Verdict:
     findings += itertools.islice(_find_misplaced_values(appends, early), 1)
     if not findings:
         findings += itertools.islice(_find_skipped_appends(confirmed, longest, latest[-1]), 1)
-    return Verdict(tuple(findings)) if findings else _undecided_if_unread(confirmed, Counter(longest.result))
+    return (
+        Verdict(tuple(findings))
+        if findings
+        else _undecided_if_writes_never_read(confirmed, Counter(longest.result))
+    )
 
 
 def _check_as_kafka_log(

@@ -6,73 +6,73 @@ from collections.abc import Iterable
 
 from shoal.judge.by_model import databases, missing, objects, streams
 from shoal.judge.by_model.final_reads import (
-    first_finding_as_summary,
-    judge_duplicates,
+    judge_duplicated_values,
     judge_with_final_reads,
+    keep_only_first_finding,
 )
-from shoal.judge.by_model.terms import FinalState, JudgeOptions, ModelJudge, ModelVerdict, Operations
+from shoal.judge.by_model.terms import FinalState, JudgeOptions, ModelVerdict, Operations, WorkloadModelJudge
 from shoal.judge.history import History, Operation, Outcome
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.values import counted
 from shoal.judge.verdict import Verdict
 
-_LOCK = ModelJudge(objects.judge_lock, {"acquire": "any", "release": "any"})
+_LOCK = WorkloadModelJudge(objects.judge_lock, {"acquire": "any", "release": "any"})
 JUDGES = {
-    "register": ModelJudge(
+    "register": WorkloadModelJudge(
         objects.judge_register,
         {"write": "any", "read": "any"},
         missing.missing_register_writes,
-        missing.register_holds_last_marker_write,
+        missing.has_register_replica_caught_up,
         has_initial=True,
     ),
-    "cas-register": ModelJudge(
+    "cas-register": WorkloadModelJudge(
         objects.judge_cas_register,
         {"write": "any", "cas": "pair", "read": "any"},
         missing.missing_register_writes,
-        missing.register_holds_last_marker_write,
+        missing.has_register_replica_caught_up,
         has_initial=True,
     ),
-    "counter": ModelJudge(
+    "counter": WorkloadModelJudge(
         objects.judge_counter,
         {"add": "number", "read": "any"},
         missing.missing_additions,
-        missing.counter_includes_marker_writes,
+        missing.has_counter_replica_caught_up,
     ),
-    "set": ModelJudge(
+    "set": WorkloadModelJudge(
         objects.judge_set,
         {"add": "any", "read": "list"},
         missing.missing_values,
-        missing.has_marker_write_of_each_client,
+        missing.has_collection_replica_caught_up,
         has_lists=True,
     ),
-    "queue": ModelJudge(
+    "queue": WorkloadModelJudge(
         objects.judge_queue, {"enqueue": "any", "dequeue": "any"}, missing.missing_queue_items
     ),
     "lock": _LOCK,
-    "total-queue": ModelJudge(
+    "total-queue": WorkloadModelJudge(
         streams.judge_unordered_queue,
         {"enqueue": "any", "dequeue": "any", "drain": "list"},
         missing.missing_queue_items,
     ),
-    "log": ModelJudge(
+    "log": WorkloadModelJudge(
         streams.judge_log,
         {"append": "any", "read": "list"},
         missing.missing_values,
-        missing.has_marker_write_of_each_client,
+        missing.has_collection_replica_caught_up,
         has_lists=True,
         has_order=True,
     ),
-    "list-append": ModelJudge(
+    "list-append": WorkloadModelJudge(
         databases.judge_list_append,
         {TRANSACTION: "append"},
         missing.missing_values,
-        missing.has_marker_write_of_each_client,
+        missing.has_collection_replica_caught_up,
         has_lists=True,
         has_order=True,
     ),
-    "rw-register": ModelJudge(databases.judge_rw_register, {TRANSACTION: "w"}),
+    "rw-register": WorkloadModelJudge(databases.judge_rw_register, {TRANSACTION: "w"}),
     "mutex": _LOCK,
-    "kafka": ModelJudge(streams.judge_kafka, {}),
+    "kafka": WorkloadModelJudge(streams.judge_kafka, {}),
 }
 
 
@@ -99,16 +99,16 @@ def judge(
 
 
 def _run_checks(
-    model: ModelJudge, history: Operations, terms: JudgeOptions, ending: FinalState | None
+    model: WorkloadModelJudge, history: Operations, terms: JudgeOptions, ending: FinalState | None
 ) -> ModelVerdict:
     if ending is None:
         judged = model.of_history(history, terms)
-        judged = judged._replace(headlines=first_finding_as_summary(judged.verdict.findings, judged.sentence))
+        judged = judged._replace(headlines=keep_only_first_finding(judged.verdict.findings, judged.sentence))
     else:
         judged = judge_with_final_reads(model, history, terms, ending)
     if not model.has_lists or terms.is_eventual:  # eventual.py finds doubled values itself
         return judged
-    doubled, verdict = judge_duplicates(history)
+    doubled, verdict = judge_duplicated_values(history)
     return judged._replace(
         verdict=judged.verdict + verdict, doubled=doubled, headlines=(*judged.headlines, *verdict.findings)
     )

@@ -69,7 +69,7 @@ class ModelVerdict(NamedTuple):
     figures: Mapping[str, str] = {}
 
 
-class ModelJudge(NamedTuple):
+class WorkloadModelJudge(NamedTuple):
     """The functions and properties with which the histories of one model, such as "set", are judged."""
 
     of_history: Callable[[Operations, JudgeOptions], ModelVerdict]

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.isolation.cycles import Cycle
 from shoal.judge.isolation.graph import Edge
-from shoal.judge.isolation.versions import KeyVersions, reads_of
+from shoal.judge.isolation.versions import KeyVersionHistory, reads_in_transaction
 from shoal.judge.values import short_repr
 from shoal.judge.verdict import Finding
 
@@ -127,7 +127,7 @@ def _explain_edge(edge: Edge, source: str, target: str, has_lists: bool) -> Expl
 
 
 def find_non_cycle_anomalies(
-    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersions], *, has_lists: bool
+    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersionHistory], *, has_lists: bool
 ) -> Iterator[Anomaly]:
     """Yield the anomalies that can be found without a dependency graph, such as lost updates."""
     for name, key in keys.items():
@@ -157,7 +157,7 @@ def _own_write_anomalies(
             written.setdefault(name, []).append(value)
     if not written:
         return
-    for name, value, own, _ in reads_of(transaction):
+    for name, value, own, _ in reads_in_transaction(transaction):
         for future in written.get(name, [])[len(own) :]:
             if future in ((value or ()) if has_lists else (value,)):
                 yield Anomaly(

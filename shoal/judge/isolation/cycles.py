@@ -47,10 +47,13 @@ def find_cycles(graph: DependencyGraph) -> dict[str, Cycle]:
     }
     found = _CycleSearch(inner, graph.size, ()).find_new_anomalies({})
     found |= _CycleSearch(inner, graph.size, ("rt",)).find_new_anomalies({*found})
-    return {name + graph.suffix if _depends_on_time(cycle) else name: cycle for name, cycle in found.items()}
+    return {
+        name + graph.suffix if _cycle_relies_on_timing(cycle) else name: cycle
+        for name, cycle in found.items()
+    }
 
 
-def _depends_on_time(cycle: Cycle) -> bool:
+def _cycle_relies_on_timing(cycle: Cycle) -> bool:
     return any(edge.kind == "rt" or edge.reason for edge in cycle)
 
 
@@ -116,24 +119,28 @@ class _CycleSearch:
         """Return a dependency cycle for each anomaly found, by name. Skip the anomalies in ``known``."""
         found: dict[str, Cycle] = {}
 
-        def look_for(name: str, wanted: _CyclePattern, *, must: bool) -> None:
+        def search_for_anomaly_cycle(name: str, wanted: _CyclePattern, *, must: bool) -> None:
             if name not in known and (cycle := self._shortest_cycle(wanted, must=must)):
                 found[name] = cycle
 
         writes: tuple[EdgeKind, ...] = ("ww", *self._more)
         flows: tuple[EdgeKind, ...] = ("wr", *writes)
         every: tuple[EdgeKind, ...] = ("rw", *flows)
-        look_for("G0", _CyclePattern("ww", writes, self._strong_component_by_state(writes)), must=True)
-        look_for("G1c", _CyclePattern("wr", flows, self._strong_component_by_state(flows)), must=True)
+        search_for_anomaly_cycle(
+            "G0", _CyclePattern("ww", writes, self._strong_component_by_state(writes)), must=True
+        )
+        search_for_anomaly_cycle(
+            "G1c", _CyclePattern("wr", flows, self._strong_component_by_state(flows)), must=True
+        )
         # Snapshot isolation allows exactly the cycles with two rw edges in a row (Cerone and Gotsman, 2018).
         states = (2 * node + after_rw for node in self._edges for after_rw in (0, 1))
         apart = strongly_connected_components(
             states, lambda state: [to for _, to in self._outgoing_transitions(state, every, is_apart=True)]
         )
-        look_for("G-single", _CyclePattern("rw", flows, apart), must=False)
+        search_for_anomaly_cycle("G-single", _CyclePattern("rw", flows, apart), must=False)
         if not {*found, *known} - {"G2-item"}:
-            look_for("G-nonadjacent", _CyclePattern("rw", every, apart), must=True)
-        look_for(
+            search_for_anomaly_cycle("G-nonadjacent", _CyclePattern("rw", every, apart), must=True)
+        search_for_anomaly_cycle(
             "G2-item",
             _CyclePattern("rw", every, self._strong_component_by_state(every), is_adjacent=True),
             must=not (found or known),

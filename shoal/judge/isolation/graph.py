@@ -15,7 +15,7 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.isolation.time_order import SUCCESSORS_MAX, assign_sessions, infer_version_orders
-from shoal.judge.isolation.versions import KeyVersions
+from shoal.judge.isolation.versions import KeyVersionHistory
 
 EdgeKind: TypeAlias = Literal["ww", "wr", "rw", "rt", "hub"]
 """The kind of a dependency: how the target transaction relates to the source.
@@ -47,7 +47,11 @@ class DependencyGraph:
     """
 
     def __init__(
-        self, history: Sequence[Operation], keys: Mapping[Hashable, KeyVersions], *, by_session: bool = False
+        self,
+        history: Sequence[Operation],
+        keys: Mapping[Hashable, KeyVersionHistory],
+        *,
+        by_session: bool = False,
     ) -> None:
         self._history, self._keys = history, keys
         self._groups = assign_sessions(history) if by_session else dict.fromkeys(range(len(history)), 0)
@@ -68,7 +72,7 @@ class DependencyGraph:
         for transactions in members.values():
             self._add_real_time_edges(transactions, committed)
 
-    def order_registers_by_time(self, *, by_later_reads: bool) -> None:
+    def infer_write_order_from_timing(self, *, by_later_reads: bool) -> None:
         """Infer the order of each register's values from the transactions' times, and add it to the graph.
 
         If one value is older than another, its writer and its readers get edges to the newer value's writer.
@@ -93,7 +97,7 @@ class DependencyGraph:
         self.edges.append(edges)
         return len(self.edges) - 1
 
-    def _add_overwrite_edges(self, name: Hashable, key: KeyVersions) -> None:
+    def _add_overwrite_edges(self, name: Hashable, key: KeyVersionHistory) -> None:
         writers, last = key.writers, key.order[-1] if key.order else None
         rest = {writers[value]: value for value in key.values_with_unknown_order()}
         overwrites = list(pairwise(key.order))

@@ -15,7 +15,7 @@ from shoal.judge.isolation.anomalies import (
 )
 from shoal.judge.isolation.cycles import Cycle, find_cycles
 from shoal.judge.isolation.graph import DependencyGraph, EdgeKind
-from shoal.judge.isolation.versions import KeyVersions, infer_versions
+from shoal.judge.isolation.versions import KeyVersionHistory, infer_versions
 from shoal.judge.transactions import judge_lists, judge_registers
 from shoal.judge.verdict import Finding, Verdict
 
@@ -133,7 +133,7 @@ def judge_isolation(operations: Iterable[Operation], *, has_lists: bool = True) 
 
 
 def _all_cycles(
-    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersions], graph: DependencyGraph
+    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersionHistory], graph: DependencyGraph
 ) -> dict[str, Cycle]:
     """Return the dependency cycles by anomaly name, including those that violate a client's own order.
 
@@ -146,7 +146,7 @@ def _all_cycles(
 
 
 def _cycles_from_register_timing(
-    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersions], undecided: set[str]
+    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersionHistory], undecided: set[str]
 ) -> dict[str, Cycle]:
     """Find more dependency cycles by inferring the order of register writes from the transactions' times.
 
@@ -162,7 +162,7 @@ def _cycles_from_register_timing(
         for by_later_reads in (False, True):
             if _levels_not_violated(levels & undecided, found):
                 graph = DependencyGraph(history, keys, by_session=by_session)
-                graph.order_registers_by_time(by_later_reads=by_later_reads)
+                graph.infer_write_order_from_timing(by_later_reads=by_later_reads)
                 found = find_cycles(graph) | found
     return found
 
@@ -172,8 +172,8 @@ def _levels_not_violated(levels: Iterable[str], anomalies: Collection[str]) -> l
 
 
 def _candidate_write_orders(
-    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersions], graph: DependencyGraph
-) -> Iterator[dict[Hashable, KeyVersions]]:
+    history: Sequence[Operation], keys: Mapping[Hashable, KeyVersionHistory], graph: DependencyGraph
+) -> Iterator[dict[Hashable, KeyVersionHistory]]:
     """Yield guesses for the complete order of each key's writes, where the reads leave that order open.
 
     An isolation level is proved if some guess has none of the dependency cycles that the level forbids.
@@ -192,16 +192,16 @@ def _candidate_write_orders(
 
 def _topological_write_orders(
     history: Sequence[Operation],
-    keys: Mapping[Hashable, KeyVersions],
+    keys: Mapping[Hashable, KeyVersionHistory],
     graph: DependencyGraph,
     kinds: Collection[EdgeKind],
-) -> Iterator[dict[Hashable, KeyVersions]]:
+) -> Iterator[dict[Hashable, KeyVersionHistory]]:
     for times in ([operation.end for operation in history], [operation.begin for operation in history]):
         ranks = graph.topological_ranks(kinds, times.__getitem__)
         yield {name: _complete_write_order(key, ranks) for name, key in keys.items()}
 
 
-def _complete_write_order(key: KeyVersions, ranks: Mapping[int, int]) -> KeyVersions:
+def _complete_write_order(key: KeyVersionHistory, ranks: Mapping[int, int]) -> KeyVersionHistory:
     rest = sorted(
         key.values_with_unknown_order(), key=lambda value: ranks.get(key.writers[value], len(ranks))
     )

@@ -26,7 +26,7 @@ _ORDERS = {"realtime": "against the order in time", "process": "against the orde
 NAMED_MAX = 2
 
 
-def plain_name(anomaly: str) -> str:
+def readable_anomaly_name(anomaly: str) -> str:
     """Return an anomaly's plain name, followed by its code if that differs: "write skew (G2-item)"."""
     cycle, _, order = anomaly.rpartition("-")
     words = _WORDS.get(anomaly) or f"{_WORDS[cycle]} {_ORDERS[order]}"
@@ -40,6 +40,6 @@ def summarize_anomalies(anomalies: Sequence[str]) -> str:
     preferably a dependency cycle, because the report has diagrams of cycles.
     """
     if len(anomalies) <= NAMED_MAX:
-        return " and ".join(map(plain_name, anomalies))
+        return " and ".join(map(readable_anomaly_name, anomalies))
     cycles = (name for name in anomalies if name.startswith("G") and name not in ("G1a", "G1b"))
-    return f"{len(anomalies)} kinds of anomaly, such as {plain_name(next(cycles, anomalies[0]))}"
+    return f"{len(anomalies)} kinds of anomaly, such as {readable_anomaly_name(next(cycles, anomalies[0]))}"

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.isolation.versions import KeyVersions
+from shoal.judge.isolation.versions import KeyVersionHistory
 
 SUCCESSORS_MAX = 8
 """How many later uses of a key are compared with a version. The limit cannot make a wrong history pass."""
@@ -47,7 +47,7 @@ def assign_sessions(history: Sequence[Operation]) -> dict[int, int]:
 
 
 def infer_version_orders(
-    history: Sequence[Operation], key: KeyVersions, groups: Mapping[int, int], *, by_later_reads: bool
+    history: Sequence[Operation], key: KeyVersionHistory, groups: Mapping[int, int], *, by_later_reads: bool
 ) -> Iterator[VersionOrder]:
     """Yield (older, newer) pairs of a register's values, inferred from the times of transactions.
 

@@ -25,7 +25,7 @@ class Read(NamedTuple):
 
 
 @dataclass(slots=True)
-class KeyVersions:
+class KeyVersionHistory:
     """The values written to one key: who wrote and read them, and their order as far as it is known."""
 
     writers: dict[Any, int] = field(default_factory=dict)
@@ -42,17 +42,17 @@ class KeyVersions:
         return [value for value in self.writers if value not in placed]
 
 
-def infer_versions(history: Sequence[Operation], *, has_lists: bool) -> dict[Hashable, KeyVersions]:
+def infer_versions(history: Sequence[Operation], *, has_lists: bool) -> dict[Hashable, KeyVersionHistory]:
     """Return, for each key, who wrote and read its values, and the known order of those values.
 
     A transaction with an unknown outcome counts as committed if one of its writes was read.
     """
-    keys: dict[Hashable, KeyVersions] = {}
+    keys: dict[Hashable, KeyVersionHistory] = {}
     seen: dict[Hashable, set[Any]] = {}
     for number, transaction in enumerate(history):
-        for name, value, own, is_updated in reads_of(transaction):
+        for name, value, own, is_updated in reads_in_transaction(transaction):
             if name not in keys:
-                keys[name], seen[name] = KeyVersions(), set()
+                keys[name], seen[name] = KeyVersionHistory(), set()
             key = keys[name]
             if has_lists:
                 _merge_observed_order(key, values := tuple(value or ()))
@@ -71,7 +71,7 @@ def infer_versions(history: Sequence[Operation], *, has_lists: bool) -> dict[Has
             continue
         for name, value in writes:
             if name not in keys:
-                keys[name] = KeyVersions()
+                keys[name] = KeyVersionHistory()
             keys[name].writers[value] = number
     for key in keys.values():
         key.is_contradicted |= len(set(key.order)) < len(key.order)
@@ -79,7 +79,7 @@ def infer_versions(history: Sequence[Operation], *, has_lists: bool) -> dict[Has
     return keys
 
 
-def reads_of(transaction: Operation) -> Iterator[tuple[Hashable, Any, tuple[Any, ...], bool]]:
+def reads_in_transaction(transaction: Operation) -> Iterator[tuple[Hashable, Any, tuple[Any, ...], bool]]:
     """Yield (key, value, own writes, is_updated) for each read of a successful transaction.
 
     The own writes are the values that the transaction wrote to the key before the read. ``is_updated`` is
@@ -96,6 +96,6 @@ def reads_of(transaction: Operation) -> Iterator[tuple[Hashable, Any, tuple[Any,
             own[name] = (*own.get(name, ()), value)
 
 
-def _merge_observed_order(key: KeyVersions, values: tuple[Any, ...]) -> None:
+def _merge_observed_order(key: KeyVersionHistory, values: tuple[Any, ...]) -> None:
     shorter, key.order = sorted((values, key.order), key=len)
     key.is_contradicted |= key.order[: len(shorter)] != shorter

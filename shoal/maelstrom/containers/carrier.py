@@ -47,7 +47,7 @@ LAST_ERRORS_S = 1.0
 """How long to wait for EOF on stderr after the program exits: a child may still hold it open."""
 
 
-class JudgeConnection:
+class SidecarToTestRunnerConnection:
     """A thread-safe Unix socket from a container's sidecar to the Shoal process that runs the test."""
 
     def __init__(self) -> None:
@@ -141,13 +141,15 @@ def _split_packet(packet: bytes) -> tuple[str, bytes]:
     return sender.decode(errors="replace"), line
 
 
-class RelayedProcess:
+class StdioRelayedProcess:
     """The subprocess of the program under test, whose stdin and stdout are relayed over the network.
 
     Its stderr goes to the Shoal process that runs the test.
     """
 
-    def __init__(self, name: str, nodes: frozenset[str], command: list[str], judge: JudgeConnection) -> None:
+    def __init__(
+        self, name: str, nodes: frozenset[str], command: list[str], judge: SidecarToTestRunnerConnection
+    ) -> None:
         self._nodes = nodes
         self._judge = judge
         self._lock = threading.Lock()
@@ -160,7 +162,7 @@ class RelayedProcess:
         self._is_connected = threading.Event()
         self._errors = start_thread(self._forward_stderr)
 
-    def connect_and_probe(self) -> None:
+    def wait_until_network_works(self) -> None:
         """Start receiving messages, and block until the clients' container has echoed a probe packet."""
         self._wire.start_receiver_threads()
         while not self._is_connected.is_set():
@@ -231,7 +233,7 @@ def start_thread(work: Callable[..., None], *arguments: object) -> threading.Thr
     return thread
 
 
-def relay_for_clients(judge: JudgeConnection) -> None:
+def relay_client_messages(judge: SidecarToTestRunnerConnection) -> None:
     """Relay messages between the container network and the test's clients, in both directions.
 
     The clients run in the Shoal process at the other end of the connection ``judge``.
@@ -252,18 +254,18 @@ def relay_for_clients(judge: JudgeConnection) -> None:
 
 def main(name: str, nodes: str, *command: str) -> int:
     """Run ``command`` as the node ``name``, and relay its messages. ``nodes`` is a comma-separated list."""
-    judge = JudgeConnection()
+    judge = SidecarToTestRunnerConnection()
     if name == CLIENTS:
-        relay_for_clients(judge)
+        relay_client_messages(judge)
         return 0
     try:
-        program = RelayedProcess(name, frozenset(nodes.split(",")), list(command), judge)
+        program = StdioRelayedProcess(name, frozenset(nodes.split(",")), list(command), judge)
     except OSError as error:
         judge.send_report(
             NOT_STARTED, f"{command[0]} does not start in a container: {error.strerror}".encode()
         )
         return 1
-    program.connect_and_probe()
+    program.wait_until_network_works()
     judge.send_report(STARTED, name.encode())
     code = program.relay_until_exit()
     judge.send_report(ENDED, str(code).encode())

@@ -40,7 +40,7 @@ class SidecarControlSocket:
         shutil.copy(carrier.__file__, self._folder)
         path = self._folder / carrier.JUDGE
         path.unlink(missing_ok=True)
-        self._server = await asyncio.start_unix_server(self._read_reports, path)
+        self._server = await asyncio.start_unix_server(self._read_sidecar_messages, path)
 
     async def wait_until_started(self, timeout_s: float) -> None:
         """Wait until the program runs and the clients can reach it. Raises StartError, TimeoutError."""
@@ -60,7 +60,9 @@ class SidecarControlSocket:
         if self._writer is not None:
             self._writer.close()
 
-    async def _read_reports(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _read_sidecar_messages(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         if self._writer is not None:  # the carrier connects first; later connections are the program's
             return writer.close()
         self._writer = writer

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.docker.client import error_message, ok
-from shoal.scenario.docker.container_body import container_body
+from shoal.scenario.docker.container_body import container_create_request_body
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.worlds.testbed import Outcome
 
@@ -24,7 +24,7 @@ NETWORK_S = 10.0
 POLL_S = 0.05
 
 
-class ShieldedEngineClient:
+class CancellationSafeDockerClient:
     """Sends Engine API requests, shielded from cancellation so that an interrupted run can clean up."""
 
     def __init__(self, testbed: LiveTestbed) -> None:
@@ -55,7 +55,7 @@ class ShieldedEngineClient:
 class Container:
     """A handle for one container, which is controlled through its host's Engine API."""
 
-    def __init__(self, requests: ShieldedEngineClient, host: str, name: str) -> None:
+    def __init__(self, requests: CancellationSafeDockerClient, host: str, name: str) -> None:
         self._requests = requests
         self._name = name
         self.host = host
@@ -69,7 +69,7 @@ class Container:
         spec = ScenarioContainer(
             on=self.host, image="python", command=tuple(command), files=files, network=NETWORK
         )
-        body = container_body(spec)
+        body = container_create_request_body(spec)
         body["WorkingDir"] = HOME
         body["HostConfig"]["Mounts"].append(
             {"Type": "bind", "Source": str(folder), "Target": CARRIER_AT, "ReadOnly": True}
@@ -81,14 +81,14 @@ class Container:
 
     async def change_state(self, verb: str) -> None:
         """Start, pause or unpause the container, as ``verb`` says. Raises ClusterError."""
-        outcome = await self._post_action(verb)
+        outcome = await self._send_lifecycle_request(verb)
         if not ok(outcome):
             raise ClusterError(f"docker {verb} {self._name} has failed: {error_message(outcome)}")
 
     async def kill(self) -> None:
         """Kill the container if it is running, and wait for it to exit."""
-        await self._post_action("kill")
-        await self._post_action("wait")
+        await self._send_lifecycle_request("kill")
+        await self._send_lifecycle_request("wait")
 
-    async def _post_action(self, verb: str) -> Outcome:
+    async def _send_lifecycle_request(self, verb: str) -> Outcome:
         return await self._requests.send_request(self.host, "POST", f"/containers/{quote(self._name)}/{verb}")

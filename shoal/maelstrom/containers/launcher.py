@@ -18,15 +18,15 @@ from shoal.cluster.record import ClusterError, require_live_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.maelstrom.containers import carrier
 from shoal.maelstrom.containers.channel import SidecarControlSocket
-from shoal.maelstrom.containers.container import CARRIER_AT, NETWORK, Container, ShieldedEngineClient
-from shoal.maelstrom.containers.packet_faults import PacketFaults
+from shoal.maelstrom.containers.container import CARRIER_AT, NETWORK, CancellationSafeDockerClient, Container
+from shoal.maelstrom.containers.packet_faults import PacketFaultInjector
 from shoal.maelstrom.programs.choose import ProgramInvocation
 from shoal.maelstrom.programs.launcher import (
     LineSplitter,
     OutputHandler,
-    Program,
+    ProgramStartSpec,
+    RunningNodeProgram,
     StartError,
-    StartSpec,
     describe_exit,
 )
 from shoal.scenario.docker.client import error_message, ok
@@ -46,7 +46,7 @@ def command_in_container(choice: ProgramInvocation) -> tuple[str, ...]:
     return (*choice.interpreter_command, inside, *arguments)
 
 
-def running_hosts_of(cluster: str) -> tuple[str, ...]:
+def running_hosts_of_cluster(cluster: str) -> tuple[str, ...]:
     """Return the hosts that can run containers. Raises ClusterError."""
     found = require_live_cluster(cluster, "real containers")
     if found.is_remote:
@@ -69,7 +69,7 @@ class ContainerProgram:
         self._clients = clients
         self._output = output
         self._lines = LineSplitter(output.on_stdout_line, self._report_exit)
-        self.channel = SidecarControlSocket(folder, self._on_report)
+        self.channel = SidecarControlSocket(folder, self._on_sidecar_message)
 
     def write_stdin(self, line: bytes) -> None:
         """Send a line to the program's stdin over the network, by way of the clients' container."""
@@ -87,7 +87,7 @@ class ContainerProgram:
         self.channel.close()
         await self._container.kill()
 
-    def _on_report(self, kind: bytes, content: bytes) -> None:
+    def _on_sidecar_message(self, kind: bytes, content: bytes) -> None:
         if kind == carrier.LINE:
             self._lines.feed(content)
         elif kind == carrier.ERRORS:
@@ -123,12 +123,12 @@ class ContainerLauncher:
         """
         self.command = command_in_container(choice)
         self.testbed = testbed
-        self._requests = ShieldedEngineClient(testbed)
+        self._requests = CancellationSafeDockerClient(testbed)
         self._cluster = cluster
         self._files = str(Path(choice.command[0]).resolve().parent)
         self._root = root
         self._nodes = [name for name in hosts if name != carrier.CLIENTS]
-        self.faults = PacketFaults(testbed, {node: hosts[node] for node in self._nodes})
+        self.faults = PacketFaultInjector(testbed, {node: hosts[node] for node in self._nodes})
         self._containers = {name: Container(self._requests, host, name) for name, host in hosts.items()}
         self._created: set[str] = set()
         self._clients = SidecarControlSocket(root / carrier.CLIENTS, self._on_message_for_clients)
@@ -149,7 +149,7 @@ class ContainerLauncher:
             await self._requests.wait_for_network(host)
         await self._start_container(carrier.CLIENTS, self._clients, ())
 
-    async def start(self, start: StartSpec, output: OutputHandler) -> Program:
+    async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         """Start a node's container, creating it the first time. Raises StartError, ClusterError."""
         container = self._containers[start.name]
         program = ContainerProgram(container, self._root / start.name, self._clients, output)
@@ -201,7 +201,7 @@ async def open_container_launcher(
     Raises ClusterError.
     """
     names = (carrier.CLIENTS, *nodes)
-    hosts = dict(zip(names, itertools.cycle(running_hosts_of(cluster)), strict=False))
+    hosts = dict(zip(names, itertools.cycle(running_hosts_of_cluster(cluster)), strict=False))
     async with LiveTestbed(cluster, observes=False, follows=False) as testbed:
         launcher = ContainerLauncher(testbed, cluster, hosts, choice, root)
         try:

@@ -17,7 +17,7 @@ MESSAGES = (IpProtocol.UDP, IpProtocol.TCP)
 """The protocols that faults affect. ARP is spared, so addresses still resolve during a one-way partition."""
 
 
-class PacketFaults:
+class PacketFaultInjector:
     """Injects partitions, loss and duplication into the real packets between the nodes' containers.
 
     Every method can raise ClusterError.
@@ -43,7 +43,7 @@ class PacketFaults:
                 (
                     self._hosts[source],
                     Partition(),
-                    _scope_between([source], [to for sender, to in links if sender == source]),
+                    _fault_scope_between_nodes([source], [to for sender, to in links if sender == source]),
                 )
                 for source in sources
             ],
@@ -59,7 +59,7 @@ class PacketFaults:
         """Yield a (host, kind, scope) fault for each host, covering all traffic between the nodes."""
         for host in dict.fromkeys(self._hosts.values()):
             here = [node for node, its_host in self._hosts.items() if its_host == host]
-            yield host, kind, _scope_between(here, list(self._hosts))
+            yield host, kind, _fault_scope_between_nodes(here, list(self._hosts))
 
     async def _replace_faults(self, name: str, faults: Iterable[tuple[str, Kind, Scope]]) -> None:
         """Replace the group of active faults called ``name`` with ``faults``.
@@ -81,7 +81,7 @@ class PacketFaults:
                 await self._testbed.end_faults(old)
 
 
-def _scope_between(sources: Sequence[str], destinations: Sequence[str]) -> Scope:
+def _fault_scope_between_nodes(sources: Sequence[str], destinations: Sequence[str]) -> Scope:
     """Return the fault scope that matches messages from ``sources`` to ``destinations``."""
     return Scope(
         direction=Direction.OUTGOING,

@@ -15,7 +15,7 @@ from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.choice import Language, ProgramInvocation
 from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.programs.launcher import StartError
-from shoal.node.text import NotText, check_script_encoding, decode_text
+from shoal.node.text import TextDecodeError, check_script_encoding, decode_text
 
 __all__ = ["ProgramInvocation", "choose", "find_interpreter"]
 
@@ -51,7 +51,7 @@ def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Pr
         script, *others = arguments
         _read_first_bytes(Path(script))
         if language == "javascript":
-            node_js.checked_version(str(path.absolute()))
+            node_js.require_supported_version(str(path.absolute()))
         return ProgramInvocation(language, str(path.absolute()), (str(Path(script).absolute()), *others))
     if path.suffix in COMPILERS:
         # A Go program may need modules, which a jail cannot download.
@@ -83,7 +83,7 @@ def _read_first_bytes(path: Path) -> bytes:
         head = file.read(FIRST_LINE_BYTES)
     try:
         check_script_encoding(b"" if head.startswith(b"\x7fELF") else head)
-    except NotText as error:
+    except TextDecodeError as error:
         raise StartError(f"{path}: {error}") from None
     return head
 

@@ -15,10 +15,10 @@ from pathlib import Path
 
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.programs.launcher import StartError, StartSpec
+from shoal.maelstrom.programs.launcher import ProgramStartSpec, StartError
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import prepare_jail_root, remove
-from shoal.simulator.kernel.fork_server import CompileRequest, ExecRequest, fork_server
+from shoal.simulator.kernel.fork_server import CompileRequest, ExecRequest, get_or_start_fork_server
 from shoal.simulator.kernel.processes import ChildProcess, JailedProcess
 
 APP = "/app"
@@ -30,7 +30,7 @@ _last_compiled: dict[object, Mapping[str, str]] = {}
 """The bytecode of the last Python program, by the interpreter and the state of its files."""
 
 
-class NodeJails:
+class NodeJailManager:
     """The jails of one run. The nodes' folders are created under ``root``."""
 
     def __init__(self, choice: ProgramInvocation, limits: Limits | None) -> None:
@@ -39,7 +39,9 @@ class NodeJails:
         If ``limits`` is None, the program is trusted: it inherits the user's environment, and runs even on a
         machine that cannot create jails.
         """
-        self.server = fork_server(choice.interpreter if choice.language == "python" else sys.executable)
+        self.server = get_or_start_fork_server(
+            choice.interpreter if choice.language == "python" else sys.executable
+        )
         self.are_real = "files" not in self.server.missing
         if limits is not None and not self.are_real:
             raise StartError(
@@ -59,7 +61,7 @@ class NodeJails:
         there = f"{APP}/{self._program.name}" if self.are_real else str(self._program)
         return [there if word == str(self._program) else word for word in command]
 
-    def prepare_jail(self, start: StartSpec, shown: Sequence[Path] | None = None) -> dict[str, object]:
+    def prepare_jail(self, start: ProgramStartSpec, shown: Sequence[Path] | None = None) -> dict[str, object]:
         """Create a node's root directory, and return the configuration of its jail (shoal/linux/jail.py).
 
         ``shown`` lists extra paths to mount read-only. It must be None if the program will be forked from a
@@ -95,7 +97,7 @@ class NodeJails:
             frozenset((file, file.stat().st_ctime_ns) for file in files),
         )
         if key not in _last_compiled:
-            start = StartSpec((str(self._program),), "compiler", self.root / ".compiler", "")
+            start = ProgramStartSpec((str(self._program),), "compiler", self.root / ".compiler", "")
             start.directory.mkdir()
             request = CompileRequest(
                 program=self.command_in_jail(start.command)[0], jail=self.prepare_jail(start)
@@ -105,7 +107,11 @@ class NodeJails:
         return _last_compiled[key]
 
     def start_jailed_process(
-        self, start: StartSpec, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
+        self,
+        start: ProgramStartSpec,
+        environment: Mapping[str, str],
+        files: Sequence[int],
+        needed: Sequence[Path],
     ) -> ChildProcess:
         """Start a process in its node's jail, with the file descriptors ``files``.
 

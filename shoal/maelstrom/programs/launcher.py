@@ -21,7 +21,7 @@ FILE_BYTES_MAX = 256 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class StartSpec:
+class ProgramStartSpec:
     """The parameters for starting a node's program, such as its command, working directory and seed.
 
     The program's path in ``command`` is absolute.
@@ -37,7 +37,10 @@ class StartSpec:
     clock_offset_s: float = 0.0
     """On virtual time: how far the program's clocks, wall and monotonic, are ahead. It is never negative."""
     is_stepped: bool = False
-    """On virtual time: whether the program waits for ``may_continue`` after each stdout line and rename."""
+    """Whether the program waits for ``should_survive_crash_point`` after each stdout line and rename.
+
+    Applies on virtual time.
+    """
 
 
 class ClockWithOffset:
@@ -68,12 +71,12 @@ class OutputHandler(Protocol):
     def on_stdout_line(self, line: bytes) -> None:
         """Handle a line of the program's stdout, given without its newline."""
 
-    def may_continue(self, moment: Literal["line", "write"]) -> bool:
+    def should_survive_crash_point(self, moment: Literal["line", "write"]) -> bool:
         """Decide whether to crash the program, just after it has printed a line or renamed a file.
 
         Return True to let it continue. If False is returned, the program must write nothing more to stdout or
         to files, and will be killed shortly. The program is suspended during this call. Such exact crashes
-        require ``StartSpec.is_stepped``.
+        require ``ProgramStartSpec.is_stepped``.
         """
 
     def on_stderr(self, text: bytes) -> None:
@@ -86,7 +89,7 @@ class OutputHandler(Protocol):
         """
 
 
-class Program(Protocol):
+class RunningNodeProgram(Protocol):
     """A running program."""
 
     def write_stdin(self, line: bytes) -> None:
@@ -102,10 +105,10 @@ class Program(Protocol):
         """Kill the program abruptly, like a power failure. ``OutputHandler.on_exit`` is not called."""
 
 
-class Launcher(Protocol):
+class NodeProgramLauncher(Protocol):
     """Starts the programs of nodes, either in real time or on virtual time."""
 
-    async def start(self, start: StartSpec, output: OutputHandler) -> Program:
+    async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         """Start a program. Raises StartError."""
 
 
@@ -113,14 +116,14 @@ class StartError(Exception):
     """A program cannot be started. The message gives the reason and the remedy."""
 
 
-Execute = Callable[[StartSpec, Mapping[str, str], Sequence[int], Sequence[Path]], ChildProcess]
+Execute = Callable[[ProgramStartSpec, Mapping[str, str], Sequence[int], Sequence[Path]], ChildProcess]
 """Starts a process, given extra environment variables, its file descriptors (standard streams first), and
 the paths on this machine that it needs. Raises StartError.
 """
 
 
 def execute_without_jail(
-    start: StartSpec, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
+    start: ProgramStartSpec, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
 ) -> ChildProcess:
     """Start a node's process without a jail, but with a limit on file sizes. Raises StartError."""
     try:

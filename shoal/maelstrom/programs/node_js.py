@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from shoal.advice.packages import install_command
-from shoal.cluster.live.versions import NoVersion, Version, format_version, version_of
+from shoal.cluster.live.versions import ProgramVersionUnknown, Version, format_version, read_program_version
 from shoal.maelstrom.programs.launcher import StartError
 
 OLDEST = (12, 22)
@@ -20,15 +20,15 @@ def find(command: str = "node") -> str:
     """Return the path of a Node.js that can run programs. Raises StartError."""
     if (path := shutil.which(command)) is None:
         raise StartError(f"JavaScript needs Node.js, which is not installed: {install_command('nodejs')}")
-    checked_version(path)
+    require_supported_version(path)
     return path
 
 
-def checked_version(path: str) -> Version:
+def require_supported_version(path: str) -> Version:
     """Return the version of a Node.js. Raises StartError if it is too old or does not run."""
     try:
-        version = version_of(path)
-    except NoVersion as error:
+        version = read_program_version(path)
+    except ProgramVersionUnknown as error:
         again = install_command("nodejs", again=True)
         raise StartError(f"this machine's Node.js does not work ({error}): {again}") from None
     if version < OLDEST:

@@ -9,40 +9,40 @@ import asyncio
 import random
 from collections import defaultdict
 
-from shoal.maelstrom.programs.jails import NodeJails
+from shoal.maelstrom.programs.jails import NodeJailManager
 from shoal.maelstrom.programs.launcher import (
     ClockWithOffset,
     LineSplitter,
     OutputHandler,
-    Program,
-    StartSpec,
+    ProgramStartSpec,
+    RunningNodeProgram,
     describe_exit,
 )
 from shoal.node.datapath.counters import Counters
 from shoal.node.interfaces import Clock
 from shoal.node.programs.files import InMemoryFileSystem
-from shoal.node.programs.process import ContainerContext, Process, SignalHandlers
-from shoal.node.programs.streams import Pipe, Writer
+from shoal.node.programs.process import Process, SharedStubContainerState, SignalHandlers
+from shoal.node.programs.streams import Pipe, ProgramOutputStream
 from shoal.node.stack.sandbox import Sandbox
 from shoal.simulator.kernel.call_server import SyscallServer
-from shoal.simulator.kernel.fork_server import ProgramProcess, PythonRequest
+from shoal.simulator.kernel.fork_server import ProgramProcess, StartPythonRequest
 from shoal.simulator.kernel.inodes import VirtualInodeTable
 
 
 class PythonLauncher:
     """Starts Python programs on virtual time, by forking each from one preloaded interpreter."""
 
-    def __init__(self, clock: Clock, jails: NodeJails) -> None:
+    def __init__(self, clock: Clock, jails: NodeJailManager) -> None:
         self._clock = clock
         self._jails = jails
         self._inodes: defaultdict[str, VirtualInodeTable] = defaultdict(VirtualInodeTable)
         """An inode counter per node: a shared one would be a covert channel between nodes."""
         self._bytecode = jails.compiled_bytecode()
 
-    async def start(self, start: StartSpec, output: OutputHandler) -> Program:
+    async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         """Start a program. ``start.command[0]`` is its Python file."""
         jails, clock = self._jails, ClockWithOffset(self._clock, start.clock_offset_s)
-        description = PythonRequest(
+        description = StartPythonRequest(
             arguments=jails.command_in_jail(start.command),
             environment={**jails.environment, "PYTHONHASHSEED": "0"},
             directory="/" if jails.are_real else str(start.directory),
@@ -64,14 +64,14 @@ class VirtualTimePythonProgram:
     def __init__(
         self,
         clock: Clock,
-        start: StartSpec,
+        start: ProgramStartSpec,
         output: OutputHandler,
         running: ProgramProcess,
         inodes: VirtualInodeTable,
     ) -> None:
         self._output = output
         rng = random.Random(start.seed)
-        self._userland = ContainerContext(
+        self._userland = SharedStubContainerState(
             Sandbox(start.name, clock, rng, Counters()), clock, rng, start.name, InMemoryFileSystem()
         )
         lines = LineSplitter(output.on_stdout_line, self._abort_program)
@@ -81,13 +81,13 @@ class VirtualTimePythonProgram:
             environment={},
             working_directory="/",
             stdin=Pipe(),  # unused: `write_stdin` saves the detour through a task
-            stdout=Writer(lines.feed),
-            stderr=Writer(output.on_stderr),
+            stdout=ProgramOutputStream(lines.feed),
+            stderr=ProgramOutputStream(output.on_stderr),
             tty=False,
             pid=1,
             signals=SignalHandlers(),
         )
-        call_server = SyscallServer(process, running, inodes, _goes_on=output.may_continue)
+        call_server = SyscallServer(process, running, inodes, _goes_on=output.should_survive_crash_point)
         self._stdin = call_server.stdin
         self._is_over = False
         self._task = process.start(call_server.serve_until_exit)

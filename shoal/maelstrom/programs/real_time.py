@@ -11,8 +11,8 @@ from shoal.maelstrom.programs.launcher import (
     Execute,
     LineSplitter,
     OutputHandler,
-    Program,
-    StartSpec,
+    ProgramStartSpec,
+    RunningNodeProgram,
     describe_exit,
 )
 from shoal.simulator.kernel.processes import ChildProcess
@@ -29,7 +29,7 @@ class RealTimeLauncher:
     def __init__(self, execute: Execute) -> None:
         self._execute = execute
 
-    async def start(self, start: StartSpec, output: OutputHandler) -> Program:
+    async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         with ExitStack() as theirs, ExitStack() as ours:
             child_stdin, writing = os.pipe()
             theirs.callback(os.close, child_stdin)

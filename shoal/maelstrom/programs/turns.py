@@ -30,9 +30,9 @@ from shoal.maelstrom.messages import LINE_BYTES_MAX
 from shoal.maelstrom.programs.launcher import (
     Execute,
     OutputHandler,
-    Program,
+    ProgramStartSpec,
+    RunningNodeProgram,
     StartError,
-    StartSpec,
     describe_exit,
 )
 from shoal.node.interfaces import Clock, Timer
@@ -75,7 +75,7 @@ class VirtualTimeLauncher:
         self._timeout_s = timeout_s
         self._prefix = prefix
 
-    async def start(self, start: StartSpec, output: OutputHandler) -> Program:
+    async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         """Start a program with its shim. ``start.command[0]`` is the program's file."""
         start = replace(start, command=(*self._prefix, *start.command))
         return VirtualTimeProgram(self._clock, start, output, self._execute, self._timeout_s)
@@ -137,7 +137,7 @@ class ShimChannel:
                 self._spent_s += min(POLL_S, time.monotonic() - begun)
             except TimeoutError:
                 # A program that waits for a processor is not charged for that time.
-                before, used_s = used_s, _cpu_s_if_runnable(self._pid)
+                before, used_s = used_s, _cpu_seconds_if_runnable(self._pid)
                 self._spent_s += POLL_S if used_s is None else used_s - (used_s if before is None else before)
             if self._spent_s > self._timeout_s:
                 raise ProgramAborted(f"has computed for {self._timeout_s:.0f} s without waiting for anything")
@@ -158,7 +158,7 @@ class ShimChannel:
         self._connection.close()
 
 
-def _cpu_s_if_runnable(pid: int) -> float | None:
+def _cpu_seconds_if_runnable(pid: int) -> float | None:
     """Return the CPU time of a process; None if it has no runnable thread (proc_pid_stat(5))."""
     try:
         whole, *threads = (
@@ -180,7 +180,7 @@ class VirtualTimeProgram:
     """
 
     def __init__(
-        self, clock: Clock, start: StartSpec, output: OutputHandler, execute: Execute, timeout_s: float
+        self, clock: Clock, start: ProgramStartSpec, output: OutputHandler, execute: Execute, timeout_s: float
     ) -> None:
         self._timeout_s = timeout_s
         self._clock = clock
@@ -210,20 +210,20 @@ class VirtualTimeProgram:
         except BaseException:
             self._kill_and_close()
             raise
-        self._schedule_advance()
+        self._schedule_program_step()
 
     # -- Program ----------------------------------------------------------------------------------
 
     def write_stdin(self, line: bytes) -> None:
         self._pending_input.append(line)
-        self._schedule_advance()
+        self._schedule_program_step()
 
     async def pause(self) -> None:
         self._is_paused = True
 
     async def resume(self) -> None:
         self._is_paused = False
-        self._schedule_advance()
+        self._schedule_program_step()
 
     async def kill(self) -> None:
         self._kill_and_close()
@@ -233,12 +233,12 @@ class VirtualTimeProgram:
     def _now_ns(self) -> int:
         return round(self._clock.now() * 1e9) + self._offset_ns
 
-    def _schedule_advance(self) -> None:
+    def _schedule_program_step(self) -> None:
         if not (self._is_due or self._is_paused or self._is_over):
             self._is_due = True
-            asyncio.get_running_loop().call_soon(self._advance_program)
+            asyncio.get_running_loop().call_soon(self._step_program)
 
-    def _advance_program(self) -> None:
+    def _step_program(self) -> None:
         """Run the program until it writes a line, renames a file or becomes idle.
 
         That event is handled once virtual time has reached the event's timestamp.
@@ -264,15 +264,15 @@ class VirtualTimeProgram:
         if kind == b"line":
             self._output.on_stdout_line(rest)
         is_asked = self._start.is_stepped and kind in (b"line", b"write")
-        if is_asked and not self._output.may_continue("line" if kind == b"line" else "write"):
+        if is_asked and not self._output.should_survive_crash_point("line" if kind == b"line" else "write"):
             return  # it stays due, so nothing wakes it
         self._is_due, self._is_idle = False, kind == b"idle"
         if self._pending_input or not self._is_idle:
-            self._schedule_advance()
+            self._schedule_program_step()
         elif rest != b"-1":
             wake = (int(rest) - self._offset_ns) / 1e9
             self._timer = self._clock.call_at(
-                max(wake, self._clock.now() + SHORTEST_S), self._schedule_advance
+                max(wake, self._clock.now() + SHORTEST_S), self._schedule_program_step
             )
 
     def _run_until_next_shim_event(self) -> tuple[bytes, int, bytes]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.maelstrom.workloads.counters import GCounterWorkload, PNCounterWorkload
-from shoal.maelstrom.workloads.echo import Echo, UniqueIds
+from shoal.maelstrom.workloads.echo import Echo, UniqueIdsWorkload
 from shoal.maelstrom.workloads.kafka import Kafka
 from shoal.maelstrom.workloads.sets import Broadcast, GSetWorkload
 from shoal.maelstrom.workloads.stores import LinKvWorkload
@@ -12,7 +12,7 @@ from shoal.maelstrom.workloads.workload import Workload
 
 WORKLOADS: dict[str, type[Workload]] = {
     "echo": Echo,
-    "unique-ids": UniqueIds,
+    "unique-ids": UniqueIdsWorkload,
     "broadcast": Broadcast,
     "g-set": GSetWorkload,
     "g-counter": GCounterWorkload,

@@ -36,7 +36,7 @@ class Echo(Workload):
         )
 
 
-class UniqueIds(Workload):
+class UniqueIdsWorkload(Workload):
     """The unique-ids workload: nodes must generate ids that are unique across the cluster."""
 
     def next_request(self, client: str) -> Request:

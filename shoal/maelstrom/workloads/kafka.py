@@ -31,7 +31,7 @@ class Kafka(Workload):
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
         count = self.options.key_count or KEY_COUNT
-        self._keys = [_log_key(number) for number in range(count)]
+        self._keys = [_kafka_key_for_index(number) for number in range(count)]
         """The keys of the logs in use. A full log is replaced by a new one."""
         self._written: dict[str, int] = dict.fromkeys(self._keys, 0)
         self._next_message = 0
@@ -82,7 +82,7 @@ class Kafka(Workload):
         key = self.rng.choice(self._keys)
         self._written[key] += 1
         if self._written[key] >= self.options.max_writes_per_key * 4:
-            new = _log_key(len(self._written))
+            new = _kafka_key_for_index(len(self._written))
             self._keys[self._keys.index(key)] = new
             self._written[new] = 0
         message = self._next_message
@@ -96,7 +96,7 @@ class Kafka(Workload):
         )
 
 
-def _log_key(number: int) -> str:
+def _kafka_key_for_index(number: int) -> str:
     """Return the key for a Kafka log: the numbers 0, 1, 2, 3 ... give "10", "101", "20", "201" ...
 
     The keys are chosen to collide in a buggy program that joins key and offset without a separator.

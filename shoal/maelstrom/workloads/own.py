@@ -17,7 +17,7 @@ Rule = Callable[[Sequence[Operation]], Verdict]
 
 
 @dataclass(frozen=True, slots=True)
-class RequestGenerators:
+class CustomRequestFunctions:
     """The functions from a lab's rules.py that generate request bodies, given the history so far."""
 
     next: Callable[[random.Random, Sequence[Operation]], Body]
@@ -29,7 +29,11 @@ class CustomWorkload(Workload):
     """Sends the requests that a teacher's functions generate, and records their fields in the history."""
 
     def __init__(
-        self, options: Options, rng: random.Random, requests: RequestGenerators, history: Iterable[Operation]
+        self,
+        options: Options,
+        rng: random.Random,
+        requests: CustomRequestFunctions,
+        history: Iterable[Operation],
     ) -> None:
         super().__init__(options, rng)
         self._requests = requests

@@ -58,19 +58,19 @@ class TransactionWorkload(Workload):
         )
 
         def parse_answer(answer: Body) -> Steps:
-            return _validate_answered_steps(
+            return _validate_response_operations(
                 steps, require_response_field(answer, "txn", list), has_lists=self.write == "append"
             )
 
         return Request("txn", {"type": "txn", "txn": steps}, argument=steps, read_answer=parse_answer)
 
     @classmethod
-    def judge_options(cls, options: Options) -> JudgeOptions:
+    def make_judge_options(cls, options: Options) -> JudgeOptions:
         return JudgeOptions(isolation=options.consistency_models)
 
     def judge_history(self, operations: Sequence[Operation]) -> VerdictWithStatistics:
         """Judge the transactions against each consistency model that the run's options require."""
-        judged = judge(self.model, operations, self.judge_options(self.options))
+        judged = judge(self.model, operations, self.make_judge_options(self.options))
         verdict, models = judged.verdict, ", ".join(self.options.consistency_models)
         figures = {"checked": f"values that were read; {models}{' not decided' if verdict.undecided else ''}"}
         if judged.isolation and judged.isolation.strongest:
@@ -124,7 +124,7 @@ class RwRegisterWorkload(TransactionWorkload):
     judge_by_value = staticmethod(judge_registers)
 
 
-def _validate_answered_steps(asked: Steps, answered: list[Any], *, has_lists: bool) -> Steps:
+def _validate_response_operations(asked: Steps, answered: list[Any], *, has_lists: bool) -> Steps:
     """Return the operations of a response, validated against the request. Raises MalformedMessage."""
     if len(answered) != len(asked):
         raise MalformedMessage(

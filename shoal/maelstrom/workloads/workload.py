@@ -41,7 +41,7 @@ class Options:
     consistency_models: tuple[str, ...] = ("strict-serializable",)
 
 
-def ignore_body(body: Body) -> None:
+def ignore_response_body(body: Body) -> None:
     """Ignore a response's body: the default for ``Request.read_answer``."""
 
 
@@ -54,7 +54,7 @@ class Request:
     body: Body
     key: Hashable = ""
     argument: Any = None
-    read_answer: Callable[[Body], Any] = ignore_body
+    read_answer: Callable[[Body], Any] = ignore_response_body
     """Extracts the operation's result from the response's body. Raises MalformedMessage."""
     timeout_s: float = TIMEOUT_S
     refusals: Mapping[int, Any] = field(default_factory=dict)
@@ -89,7 +89,7 @@ class Workload:
         self.rng = rng
 
     @classmethod
-    def judge_options(cls, options: Options) -> JudgeOptions:
+    def make_judge_options(cls, options: Options) -> JudgeOptions:
         """Return the options for judging this workload, which say what consistency the nodes must provide."""
         return JudgeOptions(is_eventual=cls.has_last_requests)
 
@@ -114,7 +114,7 @@ class Workload:
 
     def judge_history(self, operations: Sequence[Operation]) -> VerdictWithStatistics:
         """Judge all operations of a run."""
-        judged = judge(self.model, mark_final_reads(operations), self.judge_options(self.options))
+        judged = judge(self.model, mark_final_reads(operations), self.make_judge_options(self.options))
         return VerdictWithStatistics(judged.verdict.findings, judged.verdict.undecided, judged.figures)
 
 

@@ -17,16 +17,16 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic import disturbances, watch_rules
 from shoal.scenario.automatic.comeback import ContainerRecoveryCheck
 from shoal.scenario.automatic.crashes import judge_crashes
-from shoal.scenario.automatic.facts import RunFacts, host_of
+from shoal.scenario.automatic.facts import RecoveryCheckContext, hostname_of_traffic_target
 from shoal.scenario.automatic.works_again import TrafficRecoveryCheck, describe_last_logged_error
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import FAULTS_MAX, FaultHistory
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.worlds.testbed import Testbed
 from shoal.scenario.worlds.transcript import EXITS_MAX, ContainerOutput
@@ -35,7 +35,7 @@ NOTES_MAX = 20
 
 
 @dataclass(slots=True, kw_only=True)
-class CrashAndRecoveryChecks:
+class CrashAndRecoveryChecker:
     """The crash and recovery checks of a run. They apply only if a user's program is under test."""
 
     testbed: Testbed
@@ -43,25 +43,25 @@ class CrashAndRecoveryChecks:
     faults: FaultHistory
     traffic: BackgroundTrafficRunner
     watches: WatchRecorder
-    parties: BlameTracker
+    parties: FailureCauseClassifier
     say: Callable[[str], None]
     scenario: Callable[[], model.Scenario]
     steps: Callable[[], list[tuple[model.AnyStep, StepResult]]]
     seen_exits: set[str] = field(default_factory=set)
     """The containers whose exit a script has observed. The automatic checks ignore these exits."""
     has_script_executed: bool = False
-    _script_disturbances: deque[disturbances.Disturbance] = field(
+    _script_disturbances: deque[disturbances.DisruptiveAction] = field(
         default_factory=lambda: deque(maxlen=FAULTS_MAX)
     )
     _traffic_verdict: Verdict = field(default_factory=Verdict)
     _final_verdict: Verdict = field(default_factory=Verdict)
     _notes: list[str] = field(default_factory=list)
 
-    def add_disturbance(self, disturbance: disturbances.Disturbance) -> None:
+    def record_disruptive_action(self, disturbance: disturbances.DisruptiveAction) -> None:
         """Record a disruptive action, such as a `kill` command, that a script has done outside of a step."""
         self._script_disturbances.append(disturbance)
 
-    async def finish_workload(self, workload: Workload) -> Verdict:
+    async def finish_workload(self, workload: WorkloadRunner) -> Verdict:
         """Stop a workload mid-run, and return a verdict on whether its operations work after the faults."""
         await self._create_container_recovery_check().wait_for_containers(only_restarts=True)
         await workload.stop_and_do_final_reads(self.watches.describe_competing_leaders, self.say)
@@ -103,7 +103,7 @@ class CrashAndRecoveryChecks:
         """
         if not self.parties.tests_programs:
             return Verdict(), ()
-        facts = self._run_facts_from_output(printed)
+        facts = self._check_context_from_output(printed)
         verdict, notes_by_name = judge_crashes(facts, self.parties)
         unseen = [str(gap) for gap in printed.gaps if not gap.container]
         unseen += [
@@ -120,11 +120,11 @@ class CrashAndRecoveryChecks:
         notes = [note for name, note in notes_by_name if name not in failed]
         return verdict, (*self._notes, *notes)[:NOTES_MAX]
 
-    def add_last_error_and_fault(self, finding: Finding, printed: ContainerOutput) -> Finding:
+    def add_context_to_replica_mismatch(self, finding: Finding, printed: ContainerOutput) -> Finding:
         """Add the last logged error and the last fault to a finding of the kind "replicas differ"."""
         if finding.kind != "replicas differ" or not finding.operations:
             return finding
-        facts, replica = self._run_facts_from_output(printed), finding.operations[-1].client
+        facts, replica = self._check_context_from_output(printed), finding.operations[-1].client
         context = (
             *describe_last_logged_error(facts, [replica]),
             disturbances.describe_preceding_fault(facts.disturbances, finding.at),
@@ -133,28 +133,30 @@ class CrashAndRecoveryChecks:
 
     def _create_container_recovery_check(self) -> ContainerRecoveryCheck:
         return ContainerRecoveryCheck(
-            self.testbed, self.docker, self._collect_run_facts, self.say, self.scenario().settle_s
+            self.testbed, self.docker, self._collect_check_context, self.say, self.scenario().settle_s
         )
 
     async def _create_traffic_recovery_check(self) -> TrafficRecoveryCheck:
-        return TrafficRecoveryCheck(self.testbed, await self._collect_run_facts(), self.parties, self.say)
+        return TrafficRecoveryCheck(self.testbed, await self._collect_check_context(), self.parties, self.say)
 
-    async def _collect_run_facts(self) -> RunFacts:
-        return self._run_facts_from_output(await self.testbed.read_container_output(with_lines=False))
+    async def _collect_check_context(self) -> RecoveryCheckContext:
+        return self._check_context_from_output(await self.testbed.read_container_output(with_lines=False))
 
-    def _run_facts_from_output(self, printed: ContainerOutput) -> RunFacts:
+    def _check_context_from_output(self, printed: ContainerOutput) -> RecoveryCheckContext:
         self.faults.active_faults()  # ends those that have expired
         steps = sorted(self.steps(), key=lambda pair: pair[1].began)
         disturbed = [
-            *disturbances.disturbances_of_faults(self.faults.faults.values()),
-            *disturbances.disturbances_of_steps(steps, printed.programs),
+            *disturbances.disruptions_from_faults(self.faults.faults.values()),
+            *disturbances.disruptions_from_steps(steps, printed.programs),
             *self._script_disturbances,
         ]
         disturbed = [
-            change for change in disturbed if disturbances.disturbance_took_effect(change, printed.programs)
+            change
+            for change in disturbed
+            if disturbances.did_disruption_take_effect(change, printed.programs)
         ]
         timeline = tuple(structs.replace(step, at=Seconds(done.began)) for step, done in steps)
-        return RunFacts(
+        return RecoveryCheckContext(
             scenario=structs.replace(self.scenario(), timeline=timeline),
             is_simulated=self.testbed.world == "simulated",
             programs=printed.programs,
@@ -168,7 +170,10 @@ class CrashAndRecoveryChecks:
 
     def _first_success_times(self) -> dict[str, float]:
         first: dict[str, float] = {}
-        targets = [host_of(spec.to) if spec.kind == "fetch" else "" for spec in self.scenario().traffic]
+        targets = [
+            hostname_of_traffic_target(spec.to) if spec.kind == "fetch" else ""
+            for spec in self.scenario().traffic
+        ]
         for sample in self.traffic.samples:
             if sample.ok:
                 first.setdefault(targets[sample.traffic], sample.at)

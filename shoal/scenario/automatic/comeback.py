@@ -15,14 +15,14 @@ from shoal.node.containers.health import health_check_from_config
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.scenario.automatic.crashes import error_exits
 from shoal.scenario.automatic.disturbances import describe_preceding_fault
-from shoal.scenario.automatic.facts import RunFacts
+from shoal.scenario.automatic.facts import RecoveryCheckContext
 from shoal.scenario.automatic.standing import STEADY_S_MAX, RecoveryStatus, recovery_status_of
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.worlds.last_error import LENGTH_MAX, last_error
 from shoal.scenario.worlds.testbed import Testbed
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 POLL_S = 0.5
 QUIET_S = 6.0
@@ -38,7 +38,7 @@ class ContainerRecoveryCheck:
 
     testbed: Testbed
     docker: DockerClient
-    read_facts: Callable[[], Awaitable[RunFacts]]
+    read_facts: Callable[[], Awaitable[RecoveryCheckContext]]
     say: Callable[[str], None]
     settle_s: float
     _began: float = field(default_factory=timeouts.now)
@@ -73,7 +73,7 @@ class ContainerRecoveryCheck:
                     self.say(f"waiting for {name} to come back (`settle`): {self._standings[name].text}")
             await self.testbed.sleep_until(self.testbed.now() + POLL_S)
 
-    async def verdict(self, parties: BlameTracker) -> tuple[Verdict, list[str]]:
+    async def verdict(self, parties: FailureCauseClassifier) -> tuple[Verdict, list[str]]:
         """Return a verdict on whether the containers had recovered when they were last polled.
 
         Also return notes on the containers that are down for an acceptable reason.
@@ -94,15 +94,15 @@ class ContainerRecoveryCheck:
                 verdict += parties.attribute_blame(Verdict((finding,)), is_certain=is_certain)
         return verdict, notes
 
-    def _programs_that_must_recover(self, facts: RunFacts) -> dict[str, ProgramHistory]:
+    def _programs_that_must_recover(self, facts: RecoveryCheckContext) -> dict[str, MainProcessSummary]:
         """Return the containers whose recovery must be checked, because they have exited or were healthy.
 
         Successive tasks in one slot of a swarm service are merged into one entry.
         """
-        docker, programs = self.docker, dict[str, ProgramHistory]()
+        docker, programs = self.docker, dict[str, MainProcessSummary]()
         for program in facts.programs:
             name = program.container
-            if program.aborted or facts.setting_covers_program(facts.scenario.may_stay_down, program):
+            if program.aborted or facts.exemption_applies_to_program(facts.scenario.may_stay_down, program):
                 continue
             if program.service:
                 slot = name.rpartition(".")[0]
@@ -111,14 +111,18 @@ class ContainerRecoveryCheck:
                     if slot in programs
                     else program
                 )
-            elif name in docker.containers and not (docker.has_lost_host(name) or name in docker.stopped):
+            elif name in docker.containers and not (
+                docker.was_container_host_killed(name) or name in docker.stopped
+            ):
                 is_replaced = name in programs
                 programs[name] = (
                     _merge_exits_of_replaced_container(programs[name], program) if is_replaced else program
                 )
         return {name: program for name, program in programs.items() if program.exits or program.was_healthy}
 
-    async def _inspect_recovery(self, facts: RunFacts, program: ProgramHistory) -> RecoveryStatus:
+    async def _inspect_recovery(
+        self, facts: RecoveryCheckContext, program: MainProcessSummary
+    ) -> RecoveryStatus:
         now = self.testbed.now()
         if program.service:
             is_replaced = program.is_running or not program.exits[-1].is_stopped
@@ -148,7 +152,7 @@ class ContainerRecoveryCheck:
         return standing
 
     def _judge_exited_container(
-        self, facts: RunFacts, program: ProgramHistory, state: Mapping[str, Any]
+        self, facts: RecoveryCheckContext, program: MainProcessSummary, state: Mapping[str, Any]
     ) -> RecoveryStatus | None:
         """Return the recovery status of an exited container in three special cases, and otherwise None.
 
@@ -158,7 +162,7 @@ class ContainerRecoveryCheck:
         last, placed = program.exits[-1], self.docker.containers[program.container]
         if (last, "") in error_exits(facts, program) and not facts.disturbances:
             return RecoveryStatus("excused")  # the crash is the finding
-        if not last.is_stopped or facts.names_of(program) & facts.names_expected_down:
+        if not last.is_stopped or facts.all_names_of_program(program) & facts.names_expected_down:
             return None
         if state["Error"]:  # the start came after the exit, so a stall in between can be its cause
             return RecoveryStatus("down", f"it cannot be started: {state['Error']}", self.testbed.now())
@@ -170,7 +174,7 @@ class ContainerRecoveryCheck:
         return None
 
     async def _run_health_check(
-        self, facts: RunFacts, program: ProgramHistory, inspected: Mapping[str, Any]
+        self, facts: RecoveryCheckContext, program: MainProcessSummary, inspected: Mapping[str, Any]
     ) -> RecoveryStatus:
         """Run a container's health check now. Its status in Docker can be minutes behind."""
         check, began = health_check_from_config(inspected["Config"]), self.testbed.now()
@@ -180,9 +184,9 @@ class ContainerRecoveryCheck:
         if outcome.code == 0:
             return RecoveryStatus("up")
         text = f"it was healthy, but its health check now fails ({last_line(outcome.text)[:LENGTH_MAX]})"
-        if facts.permanent_disturbances:
+        if facts.permanent_disruptions:
             return RecoveryStatus(
-                "excused", f"{text}; the scenario has not undone {facts.permanent_disturbances[-1]}"
+                "excused", f"{text}; the scenario has not undone {facts.permanent_disruptions[-1]}"
             )
         if inspected["State"].get("Health", {}).get("Status") == "starting":
             return RecoveryStatus("pending", f"{text}, and Docker still counts it as starting", began)
@@ -193,7 +197,9 @@ class ContainerRecoveryCheck:
         return RecoveryStatus("down", text, self.testbed.now())
 
 
-def _merge_exits_of_replaced_container(earlier: ProgramHistory, later: ProgramHistory) -> ProgramHistory:
+def _merge_exits_of_replaced_container(
+    earlier: MainProcessSummary, later: MainProcessSummary
+) -> MainProcessSummary:
     """Merge the records of a container and of the container that replaced it, keeping the exits of both."""
     latest = earlier if earlier.is_running and not later.is_running else later
     exits = tuple(sorted((*earlier.exits, *later.exits), key=lambda end: end.at))

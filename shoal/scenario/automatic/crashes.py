@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic.disturbances import STOPPING_S, describe_preceding_fault
-from shoal.scenario.automatic.facts import RunFacts
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.automatic.facts import RecoveryCheckContext
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 NOTICE_S = 10.0
 """For this long after its end, a fault explains an exit, whatever the exit message says."""
@@ -43,7 +43,7 @@ class ErrorExit(NamedTuple):
     """The event that explains the exit, or "" if the exit is a crash."""
 
 
-def error_exits(facts: RunFacts, program: ProgramHistory) -> list[ErrorExit]:
+def error_exits(facts: RecoveryCheckContext, program: MainProcessSummary) -> list[ErrorExit]:
     """Return each unexpected error exit of a program, together with its likely cause.
 
     Exits that the scenario itself causes with a stop command, or expects, are left out.
@@ -68,9 +68,11 @@ def error_exits(facts: RunFacts, program: ProgramHistory) -> list[ErrorExit]:
     return errors
 
 
-def was_stopped_by_command(facts: RunFacts, program: ProgramHistory, end: ProgramExit) -> bool:
+def was_stopped_by_command(
+    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit
+) -> bool:
     """Return whether the exit ``end`` was caused by a stop command, such as `pkill`, in the scenario."""
-    names = facts.names_of(program)
+    names = facts.all_names_of_program(program)
     return any(
         end.started <= command.began <= end.at <= command.ended + STOPPING_S
         for command in facts.disturbances
@@ -78,21 +80,23 @@ def was_stopped_by_command(facts: RunFacts, program: ProgramHistory, end: Progra
     )
 
 
-def exit_message_blames_dependency(facts: RunFacts, program: ProgramHistory, end: ProgramExit) -> bool:
+def exit_message_blames_dependency(
+    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit
+) -> bool:
     """Return whether a program's last error message suggests that it exited because a dependency was down.
 
     That is assumed if the message reports a connection error or names another container.
     """
     if end.looks_like_programming_error:
         return False
-    others = facts.program_names_and_aliases - facts.names_of(program)
+    others = facts.program_names_and_aliases - facts.all_names_of_program(program)
     return bool(
         DEPENDENCY_ERROR.search(end.message) or others.intersection(re.findall(r"[\w-]+", end.message))
     )
 
 
 def _describe_exit_cause(
-    facts: RunFacts, program: ProgramHistory, end: ProgramExit, earlier_cause: str
+    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit, earlier_cause: str
 ) -> str:
     """Name the circumstance that explains a program's exit, such as a recent fault; "" if none does.
 
@@ -117,12 +121,12 @@ def _describe_exit_cause(
 
 
 def _exited_during_startup(
-    facts: RunFacts, program: ProgramHistory, end: ProgramExit, has_lost_dependency: bool
+    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit, has_lost_dependency: bool
 ) -> bool:
     """Return whether an exit happened while the program was still trying to start up."""
     if end.at < 0:
         return True
-    if any(facts.first_served.get(name, end.at) < end.at for name in facts.names_of(program)):
+    if any(facts.first_served.get(name, end.at) < end.at for name in facts.all_names_of_program(program)):
         return False
     is_before_faults = not facts.disturbances or end.at < facts.disturbances[0].began
     if has_lost_dependency and is_before_faults and end.at - program.exits[0].started < STARTING_S:
@@ -130,7 +134,7 @@ def _exited_during_startup(
     return end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
 
 
-def has_repeated_crash(facts: RunFacts, exits: Sequence[ProgramExit]) -> bool:
+def has_repeated_crash(facts: RecoveryCheckContext, exits: Sequence[ProgramExit]) -> bool:
     """Return whether at least two of a program's exits have the same exit code and error message.
 
     Exits during or just after a stall of a host are ignored, because the stall may have caused them.
@@ -146,7 +150,9 @@ def has_repeated_crash(facts: RunFacts, exits: Sequence[ProgramExit]) -> bool:
     return len(set(signatures)) < len(signatures)
 
 
-def judge_crashes(facts: RunFacts, parties: BlameTracker) -> tuple[Verdict, list[tuple[str, str]]]:
+def judge_crashes(
+    facts: RecoveryCheckContext, parties: FailureCauseClassifier
+) -> tuple[Verdict, list[tuple[str, str]]]:
     """Return a finding for each program that has crashed, and (name, note) for each allowed exit."""
     verdict, notes = Verdict(), []
     for name, program, exits in _error_exits_by_name(facts):
@@ -155,7 +161,7 @@ def judge_crashes(facts: RunFacts, parties: BlameTracker) -> tuple[Verdict, list
         if crashed:
             sentence = f"{name} has crashed{_format_repeat_count(len(crashed))}: it {crashed[0]}"
             is_signal = any(end.code in FATAL_SIGNALS for end in crashed)
-            if facts.setting_covers_program(facts.scenario.may_crash, program) or (
+            if facts.exemption_applies_to_program(facts.scenario.may_crash, program) or (
                 _is_retried_job(program) and not is_signal
             ):
                 notes.append((name, sentence))
@@ -170,7 +176,7 @@ def judge_crashes(facts: RunFacts, parties: BlameTracker) -> tuple[Verdict, list
         if explained:
             end, cause = explained[0]
             sentence = f"{name} has ended{_format_repeat_count(len(explained))} {cause}: it {end}"
-            if facts.setting_covers_program(facts.scenario.may_exit, program):
+            if facts.exemption_applies_to_program(facts.scenario.may_exit, program):
                 notes.append((name, sentence))
             else:
                 verdict += parties.attribute_blame(
@@ -179,12 +185,14 @@ def judge_crashes(facts: RunFacts, parties: BlameTracker) -> tuple[Verdict, list
     return verdict, notes
 
 
-def _error_exits_by_name(facts: RunFacts) -> Iterator[tuple[str, ProgramHistory, list[ErrorExit]]]:
+def _error_exits_by_name(
+    facts: RecoveryCheckContext,
+) -> Iterator[tuple[str, MainProcessSummary, list[ErrorExit]]]:
     """Yield (name, latest program, error exits) for each container or swarm service.
 
     The exits of all containers with the same name, or of the same service, are merged in time order.
     """
-    groups: dict[str, list[ProgramHistory]] = {}
+    groups: dict[str, list[MainProcessSummary]] = {}
     for program in facts.programs:
         groups.setdefault(program.service or program.container, []).append(program)
     for name, programs in groups.items():
@@ -192,7 +200,7 @@ def _error_exits_by_name(facts: RunFacts) -> Iterator[tuple[str, ProgramHistory,
         yield name, programs[-1], sorted(exits, key=lambda error: error.end.at)
 
 
-def _is_retried_job(program: ProgramHistory) -> bool:
+def _is_retried_job(program: MainProcessSummary) -> bool:
     """Return whether a program has succeeded in the end, as a job with `restart: on-failure` does."""
     return not program.is_running and program.exits[-1].code == 0 and not program.exits[-1].is_stopped
 

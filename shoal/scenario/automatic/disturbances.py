@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, SwarmStep
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 STOPS_PROGRAM = re.compile(
     r"(?<![\w.-])(p?kill|killall|shutdown|stop|quit|halt|segfault|crash)(?![\w.-])", re.IGNORECASE
@@ -30,7 +30,7 @@ TOGETHER_S = 0.5
 
 
 @dataclass(slots=True)
-class Disturbance:
+class DisruptiveAction:
     """A fault, or a step such as `stop`, that disturbs the system. Times are seconds since the start."""
 
     what: str
@@ -48,29 +48,36 @@ class Disturbance:
         return f'"{self.what}" at {self.began:z.1f} s'
 
 
-def disturbances_of_faults(faults: Iterable[Fault]) -> Iterator[Disturbance]:
-    """Convert each fault into a Disturbance record, except faults that could not be injected."""
+def disruptions_from_faults(faults: Iterable[Fault]) -> Iterator[DisruptiveAction]:
+    """Convert each fault into a DisruptiveAction, except faults that could not be injected."""
     for fault in faults:
         if fault.why == "refusal":
             continue
         step, ended = fault.step, math.inf if fault.ended is None else fault.ended
-        disturbance = Disturbance(describe(step), fault.began, ended, is_lasting=fault.ended is None)
+        disturbance = DisruptiveAction(
+            describe_step(step), fault.began, ended, is_lasting=fault.ended is None
+        )
         if isinstance(step, model.CommandStep):
             disturbance.is_lasting, disturbance.stops = not step.undo, _names_in_command(step)
         yield disturbance
 
 
-def disturbance_of_command(step: model.ExecStep, began: float, ended: float) -> Disturbance | None:
-    """Return a Disturbance record if a step's command stops a program, as `pkill` does; otherwise None."""
+def disruption_from_command(step: model.ExecStep, began: float, ended: float) -> DisruptiveAction | None:
+    """Return a DisruptiveAction if a step's command stops a program, as `pkill` does; otherwise None."""
     if not STOPS_PROGRAM.search(" ".join(step.command)):
         return None
     needs_exit = not KILLS_PROCESS.search(" ".join(step.command))
-    return Disturbance(
-        describe(step), began, ended, is_lasting=True, stops=_names_in_command(step), needs_exit=needs_exit
+    return DisruptiveAction(
+        describe_step(step),
+        began,
+        ended,
+        is_lasting=True,
+        stops=_names_in_command(step),
+        needs_exit=needs_exit,
     )
 
 
-def disturbance_took_effect(disturbance: Disturbance, programs: Sequence[ProgramHistory]) -> bool:
+def did_disruption_take_effect(disturbance: DisruptiveAction, programs: Sequence[MainProcessSummary]) -> bool:
     """Return whether a fault or a disruptive command really affected the system.
 
     A command that only looks like a shutdown (``needs_exit``) counts only if its target exited soon
@@ -86,15 +93,15 @@ def disturbance_took_effect(disturbance: Disturbance, programs: Sequence[Program
     )
 
 
-def disturbances_of_steps(
-    steps: Iterable[tuple[model.AnyStep, StepResult]], programs: Sequence[ProgramHistory]
-) -> list[Disturbance]:
-    """Return a Disturbance record for each disruptive step other than a fault, such as `stop`.
+def disruptions_from_steps(
+    steps: Iterable[tuple[model.AnyStep, StepResult]], programs: Sequence[MainProcessSummary]
+) -> list[DisruptiveAction]:
+    """Return a DisruptiveAction for each disruptive step other than a fault, such as `stop`.
 
     ``steps`` must be in chronological order.
     """
-    disturbances: list[Disturbance] = []
-    away: dict[tuple[str, str], Disturbance] = {}
+    disturbances: list[DisruptiveAction] = []
+    away: dict[tuple[str, str], DisruptiveAction] = {}
     finished_jobs = {program.container for program in programs if _is_finished_job(program)}
     for step, done in steps:
         expected_error = getattr(step, "fails", "")
@@ -103,25 +110,25 @@ def disturbances_of_steps(
         returned = None
         match step:
             case model.ExecStep():
-                if command := disturbance_of_command(step, done.began, done.ended):
+                if command := disruption_from_command(step, done.began, done.ended):
                     disturbances.append(command)
             case model.StopStep() | model.RemoveStep() | model.DisconnectStep():
                 key = step.container, getattr(step, "network", "")
                 if key not in away and step.container not in finished_jobs and not done.problem:
-                    away[key] = Disturbance(done.what, done.began, math.inf, is_lasting=True)
+                    away[key] = DisruptiveAction(done.what, done.began, math.inf, is_lasting=True)
                     disturbances.append(away[key])
             case model.StartStep() | model.RestartStep() | model.ConnectStep():
                 returned = away.pop((step.container, getattr(step, "network", "")), None)
             case model.RunStep():
                 returned = away.pop((step.name, ""), None)
             case SwarmStep() if not isinstance(step, CreateServiceStep):
-                disturbances.append(Disturbance(done.what, done.began, done.ended, is_lasting=True))
+                disturbances.append(DisruptiveAction(done.what, done.began, done.ended, is_lasting=True))
         if returned is not None:
             returned.ended, returned.is_lasting = done.ended, False
     return disturbances
 
 
-def describe_preceding_fault(disturbances: Sequence[Disturbance], at: float, container: str = "") -> str:
+def describe_preceding_fault(disturbances: Sequence[DisruptiveAction], at: float, container: str = "") -> str:
     """Return a sentence that names the last fault or disruptive step before time ``at``.
 
     ``disturbances`` must be sorted by time. If several began together, a disturbance that mentions
@@ -139,5 +146,5 @@ def _names_in_command(step: model.ExecStep | model.CommandStep) -> tuple[str, ..
     return step.container, *re.findall(r"[\w.-]+", " ".join(step.command))
 
 
-def _is_finished_job(program: ProgramHistory) -> bool:
+def _is_finished_job(program: MainProcessSummary) -> bool:
     return not program.is_running and all(end.code == 0 and not end.is_stopped for end in program.exits)

@@ -1,4 +1,4 @@
-"""Defines RunFacts: what the automatic checks know about a run, and what its scenario allows."""
+"""Defines RecoveryCheckContext: what the automatic checks know about a run, and what its scenario allows."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from shoal.judge.printed import compile_pattern
-from shoal.scenario.automatic.disturbances import Disturbance
+from shoal.scenario.automatic.disturbances import DisruptiveAction
 from shoal.scenario.docker.commands import TrackedContainer
-from shoal.scenario.observers.parties import InfrastructureTrouble
+from shoal.scenario.observers.parties import InfrastructureSlowdown
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
 from shoal.scenario.worlds.last_error import last_error
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 
 @dataclass(frozen=True, kw_only=True)
-class RunFacts:
+class RecoveryCheckContext:
     """The input of the crash and recovery checks: a run's scenario, programs and faults so far.
 
     Times are seconds since the start of the run.
@@ -27,11 +27,11 @@ class RunFacts:
     scenario: model.Scenario
     """The scenario as it was played: its timeline has the executed steps, with their real start times."""
     is_simulated: bool
-    programs: Sequence[ProgramHistory]
+    programs: Sequence[MainProcessSummary]
     containers: Mapping[str, TrackedContainer]
-    disturbances: Sequence[Disturbance]
+    disturbances: Sequence[DisruptiveAction]
     """The disturbances of the run, sorted by their start times."""
-    troubles: Sequence[InfrastructureTrouble]
+    troubles: Sequence[InfrastructureSlowdown]
     first_served: Mapping[str, float]
     """The time of the first successful request to each name, or operation in each container."""
     seen_exits: Collection[str]
@@ -40,31 +40,31 @@ class RunFacts:
     """Whether a script has run a command in a container outside of a step."""
 
     @cached_property
-    def permanent_disturbances(self) -> list[Disturbance]:
+    def permanent_disruptions(self) -> list[DisruptiveAction]:
         """The faults and disruptive steps that were never undone, such as a `stop` without a `start`."""
         return [disturbance for disturbance in self.disturbances if disturbance.is_lasting]
 
     @cached_property
-    def ended_disturbances(self) -> list[Disturbance]:
+    def ended_disruptions(self) -> list[DisruptiveAction]:
         """The faults and disruptive steps that were temporary, and are over."""
         return [disturbance for disturbance in self.disturbances if not disturbance.is_lasting]
 
     @cached_property
-    def last_disturbance_end(self) -> float:
+    def last_disruption_end_time(self) -> float:
         """The time at which the last temporary disturbance ended."""
-        return max((disturbance.ended for disturbance in self.ended_disturbances), default=0.0)
+        return max((disturbance.ended for disturbance in self.ended_disruptions), default=0.0)
 
     @cached_property
     def program_names_and_aliases(self) -> set[str]:
         """The container names, service names and network aliases of all programs in the run."""
-        return {name for program in self.programs for name in self.names_of(program)}
+        return {name for program in self.programs for name in self.all_names_of_program(program)}
 
     @cached_property
     def names_expected_down(self) -> set[str]:
         """The containers and services that a step expects to fail, or to be gone after the faults."""
         names = set(self.seen_exits)
         for step in self.scenario.timeline:
-            is_late = step.at >= self.last_disturbance_end
+            is_late = step.at >= self.last_disruption_end_time
             if isinstance(step, model.ExecStep) and step.code < 0 and is_late:
                 names.add(step.container)
             if not isinstance(step, model.ExpectStep):
@@ -75,7 +75,7 @@ class RunFacts:
                 names.add(step.to or step.resolves)
         return names
 
-    def names_of(self, program: ProgramHistory) -> set[str]:
+    def all_names_of_program(self, program: MainProcessSummary) -> set[str]:
         """Return the name of a program's container, that of its service, and its aliases."""
         names = {program.container, program.service}
         if placed := self.containers.get(program.container):
@@ -87,14 +87,16 @@ class RunFacts:
         """The names of the containers and services that the scenario's traffic, watches and commands use."""
         scenario = self.scenario
         names = {
-            name for traffic in scenario.traffic for name in (*traffic.source_containers, host_of(traffic.to))
+            name
+            for traffic in scenario.traffic
+            for name in (*traffic.source_containers, hostname_of_traffic_target(traffic.to))
         }
         names.update(name for watch in scenario.watch.values() for name in watch.containers)
         names.update(name for setup in scenario.setup for name in setup.containers)
         names.update(step.container for step in scenario.timeline if isinstance(step, model.ExecStep))
         return names
 
-    def has_no_interference_since(self, since: float) -> bool:
+    def has_only_observed_since(self, since: float) -> bool:
         """Return whether the run has only observed the user's system, without interfering.
 
         That means no fault and no `exec` at any time, and only read-only steps after time ``since``.
@@ -107,7 +109,7 @@ class RunFacts:
                 return False
         return not (self.disturbances or self.has_script_executed)
 
-    def is_server(self, program: ProgramHistory) -> bool:
+    def is_server(self, program: MainProcessSummary) -> bool:
         """Return whether a program appears to be a long-running server rather than a one-off job.
 
         The signs are a published port, a policy that always restarts it, a passed health check, or being used
@@ -118,9 +120,9 @@ class RunFacts:
             placed.spec.publish or placed.spec.restart in ("always", "unless-stopped")
         ):
             return True
-        return program.was_healthy or bool(self.names_used_by_scenario & self.names_of(program))
+        return program.was_healthy or bool(self.names_used_by_scenario & self.all_names_of_program(program))
 
-    def is_end_of_job(self, program: ProgramHistory, end: ProgramExit) -> bool:
+    def is_normal_exit_of_one_off_job(self, program: MainProcessSummary, end: ProgramExit) -> bool:
         """Return whether an exit is the normal end of a one-off job, whatever its exit code is."""
         placed = self.containers.get(program.container)
         if program.service or (placed is not None and (placed.service or placed.spec.restart != "no")):
@@ -128,22 +130,24 @@ class RunFacts:
         has_crashed = end.code in FATAL_SIGNALS or end.is_out_of_memory or last_error([end.message])
         return end is program.exits[0] and not has_crashed and not self.is_server(program)
 
-    def setting_covers_program(self, allowance: model.Allowance, program: ProgramHistory) -> bool:
+    def exemption_applies_to_program(self, allowance: model.Allowance, program: MainProcessSummary) -> bool:
         """Return whether a scenario setting such as `may_crash` applies to a program.
 
         ``allowance`` is the setting's value: a boolean for all programs, or a list of names.
         """
         if isinstance(allowance, bool):
             return allowance
-        return not self.names_of(program).isdisjoint(allowance)
+        return not self.all_names_of_program(program).isdisjoint(allowance)
 
-    def expects_exit(self, program: ProgramHistory, end: ProgramExit) -> bool:
+    def expects_exit(self, program: MainProcessSummary, end: ProgramExit) -> bool:
         """Return whether the scenario expects this exit of a program.
 
         It does if the program is a one-off job, if a step expects the program to be down, or if a `judge`
         rule requires the error message that the program printed.
         """
-        if self.names_of(program) & self.names_expected_down or self.is_end_of_job(program, end):
+        if self.all_names_of_program(
+            program
+        ) & self.names_expected_down or self.is_normal_exit_of_one_off_job(program, end):
             return True
         return last_error([end.message]) != "" and any(
             compile_pattern(rule.printed).search(end.message)
@@ -152,6 +156,6 @@ class RunFacts:
         )
 
 
-def host_of(target: str) -> str:
+def hostname_of_traffic_target(target: str) -> str:
     """Return the host name in a traffic target, such as "web" in "http://web:8000/path"."""
     return re.split(r"[:/]", target.split("://", 1)[-1], maxsplit=1)[0]

@@ -13,10 +13,10 @@ from shoal.scenario.automatic.crashes import (
     has_repeated_crash,
     was_stopped_by_command,
 )
-from shoal.scenario.automatic.facts import RunFacts
+from shoal.scenario.automatic.facts import RecoveryCheckContext
 from shoal.scenario.worlds.exits import ProgramExit
 from shoal.scenario.worlds.last_error import last_error
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 STEADY_S = 5.0
 """How long a program must run after a restart to count as up. A crash loop runs for a moment, too."""
@@ -37,7 +37,7 @@ class RecoveryStatus(NamedTuple):
 
 
 def recovery_status_of(
-    facts: RunFacts, program: ProgramHistory, status: str, now: float, overdue_at: float
+    facts: RecoveryCheckContext, program: MainProcessSummary, status: str, now: float, overdue_at: float
 ) -> RecoveryStatus:
     """Decide whether a program has recovered after the faults. ``status`` is from `docker inspect`.
 
@@ -66,20 +66,22 @@ def recovery_status_of(
     if _has_never_been_up(facts, program) or (is_final and was_stopped_by_command(facts, program, last)):
         return RecoveryStatus("excused")
     text = f"it has ended {len(failures):,} times in a row, and last {last}" if failures[1:] else f"it {last}"
-    if _is_explained_by_permanent_disturbance(facts, program, failures):
+    if _is_due_to_permanent_disruption(facts, program, failures):
         return RecoveryStatus(
-            "excused", f"{text}; the scenario has not undone {facts.permanent_disturbances[-1]}"
+            "excused", f"{text}; the scenario has not undone {facts.permanent_disruptions[-1]}"
         )
     if is_final or last.started >= overdue_at:
         return RecoveryStatus("down", text, failures[0].at, has_repeated_crash(facts, failures))
     return RecoveryStatus("pending", text, failures[0].at)
 
 
-def _required_uptime_s(facts: RunFacts, program: ProgramHistory, failures: list[ProgramExit]) -> float:
+def _required_uptime_s(
+    facts: RecoveryCheckContext, program: MainProcessSummary, failures: list[ProgramExit]
+) -> float:
     """Return how long a restarted program must run to count as stable, given its earlier failed runs."""
     runs = [end.ran_s for end in failures[-3:] if end is not program.exits[0]]
     errors = [end for end in program.exits[-3:] if end.is_error]
-    if facts.setting_covers_program(facts.scenario.may_crash, program):
+    if facts.exemption_applies_to_program(facts.scenario.may_crash, program):
         errors = []
     # The first run, and a run before a kill, can belong to a crash loop, too.
     for end in errors:
@@ -88,19 +90,19 @@ def _required_uptime_s(facts: RunFacts, program: ProgramHistory, failures: list[
             runs.append(end.ran_s)
     steady_s = min(STEADY_S_MAX, max(STEADY_S, 2 * max(runs, default=0.0)))
     # Two failed runs that no fault has met show a loop, however slow it is.
-    since = facts.last_disturbance_end - AT_ONCE_S  # a kill ends only after the program has started again
-    calm_runs = [end.ran_s for end in errors if facts.ended_disturbances and end.started >= since]
+    since = facts.last_disruption_end_time - AT_ONCE_S  # a kill ends only after the program has started again
+    calm_runs = [end.ran_s for end in errors if facts.ended_disruptions and end.started >= since]
     return max(steady_s, max(calm_runs) + STEADY_S) if calm_runs[1:] else steady_s
 
 
-def _is_completed_one_off_job(facts: RunFacts, program: ProgramHistory) -> bool:
+def _is_completed_one_off_job(facts: RecoveryCheckContext, program: MainProcessSummary) -> bool:
     """Return whether a program is a finished job, and not a server that has given up with exit code 0."""
     last = program.exits[-1]
     if last.code != 0 or last.is_stopped:
         return False
     if not facts.is_server(program):
         return True
-    names, first = facts.names_of(program), program.exits[0]
+    names, first = facts.all_names_of_program(program), program.exits[0]
     has_served = program.was_healthy or not names.isdisjoint(facts.first_served)
     # A batch that its restart policy repeats can have less to do each time, but it serves nobody.
     was_cut_short = first.is_stopped and last.ran_s < first.ran_s / 2
@@ -113,7 +115,7 @@ def _is_completed_one_off_job(facts: RunFacts, program: ProgramHistory) -> bool:
     return not (has_served and is_during_fault)
 
 
-def _has_never_been_up(facts: RunFacts, program: ProgramHistory) -> bool:
+def _has_never_been_up(facts: RecoveryCheckContext, program: MainProcessSummary) -> bool:
     """Return whether a program is exempt from the recovery check because it never started successfully.
 
     A server is exempt only if another check reports its failed start, so that the failure is never missed.
@@ -131,12 +133,12 @@ def _has_never_been_up(facts: RunFacts, program: ProgramHistory) -> bool:
     return len(at_start) == len(program.exits)
 
 
-def _is_explained_by_permanent_disturbance(
-    facts: RunFacts, program: ProgramHistory, failures: list[ProgramExit]
+def _is_due_to_permanent_disruption(
+    facts: RecoveryCheckContext, program: MainProcessSummary, failures: list[ProgramExit]
 ) -> bool:
     """Return whether a program's failures may be due to a step that was never undone, such as a `stop`."""
     last = failures[-1]
-    changes = [change for change in facts.permanent_disturbances if change.began <= last.at]
+    changes = [change for change in facts.permanent_disruptions if change.began <= last.at]
     if not changes:
         return False
     if not last.message or exit_message_blames_dependency(facts, program, last):

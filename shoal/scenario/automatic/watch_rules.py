@@ -10,7 +10,7 @@ from decimal import Decimal
 from shoal.judge.verdict import Finding, Verdict
 from shoal.machine import timeouts
 from shoal.scenario.automatic.disturbances import describe_preceding_fault
-from shoal.scenario.automatic.facts import RunFacts
+from shoal.scenario.automatic.facts import RecoveryCheckContext
 from shoal.scenario.automatic.works_again import describe_last_logged_error
 from shoal.scenario.observers.watches import ANSWER_LENGTH_MAX, WatchRecorder
 from shoal.scenario.results.result import WatchAnswer
@@ -20,7 +20,9 @@ PAUSE_S = 0.5
 _NUMBER = re.compile(r"[-+]?\d+(\.\d+)?([eE][-+]?\d{1,3})?")
 
 
-def check_watch_never_decreases(facts: RunFacts, name: str, answers: Iterable[WatchAnswer]) -> Verdict:
+def check_watch_never_decreases(
+    facts: RecoveryCheckContext, name: str, answers: Iterable[WatchAnswer]
+) -> Verdict:
     """Return a failed verdict if a watch's numeric answer has decreased in any of its containers."""
     latest: dict[str, WatchAnswer] = {}
     unreadable = ""
@@ -44,7 +46,7 @@ def check_watch_never_decreases(facts: RunFacts, name: str, answers: Iterable[Wa
 
 
 async def check_watch_answers_agree_at_end(
-    facts: RunFacts, name: str, watches: WatchRecorder, testbed: Testbed
+    facts: RecoveryCheckContext, name: str, watches: WatchRecorder, testbed: Testbed
 ) -> Verdict:
     """Check that a watch gives the same answer in all its running containers at the end of a run.
 
@@ -84,7 +86,7 @@ async def check_watch_answers_agree_at_end(
 
 
 def _failed_watch_verdict(
-    facts: RunFacts, name: str, text: str, containers: Sequence[str], at: float
+    facts: RecoveryCheckContext, name: str, text: str, containers: Sequence[str], at: float
 ) -> Verdict:
     sentence = ". ".join(
         [

@@ -18,12 +18,12 @@ from typing import NamedTuple
 from shoal.judge.verdict import Finding, Verdict
 from shoal.machine import timeouts
 from shoal.scenario.automatic.disturbances import describe_preceding_fault
-from shoal.scenario.automatic.facts import RunFacts, host_of
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.automatic.facts import RecoveryCheckContext, hostname_of_traffic_target
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner, http_status
 from shoal.scenario.worlds.last_error import last_error
 from shoal.scenario.worlds.testbed import Testbed
@@ -52,8 +52,8 @@ class TrafficRecoveryCheck:
     """Checks that a run's requests and workload operations succeed again after all faults have ended."""
 
     testbed: Testbed
-    facts: RunFacts
-    parties: BlameTracker
+    facts: RecoveryCheckContext
+    parties: FailureCauseClassifier
     say: Callable[[str], None]
     notes: list[str] = field(default_factory=list)
     """A note for each traffic entry that stays broken, but is excused by a permanent change."""
@@ -62,7 +62,7 @@ class TrafficRecoveryCheck:
         self, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
     ) -> Verdict:
         """Return whether the pings, queries or HTTP requests of an entry of `traffic` succeed again."""
-        facts, target = self.facts, host_of(spec.to)
+        facts, target = self.facts, hostname_of_traffic_target(spec.to)
         samples = [sample for sample in traffic.samples if sample.traffic == number]
         attempts = sorted(RequestAttempt(sample.at, sample.ok, sample.said) for sample in samples)
         if isinstance(spec.may_lose, int) or spec.may_stay_broken:
@@ -76,12 +76,12 @@ class TrafficRecoveryCheck:
         if not self._succeeded_before_faults(attempts):
             verdict = self._judge_interrupted_recovery(spec.name, attempts)
             if not verdict.undecided:
-                self._note_unchecked_recovery(spec.name, attempts, attempts[-1:])
+                self._warn_if_recovery_unchecked(spec.name, attempts, attempts[-1:])
             return verdict
-        first_fault = facts.ended_disturbances[0].began if facts.ended_disturbances else math.inf
+        first_fault = facts.ended_disruptions[0].began if facts.ended_disruptions else math.inf
         before = [attempt.ok for attempt in attempts if attempt.began < first_fault - spec.timeout_s]
         was_reliable = before == sorted(before)  # it has not failed since its first success
-        needed = IN_A_ROW if was_reliable and facts.ended_disturbances else 1
+        needed = IN_A_ROW if was_reliable and facts.ended_disruptions else 1
 
         async def ask() -> RequestAttempt:
             sample = await traffic.send_unrecorded_request(number, spec)
@@ -93,7 +93,7 @@ class TrafficRecoveryCheck:
             return self._failed_recovery_verdict(spec.name, f"its requests {error}", [target], attempts)
         return Verdict()
 
-    async def check_workload(self, workload: Workload) -> Verdict:
+    async def check_workload(self, workload: WorkloadRunner) -> Verdict:
         """Return a verdict on whether a workload's operations succeed again after the faults.
 
         Writes must succeed from at least one container. Reads must succeed from every container in which they
@@ -104,21 +104,23 @@ class TrafficRecoveryCheck:
         if spec.may_stay_broken or recording.stopped or not containers:
             return Verdict()
 
-        def attempt_of(write: OperationResult) -> RequestAttempt:
+        def as_request_attempt(write: OperationResult) -> RequestAttempt:
             # A lock that somebody holds refuses all others, and works nevertheless.
             is_refused = write.outcome == "failed" and not recording.model.read
             return RequestAttempt(write.began, write.outcome == "ok" or is_refused, write.said)
 
         async def write() -> RequestAttempt:
             results = await asyncio.gather(*map(workload.try_write, containers))
-            return max(map(attempt_of, results), key=lambda attempt: attempt.ok)
+            return max(map(as_request_attempt, results), key=lambda attempt: attempt.ok)
 
-        writes = [attempt_of(operation) for operation in recording.operations if operation.kind == "write"]
+        writes = [
+            as_request_attempt(operation) for operation in recording.operations if operation.kind == "write"
+        ]
         # Followers refuse writes, so it is enough if the last round of the clients has a success.
         latest = writes[-2 * spec.client_count :]
-        works = any(attempt.ok and attempt.began >= self.facts.last_disturbance_end for attempt in latest)
+        works = any(attempt.ok and attempt.began >= self.facts.last_disruption_end_time for attempt in latest)
         if not self._succeeded_before_faults(writes):
-            self._note_unchecked_recovery(recording.name, writes, latest)
+            self._warn_if_recovery_unchecked(recording.name, writes, latest)
         if not works and spec.recovery is None and self._succeeded_before_faults(writes):
             try:
                 await self._retry_until_working(spec, writes, write, 1)
@@ -136,7 +138,7 @@ class TrafficRecoveryCheck:
                 return self._failed_recovery_verdict(recording.name, text, [name], reads)
         return Verdict()
 
-    def _note_unchecked_recovery(
+    def _warn_if_recovery_unchecked(
         self, name: str, attempts: Sequence[RequestAttempt], latest: Sequence[RequestAttempt]
     ) -> None:
         """Add a note to the summary if traffic fails at the end, but its recovery could not be checked.
@@ -144,10 +146,10 @@ class TrafficRecoveryCheck:
         That is the case if the run had both a temporary fault and a disruptive step that was never undone.
         """
         has_broken = any(attempt.ok for attempt in attempts) and not any(attempt.ok for attempt in latest)
-        if has_broken and self.facts.ended_disturbances and self.facts.permanent_disturbances:
+        if has_broken and self.facts.ended_disruptions and self.facts.permanent_disruptions:
             self.notes.append(
                 f"the recovery of {name} was not checked: it fails at the end, "
-                f"but the scenario has not undone {self.facts.permanent_disturbances[-1]}"
+                f"but the scenario has not undone {self.facts.permanent_disruptions[-1]}"
             )
 
     def _judge_interrupted_recovery(self, name: str, attempts: Sequence[RequestAttempt]) -> Verdict:
@@ -156,15 +158,15 @@ class TrafficRecoveryCheck:
         It is then unknown whether the traffic would have recovered from the earlier fault.
         """
         facts, after = self.facts, self._attempts_after_faults(attempts)
-        if not (facts.ended_disturbances and facts.permanent_disturbances and after) or any(
+        if not (facts.ended_disruptions and facts.permanent_disruptions and after) or any(
             attempt.ok for attempt in after
         ):
             return Verdict()
-        if after[0].began >= facts.permanent_disturbances[0].began or not any(
+        if after[0].began >= facts.permanent_disruptions[0].began or not any(
             attempt.ok for attempt in attempts
         ):
             return Verdict()
-        reason = f"{name} had not recovered before {facts.permanent_disturbances[0]}, and never did"
+        reason = f"{name} had not recovered before {facts.permanent_disruptions[0]}, and never did"
         return Verdict(undecided=(f"{reason}: make that step later, or write `may_stay_broken: true`",))
 
     def _reads_failing_since_faults(
@@ -201,19 +203,19 @@ class TrafficRecoveryCheck:
         Successes before a permanent change, such as a `stop` step, do not count. In a run without faults or
         commands, any success counts, unless a program has exited since.
         """
-        if not self.facts.ended_disturbances:
+        if not self.facts.ended_disruptions:
             worked_at = min((attempt.began for attempt in attempts if attempt.ok), default=math.inf)
             ended = [program for program in self.facts.programs if program.exits and not program.is_running]
             has_ended = any(program.exits[-1].at >= worked_at for program in ended)
-            return worked_at < math.inf and self.facts.has_no_interference_since(worked_at) and not has_ended
-        changed_at = max((change.began for change in self.facts.permanent_disturbances), default=-math.inf)
+            return worked_at < math.inf and self.facts.has_only_observed_since(worked_at) and not has_ended
+        changed_at = max((change.began for change in self.facts.permanent_disruptions), default=-math.inf)
         return any(
-            attempt.ok and changed_at < attempt.began < self.facts.ended_disturbances[-1].began
+            attempt.ok and changed_at < attempt.began < self.facts.ended_disruptions[-1].began
             for attempt in attempts
         )
 
     def _attempts_after_faults(self, attempts: Sequence[RequestAttempt]) -> list[RequestAttempt]:
-        return [attempt for attempt in attempts if attempt.began >= self.facts.last_disturbance_end]
+        return [attempt for attempt in attempts if attempt.began >= self.facts.last_disruption_end_time]
 
     async def _retry_until_working(
         self,
@@ -230,7 +232,7 @@ class TrafficRecoveryCheck:
         after = self._attempts_after_faults(earlier)
         for step in self.facts.scenario.timeline:
             # Once it has worked again, a command of the scenario may break it on purpose.
-            if isinstance(step, model.ExecStep) and _requests_start_failing_at(after, step.at):
+            if isinstance(step, model.ExecStep) and _did_requests_start_failing_at(after, step.at):
                 return
         settle_s = spec.settle_s
         deadline, has_said = timeouts.Deadline(settle_s), False
@@ -242,13 +244,14 @@ class TrafficRecoveryCheck:
             if http_status(latest.said) == HTTPStatus.TOO_MANY_REQUESTS:
                 needed = 1  # a rate limit lets no series through
             if is_last and not latest.ok:
-                if not self.facts.ended_disturbances:
+                if not self.facts.ended_disruptions:
                     raise _RequestsStillFailing(
                         f'still fail {settle_s:g} s after the timeline: "{latest.said}"'
                     )
                 successes = sum(tried.ok for tried in after)
                 raise _RequestsStillFailing(
-                    f"still fail {latest.began - self.facts.last_disturbance_end:.0f} s after the last fault "
+                    f"still fail {latest.began - self.facts.last_disruption_end_time:.0f} s "
+                    "after the last fault "
                     f'({successes:,} of {len(after):,} have succeeded since): "{latest.said}"'
                 )
             if not latest.ok and not has_said:
@@ -269,9 +272,9 @@ class TrafficRecoveryCheck:
         """
         facts = self.facts
         for program in facts.programs:
-            if target in facts.names_of(program) and program.exits and not program.is_running:
+            if target in facts.all_names_of_program(program) and program.exits and not program.is_running:
                 has_finished = program.exits[-1].code == 0 and not program.exits[-1].is_stopped
-                if has_finished or facts.setting_covers_program(facts.scenario.may_stay_down, program):
+                if has_finished or facts.exemption_applies_to_program(facts.scenario.may_stay_down, program):
                     return True
         return False
 
@@ -286,7 +289,7 @@ class TrafficRecoveryCheck:
         broke_at = min(
             (attempt.began for attempt in attempts if attempt.began > worked_at), default=worked_at
         )
-        faults = self.facts.ended_disturbances
+        faults = self.facts.ended_disruptions
         sentences = [
             f"{name} worked {'before the faults' if faults else f'until {worked_at:.1f} s'}, but {text}",
             *describe_last_logged_error(self.facts, suspects),
@@ -300,13 +303,15 @@ class TrafficRecoveryCheck:
         return self.parties.attribute_blame(Verdict((finding,)), is_certain=is_certain)
 
 
-def describe_last_logged_error(facts: RunFacts, suspects: Sequence[str]) -> list[str]:
+def describe_last_logged_error(facts: RecoveryCheckContext, suspects: Sequence[str]) -> list[str]:
     """Quote the last error that a container logged, for use in a failure message.
 
     Containers named in ``suspects`` are tried first. Return a list with one sentence, or an empty list if no
     container logged an error.
     """
-    for program in sorted(facts.programs, key=lambda program: facts.names_of(program).isdisjoint(suspects)):
+    for program in sorted(
+        facts.programs, key=lambda program: facts.all_names_of_program(program).isdisjoint(suspects)
+    ):
         error = last_error(program.last_lines)
         if not error and program.exits and program.exits[-1].is_error:
             error = program.exits[-1].message
@@ -315,7 +320,7 @@ def describe_last_logged_error(facts: RunFacts, suspects: Sequence[str]) -> list
     return []
 
 
-def _requests_start_failing_at(attempts: Sequence[RequestAttempt], at: float) -> bool:
+def _did_requests_start_failing_at(attempts: Sequence[RequestAttempt], at: float) -> bool:
     """Return whether the last request before time ``at`` succeeded, and all requests after it failed.
 
     Requests in the first half second after ``at`` are ignored.

@@ -14,7 +14,7 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 
 from shoal.judge.verdict import Finding, Line, Verdict
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.results.assertions import Assertion, AssertionTally
 from shoal.scenario.worlds.transcript import ContainerOutput
 
@@ -56,7 +56,7 @@ class _PrintedAssertion(NamedTuple):
     """The parsed assertion record, or None if the line cannot be parsed."""
 
 
-def check_assertions(run: Evidence) -> Verdict:
+def check_assertions(run: RunObservations) -> Verdict:
     """Return a verdict with a finding for each Antithesis SDK assertion that a program has violated.
 
     The verdict is undecided if the SDK's output is incomplete or unreadable.
@@ -85,7 +85,7 @@ def check_assertions(run: Evidence) -> Verdict:
                 "give it a file, and print that with `tail -F` (docs/search.md)"
             )
     if users := {line.who for line in lines if '"antithesis_' in line.what}:
-        for gap in run.output.gaps_of(users):
+        for gap in run.output.log_gaps_of(users):
             doubts.setdefault(gap.container, f"assertions may be missing, because {gap}")
     for name, placed in run.docker.containers.items():
         file = placed.spec.environment.get(OUTPUT_VARIABLE)

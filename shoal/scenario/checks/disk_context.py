@@ -8,7 +8,7 @@ from dataclasses import replace
 from shoal.judge.verdict import Finding
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.schema.crash_point import crash_point_of
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 
 _POINT, _POWER_FAILURE = "The last crash point before it:", "The power failure at"
 
@@ -22,7 +22,7 @@ def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault]) -> Find
     earlier = sorted((fault for fault in acted if fault.began <= finding.at), key=lambda fault: fault.began)
     sentences = []
     crashes = [fault for fault in earlier if crash_point_of(fault.step)]
-    if crashes and (what := describe(crashes[-1].step)) not in finding.sentence:
+    if crashes and (what := describe_step(crashes[-1].step)) not in finding.sentence:
         sentences.append(f'{_POINT} "{what}" at {crashes[-1].began:.1f} s')
     strict = [fault for fault in earlier if any(loss.needs_strict_model() for loss in fault.losses or ())]
     if strict:

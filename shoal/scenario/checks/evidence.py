@@ -10,7 +10,7 @@ from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.observers.expectations import ExpectStepChecker
 from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import StepResult
@@ -21,7 +21,7 @@ from shoal.scenario.worlds.transcript import ContainerOutput
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Evidence:
+class RunObservations:
     """Everything that a run has observed so far, as the input of the checks."""
 
     scenario: Scenario
@@ -38,7 +38,7 @@ class Evidence:
     """What the containers have printed, and how their programs have ended."""
     seen_exits: Collection[str]
     """The containers whose exit a script has observed. The checks ignore these exits."""
-    parties: BlameTracker
+    parties: FailureCauseClassifier
     docker: DockerClient
     traffic: BackgroundTrafficRunner
     watches: WatchRecorder
@@ -57,4 +57,4 @@ class CheckResult(NamedTuple):
     histories: Sequence[WorkloadResult] = ()
 
 
-Check = Callable[[Evidence], Verdict | CheckResult]
+Check = Callable[[RunObservations], Verdict | CheckResult]

@@ -10,16 +10,16 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from shoal.judge.verdict import Verdict
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.schema.model import WRITE, WaitStep
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 REASONS_MAX = 10
 """How many faults are given as reasons why a run is undecided."""
 
 
-class FaultEffectLike(Protocol):
+class FaultEffectProtocol(Protocol):
     """The interface for reading whether a fault affected anything, in a scenario or a Maelstrom run."""
 
     @property
@@ -35,12 +35,12 @@ class FaultEffectLike(Protocol):
         """The reason why the fault affected nothing, or "" if it had an effect."""
 
 
-def check_faults_had_effect(run: Evidence) -> Verdict:
+def check_faults_had_effect(run: RunObservations) -> Verdict:
     """Return an undecided verdict if a fault of the timeline had no effect, or if no random fault had any."""
     variant = (
         run.scenario
-        if isinstance(run.scenario, ScenarioVariant)
-        else ScenarioVariant.from_scenario(run.scenario)
+        if isinstance(run.scenario, ScenarioWithChangedFaults)
+        else ScenarioWithChangedFaults.from_scenario(run.scenario)
     )
     reasons = [
         f'"{fault.what}" at {fault.at:.1f} s touched nothing: {fault.idle}'
@@ -59,7 +59,7 @@ def check_faults_had_effect(run: Evidence) -> Verdict:
     return _undecided_verdict(reasons)
 
 
-def _has_no_successful_request(run: Evidence, variant: ScenarioVariant) -> bool:
+def _has_no_successful_request(run: RunObservations, variant: ScenarioWithChangedFaults) -> bool:
     """Return whether the scenario's faults were meant to follow a successful request, but none succeeded."""
     if run.traffic.workloads or any(rule.model for rule in variant.judge):
         return False  # histories have their own rule
@@ -68,7 +68,7 @@ def _has_no_successful_request(run: Evidence, variant: ScenarioVariant) -> bool:
     return needs_success and not any(sample.ok for sample in run.traffic.samples)
 
 
-def check_random_faults_had_effect(drawn: Sequence[FaultEffectLike], source: str, remedy: str) -> Verdict:
+def check_random_faults_had_effect(drawn: Sequence[FaultEffectProtocol], source: str, remedy: str) -> Verdict:
     """Return an undecided verdict unless a random fault had an effect.
 
     ``remedy`` is the advice for the case that the seed drew no fault at all.
@@ -83,7 +83,7 @@ def check_random_faults_had_effect(drawn: Sequence[FaultEffectLike], source: str
     )
 
 
-def check_unsupported_faults(run: Evidence) -> Verdict:
+def check_unsupported_faults(run: RunObservations) -> Verdict:
     """Return an undecided verdict if a fault cannot act in this world, or if its effect is unknown."""
     reasons = [
         f'"{fault.what}" cannot act here: {fault.unreached}' for fault in run.faults if fault.unreached

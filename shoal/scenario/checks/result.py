@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.assertions import assertions_in_output
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.checks.started import describe_error_exits
 from shoal.scenario.observers.leaders import find_rival_leaders
 from shoal.scenario.results.result import Result
 
 
-def result_from_evidence(evidence: Evidence, verdict: Verdict, world: str, seed: int) -> Result:
+def result_from_observations(evidence: RunObservations, verdict: Verdict, world: str, seed: int) -> Result:
     """Build a run's Result from its observations and its verdict.
 
     The caller adds the remaining fields, such as the workloads and the effects of faults.

@@ -17,7 +17,7 @@ from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import TRANSACTION
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
-from shoal.scenario.checks.evidence import CheckResult, Evidence
+from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.workload_result import (
@@ -25,7 +25,7 @@ from shoal.scenario.results.workload_result import (
     WorkloadResult,
     append_longest_outages,
     periods_without_success,
-    with_anomalies,
+    with_isolation_anomalies,
 )
 from shoal.scenario.schema.rules import ScenarioRule, describe_rule, judge_pattern_counts
 from shoal.scenario.worlds.transcript import ContainerOutput
@@ -42,14 +42,16 @@ LATE_S = 0.05
 """The minimum uncertainty of a line's timestamp on a live cluster. A busy node reports a larger one."""
 
 
-def check_output_rules(run: Evidence) -> CheckResult:
+def check_output_rules(run: RunObservations) -> CheckResult:
     """Check the containers' output against each rule under the scenario key `judge`.
 
     Each rule contributes at most one finding, or else the reasons why it could not be decided.
     """
     whole, histories = Verdict(), []
     for rule in run.scenario.judge:
-        judged, history = judge_rule(rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S)
+        judged, history = check_output_against_rule(
+            rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S
+        )
         if history:
             model = MODELS[rule.model]
             ends = [call.end for call in history if call.outcome is Outcome.OK and not is_read(model, call)]
@@ -63,7 +65,7 @@ def check_output_rules(run: Evidence) -> CheckResult:
     return CheckResult(whole, histories)
 
 
-def judge_rule(
+def check_output_against_rule(
     rule: ScenarioRule, printed: ContainerOutput, end: float, late_s: float
 ) -> tuple[ModelVerdict, History | None]:
     """Check the containers' output against one `judge` rule.
@@ -73,7 +75,7 @@ def judge_rule(
     printed it.
     """
     name, history, judged = describe_rule(rule), None, ModelVerdict(Verdict())
-    gaps = printed.gaps_of(rule.containers)
+    gaps = printed.log_gaps_of(rule.containers)
     verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
     if not rule.model:
         verdict += judge_pattern_counts(rule, _lines_for_rule(rule, printed), is_complete=not gaps)
@@ -199,4 +201,4 @@ def _workload_result_from_history(
         outages=outages,
         notes=(f"only the first {PRINTED_MAX:,} of {len(history):,} operations are shown",) if is_cut else (),
     )
-    return with_anomalies(result, judged.isolation, JudgeOptions().isolation)
+    return with_isolation_anomalies(result, judged.isolation, JudgeOptions().isolation)

@@ -6,19 +6,19 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
-from shoal.scenario.checks.evidence import Evidence
+from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.schema import model
-from shoal.scenario.schema.containers import Program as Spec
+from shoal.scenario.schema.containers import ContainerOrServiceSpec as Spec
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
-from shoal.scenario.worlds.transcript import ContainerOutput, ProgramHistory
+from shoal.scenario.worlds.transcript import ContainerOutput, MainProcessSummary
 
 SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
 """Matches a plain container or service name: not an address, a URL, a host, or a name with a domain."""
 ERRORS_MAX = 20
 
 
-def check_programs_started(run: Evidence) -> Verdict:
+def check_programs_started(run: RunObservations) -> Verdict:
     """Return an undecided verdict if a container that the scenario tests or refers to never started."""
     if run.is_cut:  # later steps have started nothing
         return Verdict()
@@ -41,7 +41,7 @@ def check_programs_started(run: Evidence) -> Verdict:
     if scenario.judge and not printed.programs:
         missing.append("the rules of judge have nothing to judge: no container ever ran")
     if run.docker.knows_all and not scenario.compose:  # else there are further names
-        missing += _unknown_targets(scenario, printed)
+        missing += _describe_unknown_request_targets(scenario, printed)
     has_no_time = not (scenario.timeline or scenario.lasts)
     can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
     if can_break and has_no_time and any(program.is_running for program in printed.programs):
@@ -61,7 +61,7 @@ def describe_error_exits(scenario: model.Scenario, printed: ContainerOutput) -> 
     )[:ERRORS_MAX]
 
 
-def tests_user_programs(scenario: model.Scenario) -> bool:
+def has_user_programs_under_test(scenario: model.Scenario) -> bool:
     """Return whether a scenario tests programs of the user, and not only Shoal's swarm."""
     is_judged = (
         scenario.compose
@@ -84,7 +84,7 @@ def _names_under_test(scenario: model.Scenario, printed: ContainerOutput) -> set
     return tested
 
 
-def _unknown_targets(scenario: model.Scenario, printed: ContainerOutput) -> Iterator[str]:
+def _describe_unknown_request_targets(scenario: model.Scenario, printed: ContainerOutput) -> Iterator[str]:
     """Yield a message for each request target that names no container, service or alias.
 
     Only requests that are allowed to fail are checked, because a typo in their target would go unnoticed.
@@ -102,7 +102,7 @@ def _unknown_targets(scenario: model.Scenario, printed: ContainerOutput) -> Iter
             yield f'no container, service or alias has the name "{name}": correct it, or write an address'
 
 
-def _failed_starts(programs: Sequence[ProgramHistory], names: Collection[str]) -> Iterator[str]:
+def _failed_starts(programs: Sequence[MainProcessSummary], names: Collection[str]) -> Iterator[str]:
     """Yield a message for each container or service in ``names`` that failed to start, or was aborted."""
     for program in programs:
         if program.aborted and (program.service or program.container) in names:

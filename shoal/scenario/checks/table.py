@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.assertions import check_assertions
-from shoal.scenario.checks.evidence import Check, CheckResult, Evidence
+from shoal.scenario.checks.evidence import Check, CheckResult, RunObservations
 from shoal.scenario.checks.idle_faults import check_faults_had_effect, check_unsupported_faults
 from shoal.scenario.checks.rules import check_output_rules
 from shoal.scenario.checks.started import check_programs_started
@@ -36,7 +36,7 @@ CHECKS: tuple[Check, ...] = (
 )
 
 
-def run_checks(evidence: Evidence, leave_out: Check | None = None) -> CheckResult:
+def run_checks(evidence: RunObservations, leave_out: Check | None = None) -> CheckResult:
     """Run all checks except ``leave_out``, and return their combined verdict."""
     verdict, histories = Verdict(), list[WorkloadResult]()
     for check in CHECKS:

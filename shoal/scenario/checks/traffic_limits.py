@@ -7,20 +7,20 @@ from collections.abc import Sequence
 from fractions import Fraction
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.checks.evidence import Evidence
-from shoal.scenario.observers.parties import BlameTracker
-from shoal.scenario.results.traffic_figures import Sample, latency_text, percentile, share_text
-from shoal.scenario.workload.traffic import SAMPLES_MAX, FinishedTraffic, describe_unsent_requests
+from shoal.scenario.checks.evidence import RunObservations
+from shoal.scenario.observers.parties import FailureCauseClassifier
+from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
+from shoal.scenario.workload.traffic import SAMPLES_MAX, FinishedTrafficSamples, describe_unsent_requests
 
 
-def check_traffic_limits(run: Evidence) -> Verdict:
+def check_traffic_limits(run: RunObservations) -> Verdict:
     """Return whether each finished entry of `traffic` has kept its limits."""
     return sum(
         (judge_error_rate_and_latency(traffic, run.parties) for traffic in run.traffic.finished), Verdict()
     )
 
 
-def judge_error_rate_and_latency(traffic: FinishedTraffic, parties: BlameTracker) -> Verdict:
+def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: FailureCauseClassifier) -> Verdict:
     """Return the verdict on the error rate and the latency limits of an entry of `traffic`."""
     spec, verdict = traffic.spec, Verdict()
     if traffic.is_cut:
@@ -36,10 +36,12 @@ def judge_error_rate_and_latency(traffic: FinishedTraffic, parties: BlameTracker
     return verdict
 
 
-def _check_error_rate(traffic: FinishedTraffic, percent: Fraction, parties: BlameTracker) -> Verdict:
+def _check_error_rate(
+    traffic: FinishedTrafficSamples, percent: Fraction, parties: FailureCauseClassifier
+) -> Verdict:
     failed, sent = [sample for sample in traffic.samples if not sample.ok], len(traffic.samples)
     text = (
-        f"{len(failed):,} of {sent:,} requests failed ({share_text(len(failed), sent)}), "
+        f"{len(failed):,} of {sent:,} requests failed ({format_percentage(len(failed), sent)}), "
         f"and only {traffic.spec.may_lose} may"
     )
     if failed:
@@ -47,15 +49,17 @@ def _check_error_rate(traffic: FinishedTraffic, percent: Fraction, parties: Blam
     return _check_share_of_bad_requests(traffic, failed, percent, text, parties)
 
 
-def _check_latency(traffic: FinishedTraffic, name: str, limit_s: float, parties: BlameTracker) -> Verdict:
+def _check_latency(
+    traffic: FinishedTrafficSamples, name: str, limit_s: float, parties: FailureCauseClassifier
+) -> Verdict:
     samples, percent = traffic.samples, Fraction(name.removeprefix("p"))
     measured_s = percentile(sorted(sample.took_s for sample in samples), percent)
     text = (
-        f"{name} of {len(samples):,} requests is {latency_text(measured_s)}, "
-        f"and the limit is {latency_text(limit_s)}"
+        f"{name} of {len(samples):,} requests is {format_latency(measured_s)}, "
+        f"and the limit is {format_latency(limit_s)}"
     )
     if limit_s < measured_s <= limit_s + traffic.overhead_s:
-        own = f"Shoal needs up to {latency_text(traffic.overhead_s)} of that to start a request"
+        own = f"Shoal needs up to {format_latency(traffic.overhead_s)} of that to start a request"
         return _undecided_verdict(traffic, f"{text}, but {own}: choose a higher limit")
     if measured_s <= limit_s and not any(sample.ok for sample in samples):
         return _undecided_verdict(
@@ -68,7 +72,11 @@ def _check_latency(traffic: FinishedTraffic, name: str, limit_s: float, parties:
 
 
 def _check_share_of_bad_requests(
-    traffic: FinishedTraffic, bad: Sequence[Sample], percent: Fraction, text: str, parties: BlameTracker
+    traffic: FinishedTrafficSamples,
+    bad: Sequence[Sample],
+    percent: Fraction,
+    text: str,
+    parties: FailureCauseClassifier,
 ) -> Verdict:
     """Return a failed verdict with the message ``text`` if over ``percent`` of requests are in ``bad``.
 
@@ -92,5 +100,5 @@ def _check_share_of_bad_requests(
     return parties.attribute_blame(Verdict((finding,)))
 
 
-def _undecided_verdict(traffic: FinishedTraffic, reason: str) -> Verdict:
+def _undecided_verdict(traffic: FinishedTrafficSamples, reason: str) -> Verdict:
     return Verdict(undecided=(f"{traffic.spec.name}: {reason}",))

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
-from shoal.scenario.checks.evidence import CheckResult, Evidence
+from shoal.scenario.checks.evidence import CheckResult, RunObservations
 
 
-def check_workloads(run: Evidence) -> CheckResult:
+def check_workloads(run: RunObservations) -> CheckResult:
     """Return the combined verdict and the results of a run's workloads.
 
     A failed workload is left out if the user's script has read its findings, and so handles them itself.

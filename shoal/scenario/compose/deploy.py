@@ -49,7 +49,7 @@ def first_permitted_host(service: Service) -> str:
     return next((host for host in itertools.chain(named, first) if _meets_constraints(host, known)), "node-1")
 
 
-def is_global(service: Service) -> bool:
+def is_global_service(service: Service) -> bool:
     """Return whether a service has one container on each host."""
     return bool(service.get("deploy", {}).get("mode", "").startswith("global"))
 
@@ -66,16 +66,16 @@ def replica_hosts(service: Service, placed: Sequence[str], hosts: Sequence[str])
     among = among or [first_permitted_host(service)]
     return (
         [*among]
-        if is_global(service)
+        if is_global_service(service)
         else [*itertools.islice(itertools.cycle(among), replica_count(service))]
     )
 
 
 def needs_several_hosts(service: Service) -> bool:
     """Return whether `deploy` asks for the containers of a service to be on several hosts."""
-    placement = _placement(service)
+    placement = _placement_settings(service)
     is_limited = 0 < placement.get("max_replicas_per_node", 0) < replica_count(service)
-    return bool(is_global(service) or is_limited or placement.get("preferences"))
+    return bool(is_global_service(service) or is_limited or placement.get("preferences"))
 
 
 def permitted_hosts(service: Service, hosts: Sequence[str]) -> list[str]:
@@ -90,7 +90,7 @@ def unsupported_constraints(service: Service) -> list[str]:
     """
     return [
         text
-        for text in _placement(service).get("constraints", ())
+        for text in _placement_settings(service).get("constraints", ())
         if _parse_supported_constraint(text) is None
     ]
 
@@ -122,7 +122,7 @@ def placement_problems(
     ``placed`` lists the hosts that the scenario assigns to the service, ``chosen`` the resulting host of each
     replica, and ``hosts`` all hosts.
     """
-    placement = _placement(service)
+    placement = _placement_settings(service)
     for text in placement.get("constraints", ()):
         try:
             parse(text)
@@ -141,7 +141,7 @@ def placement_problems(
             f"{name} has {foreign[0]} in deploy.placement, but a project's hosts are only told apart by "
             f"the names node-1, node-2 ...: say which one is meant, as in place: {{{name}: node-1}}"
         )
-    if is_global(service) and sorted(chosen) != sorted({*placed} if foreign else permitted):
+    if is_global_service(service) and sorted(chosen) != sorted({*placed} if foreign else permitted):
         mode = service["deploy"]["mode"]
         yield f"{name} has deploy.mode {mode}, so it runs once on each host: leave {name} out of place"
     if len(placed) > max(1, len(chosen)):
@@ -154,7 +154,7 @@ def placement_problems(
             )
 
 
-def _placement(service: Service) -> Mapping[str, Any]:
+def _placement_settings(service: Service) -> Mapping[str, Any]:
     placement: Mapping[str, Any] = service.get("deploy", {}).get("placement", {})
     return placement
 
@@ -162,7 +162,9 @@ def _placement(service: Service) -> Mapping[str, Any]:
 def _supported_constraints(service: Service) -> list[Constraint]:
     return [
         constraint
-        for constraint in map(_parse_supported_constraint, _placement(service).get("constraints", ()))
+        for constraint in map(
+            _parse_supported_constraint, _placement_settings(service).get("constraints", ())
+        )
         if constraint is not None
     ]
 

@@ -61,7 +61,9 @@ def find_replica(model: Model, name: str) -> tuple[str, int] | None:
     return by_name.get(name)
 
 
-def replace_names(part: Part, names: Mapping[str, str], fields: tuple[str, ...], field: str = "") -> Part:
+def replace_names_in_fields(
+    part: Part, names: Mapping[str, str], fields: tuple[str, ...], field: str = ""
+) -> Part:
     """Return a copy of a scenario, or of a value in it, with names replaced as the mapping ``names`` says.
 
     Only fields listed in ``fields`` are changed, at any depth. ``field`` is the field that holds ``part``.
@@ -70,15 +72,16 @@ def replace_names(part: Part, names: Mapping[str, str], fields: tuple[str, ...],
     match part:
         case Struct():
             values = {
-                key: replace_names(getattr(part, key), names, fields, key) for key in part.__struct_fields__
+                key: replace_names_in_fields(getattr(part, key), names, fields, key)
+                for key in part.__struct_fields__
             }
             changed = replace(part, **values)
         case dict():
-            changed = {key: replace_names(value, names, fields) for key, value in part.items()}
+            changed = {key: replace_names_in_fields(value, names, fields) for key, value in part.items()}
         case tuple() if field in fields:
             changed = tuple(names.get(name, name) for name in part)
         case tuple():
-            changed = tuple(replace_names(item, names, fields) for item in part)
+            changed = tuple(replace_names_in_fields(item, names, fields) for item in part)
         case str() if field in fields and field != "to":  # a single `to` is a name for DNS
             changed = names.get(part, part)
     return cast(Part, changed)

@@ -24,10 +24,10 @@ def networks_of(model: Model, hosts: Sequence[str]) -> dict[str, ScenarioNetwork
 
     ``hosts`` are the hosts on which the project's containers run.
     """
-    return {run_name(key): _convert_network(model, key, hosts) for key in model.get("networks", {})}
+    return {run_name(key): _to_scenario_network(model, key, hosts) for key in model.get("networks", {})}
 
 
-def order_for_creation(networks: Mapping[str, ScenarioNetwork]) -> dict[str, ScenarioNetwork]:
+def networks_in_creation_order(networks: Mapping[str, ScenarioNetwork]) -> dict[str, ScenarioNetwork]:
     """Order the networks so that those with a fixed subnet are created first.
 
     If a network overlaps the subnet of `ingress`, a new ingress network on a spare subnet is put in front.
@@ -84,7 +84,7 @@ def fixed_addresses(model: Model, key: str) -> dict[str, str]:
     return {name: options["ipv4_address"] for name, options in endpoints.items() if "ipv4_address" in options}
 
 
-def _convert_network(model: Model, key: str, hosts: Sequence[str]) -> ScenarioNetwork:
+def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> ScenarioNetwork:
     network = model["networks"][key]
     blocks, driver = network.get("ipam", {}).get("config") or [], network.get("driver", "bridge")
     has_ipv6 = network.get("enable_ipv6", False)

@@ -31,7 +31,7 @@ def parse_container_state(listed: Mapping[str, Any]) -> str:
     return detail[1] if detail and state == "running" else state
 
 
-def with_new_state(service: ServiceResult, state: str, at: float) -> ServiceResult:
+def with_updated_state_and_outages(service: ServiceResult, state: str, at: float) -> ServiceResult:
     """Return a container's record with its new state, and with an outage begun or ended if needed.
 
     A one-off job that had already succeeded when it was first polled does not count as an outage.
@@ -106,6 +106,6 @@ class ContainerOutageRecorder:
         for name, service in self.services.items():
             state = states.get(f"/{name}", "removed" if ok(answer) else NO_HOST)
             if service.node == node and state != service.state:
-                self.services[name] = with_new_state(service, state, at)
+                self.services[name] = with_updated_state_and_outages(service, state, at)
                 if service.state:
                     self._say(f"{name} on {node}: {state}")

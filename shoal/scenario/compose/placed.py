@@ -19,11 +19,11 @@ from shoal.scenario.compose.names import (
     NETWORK_FIELDS,
     container_name,
     network_name,
-    replace_names,
+    replace_names_in_fields,
     run_name,
     short_replica_name,
 )
-from shoal.scenario.compose.networks import networks_of, order_for_creation
+from shoal.scenario.compose.networks import networks_in_creation_order, networks_of
 from shoal.scenario.compose.replicas import ALL, Replicas
 from shoal.scenario.compose.ties import same_host_dependencies
 from shoal.scenario.compose.volumes import named_volumes
@@ -86,7 +86,7 @@ class ComposeProjectOnHosts:
             for number, host in enumerate(self.hosts_of(service))
         }
 
-    def placed_container(self, service: str, container: ScenarioContainer) -> TrackedContainer:
+    def make_tracked_container(self, service: str, container: ScenarioContainer) -> TrackedContainer:
         """Build the record with which a run tracks a started container of a Compose service.
 
         The container is expected to keep running only with the restart policy `always` or `unless-stopped`.
@@ -97,7 +97,7 @@ class ComposeProjectOnHosts:
         spec = replace(container, environment={name: value or "" for name, value in variables.items()})
         return TrackedContainer(container.on, spec, networks, expected=stays, service=service)
 
-    def add_networks_and_client(self, scenario: Scenario) -> Scenario:
+    def add_networks_and_client_container(self, scenario: Scenario) -> Scenario:
         """Return the scenario with the Compose project's networks and Shoal's helper container `client`."""
         networks = networks_of(self.model, self.hosts_with_containers(scenario))
         client = ScenarioContainer(
@@ -111,7 +111,7 @@ class ComposeProjectOnHosts:
         scenario = _translate_compose_names(self, scenario)
         return replace(
             scenario,
-            networks=order_for_creation(networks | scenario.networks),
+            networks=networks_in_creation_order(networks | scenario.networks),
             containers=containers | scenario.containers,
         )
 
@@ -124,7 +124,7 @@ class ComposeProjectOnHosts:
         """Return whether these services differ in the hosts that they run on."""
         return len({frozenset(hosts) for hosts in map(self.hosts_of, services) if hosts}) > 1
 
-    def users_of(self, volume: str) -> list[str]:
+    def services_mounting_volume(self, volume: str) -> list[str]:
         """Return the Compose services that mount a named volume, in the order in which they start."""
         return [
             name
@@ -139,7 +139,9 @@ class ComposeProjectOnHosts:
             for service in self.services_in_dependency_order.values()
             for volume in named_volumes(service)
         )
-        return [volume for volume in used if self.are_on_different_hosts(self.users_of(volume))]
+        return [
+            volume for volume in used if self.are_on_different_hosts(self.services_mounting_volume(volume))
+        ]
 
 
 def replica_names(project: ComposeProjectOnHosts) -> Replicas:
@@ -175,4 +177,6 @@ def _translate_compose_names(project: ComposeProjectOnHosts, scenario: Scenario)
     made = [getattr(step, "name", "") for step in scenario.timeline]
     containers = without_keys(containers, CLIENT, *scenario.containers, *scenario.services, *made)
     networks = without_keys(networks, *PREDEFINED_NAMES, *scenario.networks, *made)
-    return replace_names(replace_names(scenario, containers, CONTAINER_FIELDS), networks, NETWORK_FIELDS)
+    return replace_names_in_fields(
+        replace_names_in_fields(scenario, containers, CONTAINER_FIELDS), networks, NETWORK_FIELDS
+    )

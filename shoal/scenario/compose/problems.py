@@ -57,7 +57,7 @@ def project_problems(project: ComposeProjectOnHosts, scenario: Scenario) -> Iter
             yield ("compose",), f"{name} has dockerfile_inline, which needs BuildKit: put it into a file"
         if name in scenario.containers:
             yield ("containers", name), "the project has a service of this name"
-    yield from data_folders.service_data_problems(project.services_in_dependency_order, project.data)
+    yield from data_folders.service_data_folder_problems(project.services_in_dependency_order, project.data)
     yield from _validate_with_project_containers(project, scenario)
 
 
@@ -66,7 +66,7 @@ def _validate_with_project_containers(
 ) -> Iterator[Problem]:
     """Validate a scenario with its Compose project's containers added. Yield (path, message) per error."""
     replicas = replica_names(project)
-    whole = project.add_networks_and_client(expand_replica_patterns(scenario, replicas))
+    whole = project.add_networks_and_client_container(expand_replica_patterns(scenario, replicas))
     own = dict(
         item
         for service in project.services_in_dependency_order
@@ -113,7 +113,7 @@ def _colocation_problems(project: ComposeProjectOnHosts) -> Iterator[str]:
     watched = data_folders.data_folder_volumes(project.services_in_dependency_order, project.data)
     for volume in project.shared_volumes():
         if volume in watched:
-            users = " and ".join(project.users_of(volume))
+            users = " and ".join(project.services_mounting_volume(volume))
             yield f"{users} share the volume {volume}, which `data` makes a host's disk: put them on one host"
 
 

@@ -21,7 +21,7 @@ from shoal.scenario.compose.names import (
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.compose.problems import project_problems
 from shoal.scenario.compose.ties import SameHostRequirement, same_host_requirements
-from shoal.scenario.compose.volumes import named_volumes, with_prefixed_name
+from shoal.scenario.compose.volumes import named_volumes, volume_with_prefixed_name
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import node_names
 from shoal.scenario.validation.problems import Problem
@@ -30,14 +30,14 @@ _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]
 """Matches what may be an image name in a Dockerfile: after FROM, --from= or ARG name=."""
 
 
-class Project(ComposeProjectOnHosts):
+class DeployableComposeProject(ComposeProjectOnHosts):
     """A Compose project whose services are assigned to hosts.
 
     It generates the Compose file that the hosts run, and warnings about differences from plain Docker.
     """
 
     @classmethod
-    def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> Project:
+    def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> DeployableComposeProject:
         """Create the project from its Compose configuration and a scenario's hosts and data folders."""
         return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data)
 
@@ -49,7 +49,8 @@ class Project(ComposeProjectOnHosts):
         """Yield a note for each Compose feature that behaves differently when services span several hosts."""
         for volume in self.shared_volumes():
             yield (
-                f"the volume {volume} is shared storage: {', '.join(self.users_of(volume))} see the same "
+                f"the volume {volume} is shared storage: "
+                f"{', '.join(self.services_mounting_volume(volume))} see the same "
                 "files on different hosts, and neither a partition nor a lost host takes them away"
             )
         for tie in same_host_requirements(self.model):
@@ -78,7 +79,7 @@ class Project(ComposeProjectOnHosts):
             ):
                 yield f"the name {CLIENT} resolves to both {name} and the container that Shoal adds"
 
-    def services_to_build_on(self, node: str, dockerfiles: Mapping[str, str]) -> list[str]:
+    def services_to_build_on_host(self, node: str, dockerfiles: Mapping[str, str]) -> list[str]:
         """Return the Compose services whose images must be built on a host, with base images first."""
         makers = {
             tag.removesuffix(":latest"): name
@@ -116,7 +117,8 @@ class Project(ComposeProjectOnHosts):
                 key: {"name": run_name(key), "external": True} for key in self.model.get("networks", ())
             },
             "volumes": {
-                key: with_prefixed_name(key, volume) for key, volume in self.model.get("volumes", {}).items()
+                key: volume_with_prefixed_name(key, volume)
+                for key, volume in self.model.get("volumes", {}).items()
             },
         }
 

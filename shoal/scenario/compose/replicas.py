@@ -105,6 +105,6 @@ def _containers_targeted_by(step: model.AnyStep) -> tuple[str, ...]:
 
     A `command` step has no known target: its container is merely where the command runs.
     """
-    if not model.is_disruptive(step) or isinstance(step, model.CommandStep):
+    if not model.is_disruptive_step(step) or isinstance(step, model.CommandStep):
         return ()
     return getattr(step, "container", ""), *getattr(step, "containers", ()), *getattr(step, "to", ())

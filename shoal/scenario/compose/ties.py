@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from shoal.node.containers.host_paths import emulated_host_path
-from shoal.node.model.access import is_below
+from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.mount import DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET
 from shoal.scenario.compose.deploy import Service
 from shoal.scenario.compose.names import Model, find_replica
@@ -71,7 +71,7 @@ def _requirements_from_host_access(model: Model, name: str) -> Iterator[SameHost
     services = model["services"]
     service, everything = services[name], tuple(services)
     for source, path in _host_mounts(service).items():
-        if path in (SOCKET, RUN) or is_below(path, DOCKER_ROOT):
+        if path in (SOCKET, RUN) or is_path_in_folders(path, DOCKER_ROOT):
             what = "the Docker socket " if path == SOCKET else ""
             yield SameHostRequirement(
                 everything, f"{name} mounts {what}{source}", "it sees only the containers of its host"

@@ -25,7 +25,7 @@ def named_volumes(service: Service) -> list[str]:
     return [mount["source"] for mount in mounts if mount["type"] == "volume" and "source" in mount]
 
 
-def with_prefixed_name(key: str, volume: Volume) -> Volume:
+def volume_with_prefixed_name(key: str, volume: Volume) -> Volume:
     """Return a Compose volume definition renamed to `play_KEY`, unless the volume is external.
 
     So a run never removes the volume in which the user keeps real data.

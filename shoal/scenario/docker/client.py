@@ -7,9 +7,9 @@ from typing import Any, Literal
 from urllib.parse import quote
 
 from shoal.node.model.ids import ALIAS_LABEL
-from shoal.node.model.reference import parse_reference
-from shoal.scenario.docker.commands import CommandRunner, TrackedContainer, last_line
-from shoal.scenario.docker.container_body import container_body
+from shoal.node.model.reference import parse_image_reference
+from shoal.scenario.docker.commands import ContainerCommandRunner, TrackedContainer, last_line
+from shoal.scenario.docker.container_body import container_create_request_body
 from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
@@ -18,7 +18,7 @@ Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
 PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
 
 
-class DockerClient(CommandRunner):
+class DockerClient(ContainerCommandRunner):
     """Sends the requests of the docker CLI, and tracks where each container is and whether it should run."""
 
     def __init__(self, testbed: Testbed) -> None:
@@ -73,7 +73,7 @@ class DockerClient(CommandRunner):
             body["EnableIPv6"] = True
         return await self._testbed.request(node, "POST", "/networks/create", body)
 
-    async def knows_network(self, node: str, name: str) -> bool:
+    async def is_network_visible_on_node(self, node: str, name: str) -> bool:
         """Return whether a node knows a network. Workers list unused overlays only with `scope=swarm`."""
         for query in ("", "?scope=swarm"):
             if (await self._testbed.request(node, "GET", f"/networks/{quote(name)}{query}")).code == 200:
@@ -88,10 +88,15 @@ class DockerClient(CommandRunner):
 
     async def run_container(self, name: str, spec: ScenarioContainer) -> Outcome:
         """Create and start a container, as `docker run -d` does. Pull the image if it is missing."""
-        create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
+        create = (
+            spec.on,
+            "POST",
+            f"/containers/create?name={quote(name)}",
+            container_create_request_body(spec),
+        )
         outcome = await self._testbed.request(*create)
         if outcome.code == 404 and error_message(outcome).startswith("No such image"):
-            image = quote(str(parse_reference(spec.image)))
+            image = quote(str(parse_image_reference(spec.image)))
             outcome = await self._testbed.request(spec.on, "POST", f"/images/create?fromImage={image}")
             if ok(outcome):
                 error = json.loads(outcome.text.splitlines()[-1]).get("error")
@@ -134,7 +139,7 @@ class DockerClient(CommandRunner):
         query = "force=1&v=1" if placed.spec.data else "force=1"
         return await self._testbed.request(placed.node, "DELETE", f"/containers/{quote(name)}?{query}")
 
-    async def connect_or_disconnect(
+    async def connect_or_disconnect_network(
         self, name: str, network: str, verb: Literal["connect", "disconnect"]
     ) -> Outcome:
         """Connect a container to a network, or disconnect it."""

@@ -61,7 +61,7 @@ class TrackedContainer:
     """Its service, if it belongs to a Compose project."""
 
 
-class CommandRunner:
+class ContainerCommandRunner:
     """Runs commands in containers by name, and tracks the node of each container."""
 
     def __init__(self, testbed: Testbed) -> None:
@@ -70,7 +70,7 @@ class CommandRunner:
         """The nodes that should be up: all but those that the run has killed, and not started again."""
         self._testbed = testbed
 
-    def has_lost_host(self, name: str) -> bool:
+    def was_container_host_killed(self, name: str) -> bool:
         """Return whether the run has killed the host of a container."""
         return self.containers[name].node not in self.living
 

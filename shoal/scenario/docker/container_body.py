@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from shoal.node.model.mount import DATA_LABEL
-from shoal.scenario.schema.containers import Program, ScenarioContainer, normalize_folder_paths
+from shoal.scenario.schema.containers import ContainerOrServiceSpec, ScenarioContainer, normalize_folder_paths
 
 FOREVER = ("sleep", "infinity")
 """The default command for the images in SHELLS, whose own shell would exit at once."""
@@ -15,7 +15,7 @@ FILES_AT = "/app"
 SHELLS = ("host", "python", "alpine", "busybox", "debian", "ubuntu", "nicolaka/netshoot")
 
 
-def container_body(spec: ScenarioContainer) -> dict[str, Any]:
+def container_create_request_body(spec: ScenarioContainer) -> dict[str, Any]:
     """Return the body of POST /containers/create."""
     networks = spec.joined_networks
     endpoint: dict[str, Any] = {"Aliases": list(spec.aliases)} if spec.aliases else {}
@@ -50,12 +50,12 @@ def container_body(spec: ScenarioContainer) -> dict[str, Any]:
     }
 
 
-def command_of(spec: Program) -> tuple[str, ...]:
+def command_of(spec: ContainerOrServiceSpec) -> tuple[str, ...]:
     """Return a container's command. For base images such as `alpine`, the default is `sleep infinity`."""
     return spec.command or (FOREVER if spec.image.partition(":")[0] in SHELLS else ())
 
 
-def ports_of(spec: Program) -> Iterator[tuple[str, str, str]]:
+def ports_of(spec: ContainerOrServiceSpec) -> Iterator[tuple[str, str, str]]:
     """Yield (host port, container port, protocol) for each published port."""
     for text in spec.publish:
         rest, _, protocol = text.partition("/")

@@ -13,14 +13,16 @@ from shoal.scenario.schema.values import Seconds
 NANOSECONDS = 1_000_000_000
 
 
-def service_body(name: str, spec: ScenarioService, secrets: Mapping[str, str]) -> dict[str, Any]:
+def service_create_request_body(
+    name: str, spec: ScenarioService, secrets: Mapping[str, str]
+) -> dict[str, Any]:
     """Return the body of POST /services/create. ``secrets`` are ids by name."""
     body: dict[str, Any] = {
         "Name": name,
         "Labels": {},
         "TaskTemplate": {
             "ContainerSpec": {**_container_spec(spec), "Secrets": _secret_references(secrets)},
-            "Placement": _placement(spec),
+            "Placement": _placement_config(spec),
             "Networks": [{"Target": network} for network in spec.networks or (spec.network,) if network],
             "ForceUpdate": 0,
         },
@@ -65,7 +67,7 @@ def _container_spec(spec: ScenarioService) -> dict[str, Any]:
         container["Dir"] = FILES_AT
         container["Mounts"] = [{"Type": "bind", "Source": spec.files, "Target": FILES_AT, "ReadOnly": True}]
     if spec.healthcheck is not None:
-        container["Healthcheck"] = _health_check(spec.healthcheck)
+        container["Healthcheck"] = _health_check_config(spec.healthcheck)
     return container
 
 
@@ -80,7 +82,7 @@ def _secret_references(secrets: Mapping[str, str]) -> list[dict[str, Any]]:
     ]
 
 
-def _placement(spec: ScenarioService) -> dict[str, Any]:
+def _placement_config(spec: ScenarioService) -> dict[str, Any]:
     placement: dict[str, Any] = {}
     if spec.constraints:
         placement["Constraints"] = list(spec.constraints)
@@ -89,7 +91,7 @@ def _placement(spec: ScenarioService) -> dict[str, Any]:
     return placement
 
 
-def _health_check(check: HealthCheck) -> dict[str, Any]:
+def _health_check_config(check: HealthCheck) -> dict[str, Any]:
     return {
         "Test": ["CMD-SHELL", check.test],
         "Interval": _nanoseconds(check.interval),
@@ -123,7 +125,7 @@ def _nanoseconds(span: Seconds) -> int:
     return round(span * NANOSECONDS)
 
 
-def update_spec(spec: dict[str, Any], step: UpdateServiceStep) -> None:
+def apply_update_to_service_spec(spec: dict[str, Any], step: UpdateServiceStep) -> None:
     """Change the spec of a service as the options of `docker service update` do."""
     template = spec["TaskTemplate"]
     container = template["ContainerSpec"]
@@ -137,6 +139,6 @@ def update_spec(spec: dict[str, Any], step: UpdateServiceStep) -> None:
     if step.constraints is not None:
         template.setdefault("Placement", {})["Constraints"] = list(step.constraints)
     if step.healthcheck is not None:
-        container["Healthcheck"] = _health_check(step.healthcheck)
+        container["Healthcheck"] = _health_check_config(step.healthcheck)
     if step.force:
         template["ForceUpdate"] = template.get("ForceUpdate", 0) + 1

@@ -66,7 +66,7 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
         return
     deadline = timeouts.Deadline(what="the hosts to learn of the networks")
     for node in testbed.node_names():
-        while not await docker.knows_network(node, shared[-1]):
+        while not await docker.is_network_visible_on_node(node, shared[-1]):
             if deadline.is_over():
                 timeout = TimedOut(f"{node} has not learned of network {shared[-1]}")
                 raise StepFailed(describe_error_and_record_timeout(timeout, testbed))

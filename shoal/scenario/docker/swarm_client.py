@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import quote
 
 from shoal.scenario.docker.client import ok
-from shoal.scenario.docker.service_body import service_body, update_spec
+from shoal.scenario.docker.service_body import apply_update_to_service_spec, service_create_request_body
 from shoal.scenario.docker.service_state import ServiceState, service_state
 from shoal.scenario.schema import swarm_steps as steps
 from shoal.scenario.schema.services import ScenarioService
@@ -42,11 +42,15 @@ class SwarmClient:
                 return await self.create_service(step.name, step.service, manager)
             case steps.UpdateServiceStep():
                 return await self._modify_spec(
-                    manager, f"/services/{quote(step.service)}", lambda spec: update_spec(spec, step)
+                    manager,
+                    f"/services/{quote(step.service)}",
+                    lambda spec: apply_update_to_service_spec(spec, step),
                 )
             case steps.ScaleStep():
                 return await self._modify_spec(
-                    manager, f"/services/{quote(step.service)}", lambda spec: _scale(spec, step.replicas)
+                    manager,
+                    f"/services/{quote(step.service)}",
+                    lambda spec: _set_replica_count(spec, step.replicas),
                 )
             case steps.RollbackStep():
                 path = f"/services/{quote(step.service)}"
@@ -55,7 +59,7 @@ class SwarmClient:
                 return await self._testbed.request(manager, "DELETE", f"/services/{quote(step.service)}")
             case steps.UpdateNodeStep():
                 return await self._modify_spec(
-                    manager, f"/nodes/{quote(step.node)}", lambda spec: _update_node(spec, step)
+                    manager, f"/nodes/{quote(step.node)}", lambda spec: _apply_update_to_node_spec(spec, step)
                 )
             case steps.RemoveNodeStep():
                 force = "?force=1" if step.force else ""
@@ -74,7 +78,7 @@ class SwarmClient:
             if not ok(outcome):
                 return outcome
             secrets[secret] = json.loads(outcome.text)["ID"]
-        body = service_body(name, spec, secrets)
+        body = service_create_request_body(name, spec, secrets)
         return await self._testbed.request(manager, "POST", "/services/create", body)
 
     async def read_service_state(self, service: str) -> ServiceState:
@@ -134,11 +138,11 @@ def _encode_filters(**filters: dict[str, bool]) -> str:
     return quote(json.dumps(filters))
 
 
-def _scale(spec: dict[str, Any], replicas: int) -> None:
+def _set_replica_count(spec: dict[str, Any], replicas: int) -> None:
     spec["Mode"]["Replicated"] = {"Replicas": replicas}
 
 
-def _update_node(spec: dict[str, Any], step: steps.UpdateNodeStep) -> None:
+def _apply_update_to_node_spec(spec: dict[str, Any], step: steps.UpdateNodeStep) -> None:
     if step.availability is not None:
         spec["Availability"] = step.availability
     if step.role is not None:

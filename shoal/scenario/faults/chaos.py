@@ -19,7 +19,7 @@ from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.schema.targets import has_several_targets, with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variable_values_for_seed
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.recipe_kinds import disk_fault_coverage_notes
 
 
@@ -29,16 +29,16 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
     Its `chaos` entries become timeline steps, steps with several targets become one step per target, and each
     Compose variable gets one of its possible values.
     """
-    scenario = _with_chosen_variables(scenario, seed)
+    scenario = _with_variable_values_for_seed(scenario, seed)
     if not scenario.chaos:
         return with_one_target_per_step(scenario, seed)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}
     waits: list[model.AnyStep] = []
-    choices = list(ScenarioVariant.from_scenario(scenario).choices)
+    choices = list(ScenarioWithChangedFaults.from_scenario(scenario).choices)
     lasts = scenario.lasts
     for number, chaos in enumerate(scenario.chaos):
-        drawing = (CommonRecipeFaultGenerator if chaos.is_recipe else FaultGenerator)(
+        drawing = (CommonRecipeFaultGenerator if chaos.uses_common_recipe else FaultGenerator)(
             chaos, scenario, random.Random(f"{seed}/chaos/{number}")
         )
         for step in drawing.generate_fault_steps():
@@ -47,20 +47,20 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
                 continue
             identity = f"chaos-{len(steps)}"
             steps.append(replace(step, id=identity))
-            until[identity] = math.inf if chaos.is_recipe else chaos.until_s(scenario.lasts)
+            until[identity] = math.inf if chaos.uses_common_recipe else chaos.until_s(scenario.lasts)
         if isinstance(drawing, CommonRecipeFaultGenerator):
             choices.append(f"this seed has turned on: {', '.join(drawing.kinds)}")
             choices += disk_fault_coverage_notes(chaos, scenario)
             lasts = Seconds(max(lasts, drawing.end_s))
     timeline = tuple(sorted([*scenario.timeline, *waits, *steps], key=lambda step: step.at))
     variant = replace(
-        ScenarioVariant.from_scenario(scenario),
+        ScenarioWithChangedFaults.from_scenario(scenario),
         chaos=(),
         timeline=timeline,
         drawn=frozenset(until),
         until=until,
     )
-    if any(chaos.is_recipe for chaos in scenario.chaos):
+    if any(chaos.uses_common_recipe for chaos in scenario.chaos):
         variant = replace(
             variant, lasts=Seconds(max(lasts, planned_duration_of(variant))), choices=tuple(choices)
         )
@@ -68,13 +68,15 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
     return with_one_target_per_step(variant, seed)
 
 
-def _with_chosen_variables(scenario: Scenario, seed: int) -> Scenario:
+def _with_variable_values_for_seed(scenario: Scenario, seed: int) -> Scenario:
     if all(len(values) == 1 for values in scenario.variables.values()):
         return scenario
     chosen = variable_values_for_seed(scenario, seed)
     sentence = f"this seed has set {', '.join(f'{name}={value}' for name, value in chosen.items())}"
     variables = {name: (value,) for name, value in chosen.items()}
-    return replace(ScenarioVariant.from_scenario(scenario), variables=variables, choices=(sentence,))
+    return replace(
+        ScenarioWithChangedFaults.from_scenario(scenario), variables=variables, choices=(sentence,)
+    )
 
 
 def depends_on_seed(scenario: Scenario) -> bool:

@@ -19,10 +19,10 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode
 from shoal.scenario.results.fault_effects import FaultEffect, Unit
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
-from shoal.scenario.schema.model import duration_of
+from shoal.scenario.schema.model import fault_duration_of
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -142,7 +142,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
     early = {"heal": "healed early", "step": "a step ended it early"}.get(fault.why or "")
     return FaultEffect(
         step=fault.number,
-        what=describe(fault.step),
+        what=describe_step(fault.step),
         id=fault.step.id,
         kind=str(fault.step.__struct_config__.tag),
         at=fault.began,
@@ -155,7 +155,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
         idle="" if matched else advice,
         notes=(
             *fault.notes,
-            *([f"{early}, at {fault.ended:.1f} s"] if early and duration_of(fault.step) else ()),
+            *([f"{early}, at {fault.ended:.1f} s"] if early and fault_duration_of(fault.step) else ()),
         ),
     )
 
@@ -194,10 +194,10 @@ def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnd
     for share in fault.shares:
         if (count := share.count) is None:
             continue
-        packets.add_counts(count.matched - count.own_matched, count.hits - count.own_hits)
-        (calls if _do_node_internal_calls_count(fault, step, share.node, subject) else uncounted).add_counts(
-            count.own_matched, count.own_hits
-        )
+        packets.add_match_and_hit_counts(count.matched - count.own_matched, count.hits - count.own_hits)
+        (
+            calls if _should_count_node_internal_calls(fault, step, share.node, subject) else uncounted
+        ).add_match_and_hit_counts(count.own_matched, count.own_hits)
     if packets.matched or not calls.matched:
         counted, unit, swarm_hits = (
             packets,
@@ -228,12 +228,14 @@ class _AffectedTrafficTotals:
     matched: int = 0
     hits: int = 0
 
-    def add_counts(self, matched: int, hits: int) -> None:
+    def add_match_and_hit_counts(self, matched: int, hits: int) -> None:
         self.matched += matched
         self.hits += hits
 
 
-def _do_node_internal_calls_count(fault: Fault, step: FaultStep, node: str, subject: SystemUnderTest) -> bool:
+def _should_count_node_internal_calls(
+    fault: Fault, step: FaultStep, node: str, subject: SystemUnderTest
+) -> bool:
     """Return whether a fault counts as effective if it only affected a node's own calls or clock.
 
     That depends on whether the run tests Shoal's swarm or the user's containers, as ``subject`` says.

@@ -17,7 +17,7 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import KillStep
-from shoal.scenario.worlds.testbed import ArmedCrashPoint, DataFolders, StepFailed, Testbed
+from shoal.scenario.worlds.testbed import ArmedCrashPoint, DataFolderFaultInjector, StepFailed, Testbed
 
 POLL_S = 0.05
 """The polling interval for a crash point. The program stays stopped at the point until it is killed."""
@@ -67,7 +67,7 @@ class CrashInjector:
             raise StepFailed("; ".join(fault.warnings))
 
     async def _kill_at_crash_point(
-        self, fault: Fault, step: KillStep, folders: DataFolders, armed: ArmedCrashPoint
+        self, fault: Fault, step: KillStep, folders: DataFolderFaultInjector, armed: ArmedCrashPoint
     ) -> None:
         with closing(armed):
             if (reached := await _wait_for_crash_point(fault, step, armed, self.testbed)) is None:
@@ -76,7 +76,7 @@ class CrashInjector:
             fault.step, fault.began = reached, self.testbed.now()
             await self._kill_now(fault, reached, folders)
 
-    async def _kill_now(self, fault: Fault, step: KillStep, folders: DataFolders) -> None:
+    async def _kill_now(self, fault: Fault, step: KillStep, folders: DataFolderFaultInjector) -> None:
         try:
             await self.kill(fault, step)
         except StepFailed as error:
@@ -95,11 +95,11 @@ async def _wait_for_crash_point(
     """
     assert step.point is not None, "only a step with a point is armed"
     until = fault.began + step.point.within
-    while fault.is_armed and testbed.now() < until and armed.reached_point() is None:
+    while fault.is_armed and testbed.now() < until and armed.reached_crash_point() is None:
         await testbed.sleep_until(min(until, testbed.now() + POLL_S))
     armed.disarm()
     fault.is_armed = False
-    if (point := armed.reached_point()) is None:
+    if (point := armed.reached_crash_point()) is None:
         waited = span(round(min(testbed.now(), until) - fault.began, 1))
         fault.warnings.append(
             f"{step.container} did not come to this point within {waited}: "

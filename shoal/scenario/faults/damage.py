@@ -43,7 +43,7 @@ async def damage_file(step: DamageStep, testbed: Testbed, docker: DockerClient, 
     folders = normalize_folder_paths(placed.spec.data)
     if not any(step.file.startswith(f"{folder}/") for folder in folders):
         raise StepFailed(f"{step.file} is in no data folder of {step.container}: name its folder in `data`")
-    if docker.has_lost_host(step.container):
+    if docker.was_container_host_killed(step.container):
         raise StepFailed(f"{placed.node} is down: choose a time at which the host runs")
     body = {
         "Image": "python:built-in",

@@ -57,14 +57,14 @@ def truncate_scenario(scenario: model.Scenario, end: float) -> model.Scenario:
                 away.add(step.target_name)
             case model.StopStep() | model.RemoveStep() | model.DisconnectStep():
                 away.add(step.container)
-        if (name := _target_restored_by(step)) in away:
+        if (name := _target_restored_by_step(step)) in away:
             away.remove(name)
             end = max(end, round(step.at + ROUNDING_S, 3))
     steps = tuple(_shorten_fault(end, step) for step in scenario.timeline if step.at < end)
     return replace(scenario, timeline=steps, lasts=Seconds(end))
 
 
-def _target_restored_by(step: model.AnyStep) -> str:
+def _target_restored_by_step(step: model.AnyStep) -> str:
     match step:
         case model.StartStep():
             return step.target_name

@@ -15,7 +15,7 @@ from shoal.scenario.compose.empty_disk import recreate_with_empty_volumes
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_success_or_unchanged, ok
 from shoal.scenario.faults.counter import FaultEffectCounter
 from shoal.scenario.faults.crashes import CrashInjector
-from shoal.scenario.faults.new_address import dynamic_addresses, occupy_addresses
+from shoal.scenario.faults.new_address import block_reuse_of_old_addresses, dynamic_addresses
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.testbed import StepFailed, Testbed, describe_error_and_record_timeout
@@ -60,7 +60,7 @@ class LifecycleStepExecutor:
         self._all_down.clear()
         try:
             self._halted = dict.fromkeys(nodes, self._testbed.now())
-            await self._testbed.halt_nodes(nodes)
+            await self._testbed.freeze_nodes_simultaneously(nodes)
             yield
         finally:
             self._halted = {}
@@ -135,7 +135,7 @@ class LifecycleStepExecutor:
         if step.node and step.node not in self._halted:
             await self._read_disks_and_counters(step.node)
         hosted = [name for name, placed in self._docker.containers.items() if placed.node == step.node]
-        fault, lasts = self._record.record_fault_start(number, step), model.duration_of(step)
+        fault, lasts = self._record.record_fault_start(number, step), model.fault_duration_of(step)
         fault.began = self._halted.get(step.node, fault.began)
         fault.touched = lambda: len(hosted) if step.node else 1
         if lasts:  # before the change: the run can be interrupted during it
@@ -209,7 +209,7 @@ class LifecycleStepExecutor:
         elif isinstance(step, model.KillStep) and step.new_address:
             addresses = await dynamic_addresses(self._docker, name)
             if is_success_or_unchanged(outcome := await self._docker.change_state(name, "kill")):
-                await occupy_addresses(self._docker, name, addresses, self._placeholders)
+                await block_reuse_of_old_addresses(self._docker, name, addresses, self._placeholders)
         else:
             outcome = await self._docker.change_state(name, cast("Verb", type(step).__struct_config__.tag))
         if not is_success_or_unchanged(outcome):
@@ -230,9 +230,9 @@ class LifecycleStepExecutor:
             await self._start_or_resume(step)
         except StepFailed as error:
             # A heal need not bring back a container that a later step has taken away, or its host.
-            is_early = self._testbed.now() < fault.began + model.duration_of(step) - ROUNDING_S
+            is_early = self._testbed.now() < fault.began + model.fault_duration_of(step) - ROUNDING_S
             is_gone = step.container and (
-                not self._docker.knows_all or self._docker.has_lost_host(step.container)
+                not self._docker.knows_all or self._docker.was_container_host_killed(step.container)
             )
             if not (is_early and is_gone):
                 self._not_returned(fault, f"{step.target_name} has not come back: {error}")

@@ -33,7 +33,7 @@ async def dynamic_addresses(docker: DockerClient, name: str) -> dict[str, int]:
     return addresses
 
 
-async def occupy_addresses(
+async def block_reuse_of_old_addresses(
     docker: DockerClient, name: str, addresses: dict[str, int], numbers: Iterator[int]
 ) -> None:
     """Start placeholder containers until a container cannot get its old addresses back. Raises Failed."""

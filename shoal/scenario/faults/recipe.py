@@ -21,7 +21,7 @@ from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.recipe_kinds import has_real_disks, recipe_kinds
+from shoal.scenario.validation.recipe_kinds import has_real_disks, targets_by_fault_kind
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
@@ -63,7 +63,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         super().__init__(chaos, scenario, rng)
         self._scenario = scenario
         self._targets = tuple(self._busy_until)
-        self._reach = recipe_kinds(chaos, scenario)
+        self._reach = targets_by_fault_kind(chaos, scenario)
         self._picks = chaos.pick or rng.choice(PICKS)
         self.kinds: list[RecipeKind] = []
         """The kinds that this seed turns on."""
@@ -95,7 +95,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
                     fault = crash
                 at = fault.at
                 if rng.random() > overlap_rate:
-                    at += model.duration_of(fault)
+                    at += model.fault_duration_of(fault)
             at += rng.uniform(chaos.every[0], slowest_s)
         yield from self._wait_for_write_step(self._until_s)
 
@@ -120,7 +120,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         self, crashes: Sequence[RecipeKind], first: model.AnyStep
     ) -> model.AnyStep | None:
         """Return a random crash step, timed during the fault ``first`` or shortly after its end."""
-        rng, lasts = self._rng, model.duration_of(first)
+        rng, lasts = self._rng, model.fault_duration_of(first)
         if isinstance(first, model.LifecycleStep) or rng.choice((False, True)):
             return self._random_fault_of_kinds(crashes, first.at + lasts + log_uniform(rng, *RECOVERY_S))
         return self._random_fault_of_kinds(crashes, first.at + rng.uniform(0.0, lasts))
@@ -144,7 +144,10 @@ class CommonRecipeFaultGenerator(FaultGenerator):
                 return self._random_crash_step(kind, running, at, lasts)
             case "pause":
                 return model.PauseStep(
-                    at=at, lasts=lasts, optional=True, **self._reserve_targets(running, at + lasts)
+                    at=at,
+                    lasts=lasts,
+                    optional=True,
+                    **self._pick_and_reserve_fault_targets(running, at + lasts),
                 )
             case "slow-disk":
                 delay = _round_to_milliseconds(log_uniform(rng, *DISK_DELAY_S))
@@ -171,7 +174,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
             point=point,
             power=cuts_power and not self._chaos.nodes,
             disk="ext4" if cuts_power and has_real_disks(self._scenario) else "strict",
-            **self._reserve_targets(running, until_s),
+            **self._pick_and_reserve_fault_targets(running, until_s),
         )
 
     def _with_crash_point_trigger(self, fault: model.AnyStep) -> Iterator[model.AnyStep]:
@@ -191,7 +194,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         else:
             yield fault
 
-    def _reserve_targets(self, running: Sequence[str], until_s: float) -> dict[str, Any]:
+    def _pick_and_reserve_fault_targets(self, running: Sequence[str], until_s: float) -> dict[str, Any]:
         """Pick random targets from ``running``, and reserve them for one fault until ``until_s``.
 
         Return them as the keyword argument `nodes` or `containers` for the fault's step.

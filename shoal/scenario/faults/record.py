@@ -17,7 +17,7 @@ from shoal.node.chaos.table import FaultCount
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.results.fault_effects import Ending
 from shoal.scenario.schema.model import AnyStep, LifecycleStep
-from shoal.scenario.worlds.testbed import DataLoss
+from shoal.scenario.worlds.testbed import PowerFailureDataLoss
 
 FAULTS_MAX = 100_000
 """How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
@@ -60,7 +60,7 @@ class Fault:
     """Returns the hit count of a fault that is not in the nodes' fault tables."""
     warnings: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    losses: list[DataLoss] | None = None
+    losses: list[PowerFailureDataLoss] | None = None
     """For a power failure of real programs: what it did to the data folders of each container."""
 
 

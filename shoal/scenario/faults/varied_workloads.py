@@ -11,7 +11,7 @@ from shoal.node.chaos.durations import span
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.schema.background import CLIENTS_MAX, ScenarioTraffic
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 CLIENT_FACTORS = (1, 1, 2, 3)
 KEYS = (2, 3, 5, 10)
@@ -20,7 +20,9 @@ APPENDS = (2, 4, 8, 32)
 PAUSES_S = (0.0, 0.005, 0.02)
 
 
-def with_random_workload_options(scenario: ScenarioVariant, rng: random.Random) -> ScenarioVariant:
+def with_random_workload_options(
+    scenario: ScenarioWithChangedFaults, rng: random.Random
+) -> ScenarioWithChangedFaults:
     """Return the scenario with random options in its workloads, and a note on each choice for the summary."""
     traffic, choices = list(scenario.traffic), list(scenario.choices)
     for number, spec in enumerate(scenario.traffic):

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from shoal.advice.suggestions import suggested_command
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.compose.placed import replica_names
 from shoal.scenario.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.examples import example_hint
@@ -35,7 +35,7 @@ from shoal.scenario.files.yaml12 import (
     Yaml12Loader,
     parse_scalar_node,
 )
-from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.model import AnyStep, ExecStep, RunStep, Scenario
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
@@ -56,7 +56,7 @@ _PATH = re.compile(r" - at `\$([^`]*)`$")
 _PART = re.compile(r"\[(\d+)\]|(\[\.\.\.\])|\.([^.\[]+)")
 
 Whole = TypeVar("Whole")
-AnyProgram = TypeVar("AnyProgram", bound=Program)
+AnyProgram = TypeVar("AnyProgram", bound=ContainerOrServiceSpec)
 Position: TypeAlias = tuple[int, int]
 Key: TypeAlias = tuple[str | int | None, ...]
 """The path to a value. A part is None where msgspec does not name the key of a mapping."""
@@ -92,7 +92,7 @@ def read_file(path: Path) -> tuple[Scenario, Positions]:
         raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes")
     try:
         text = decode_text(content)
-    except NotText as error:
+    except TextDecodeError as error:
         raise ScenarioError(f"{path}: {error}") from None
     value, positions = parse_yaml(text, str(path))
     if _is_compose_file(value):
@@ -134,7 +134,7 @@ def _raise_first_problem(candidates: Iterable[Problem], name: str, positions: Po
     """Raise ScenarioError for the first problem, if there is any. ``name`` is the name of the file."""
     if problem := next(iter(candidates), None):
         key, reason = problem
-        raise _error_at(name, _position_of_key(positions, key), reason)
+        raise _make_error_at_position(name, _position_of_key(positions, key), reason)
 
 
 def _is_compose_file(value: Any) -> bool:
@@ -155,14 +155,16 @@ def parse_yaml(text: str, name: str) -> tuple[Any, Positions]:
     try:
         root = yaml.compose(text, Loader=Yaml12Loader)
     except yaml.MarkedYAMLError as error:
-        where = _position_of_mark(error.problem_mark) if error.problem_mark is not None else (1, 1)
-        raise _error_at(
+        where = (
+            _line_and_column_of_yaml_mark(error.problem_mark) if error.problem_mark is not None else (1, 1)
+        )
+        raise _make_error_at_position(
             name, where, f"invalid YAML: {_whitespace_hint(text, where) or error.problem}"
         ) from None
     except yaml.YAMLError as error:
-        raise _error_at(name, (1, 1), f"invalid YAML: {error}") from None
+        raise _make_error_at_position(name, (1, 1), f"invalid YAML: {error}") from None
     if root is None:
-        raise _error_at(name, (1, 1), "the file is empty: a scenario has at least a title")
+        raise _make_error_at_position(name, (1, 1), "the file is empty: a scenario has at least a title")
     positions: Positions = {}
     value = _YamlConverter(name, positions).convert_node(root, ())
     try:
@@ -170,7 +172,7 @@ def parse_yaml(text: str, name: str) -> tuple[Any, Positions]:
             value.pop(MARK, FIRST) if isinstance(value, dict) else FIRST, "this file"
         )
     except UnknownFormat as error:
-        raise _error_at(name, _position_of_key(positions, (MARK,)), str(error)) from None
+        raise _make_error_at_position(name, _position_of_key(positions, (MARK,)), str(error)) from None
     return value, positions
 
 
@@ -209,7 +211,7 @@ def convert_and_validate(
         whole = msgspec.convert(value, kind, dec_hook=_decode_duration, strict=True)
     except (msgspec.ValidationError, NodeError) as error:
         reason, key = _split_error_message(str(error))
-        raise _error_at(
+        raise _make_error_at_position(
             name,
             _position_of_key(positions, _append_unknown_field_to_path(key, reason)),
             explain_validation_error(reason, value, key, kind),
@@ -241,43 +243,47 @@ class _YamlConverter:
     def convert_node(self, node: yaml.Node, key: Key) -> Any:
         """Convert a YAML node recursively into dicts, lists and scalars. Raises ScenarioError."""
         self._count += 1
-        where = self._positions.setdefault(key, _position_of_mark(node.start_mark))
+        where = self._positions.setdefault(key, _line_and_column_of_yaml_mark(node.start_mark))
         if self._count > NODES_MAX or len(key) > DEPTH_MAX:
-            raise _error_at(self._name, where, "the file has too many values, or they are nested too deep")
+            raise _make_error_at_position(
+                self._name, where, "the file has too many values, or they are nested too deep"
+            )
         if isinstance(node, yaml.MappingNode):
             return dict(self._convert_mapping_items(node, key))
         if isinstance(node, yaml.SequenceNode):
             return [self.convert_node(item, (*key, number)) for number, item in enumerate(node.value)]
         assert isinstance(node, yaml.ScalarNode), "YAML has three kinds of nodes"
-        self._count_bytes(node.value, where)
+        self._enforce_expanded_size_limit(node.value, where)
         try:
             return parse_scalar_node(node)
         except ValueError as error:
-            raise _error_at(
-                self._name, _position_of_mark(node.start_mark), f"this value cannot be read: {error}"
+            raise _make_error_at_position(
+                self._name,
+                _line_and_column_of_yaml_mark(node.start_mark),
+                f"this value cannot be read: {error}",
             ) from None
 
-    def _count_bytes(self, text: str, where: Position) -> None:
+    def _enforce_expanded_size_limit(self, text: str, where: Position) -> None:
         try:
             self._bytes += len(text.encode())
         except UnicodeEncodeError:
             reason = r"this text has half a surrogate pair: write the character itself, or as \U0001F600"
-            raise _error_at(self._name, where, reason) from None
+            raise _make_error_at_position(self._name, where, reason) from None
         if self._bytes > EXPANDED_BYTES_MAX:
             reason = f"with its aliases expanded, the file has more than {EXPANDED_BYTES_MAX >> 20} MiB"
-            raise _error_at(self._name, where, reason)
+            raise _make_error_at_position(self._name, where, reason)
 
     def _convert_mapping_items(self, node: yaml.MappingNode, key: Key) -> Iterator[tuple[str, Any]]:
         seen: set[str] = set()
         for name, value in node.value:
-            where = _position_of_mark(name.start_mark)
+            where = _line_and_column_of_yaml_mark(name.start_mark)
             text = name.value if isinstance(name, yaml.ScalarNode) else ""
             if not 0 < len(text) <= KEY_LENGTH_MAX:
-                raise _error_at(self._name, where, "a key is a word")
+                raise _make_error_at_position(self._name, where, "a key is a word")
             if text in seen:
-                raise _error_at(self._name, where, f'duplicate key "{text}"')
+                raise _make_error_at_position(self._name, where, f'duplicate key "{text}"')
             seen.add(text)
-            self._count_bytes(text, where)
+            self._enforce_expanded_size_limit(text, where)
             self._positions[(*key, text)] = where
             yield text, self.convert_node(value, (*key, text))
 
@@ -296,11 +302,11 @@ def parse_seconds(value: object) -> Seconds:
 # -- where ----------------------------------------------------------------------------------------
 
 
-def _position_of_mark(mark: yaml.Mark) -> Position:
+def _line_and_column_of_yaml_mark(mark: yaml.Mark) -> Position:
     return mark.line + 1, mark.column + 1
 
 
-def _error_at(name: str, place: Position, reason: str) -> ScenarioError:
+def _make_error_at_position(name: str, place: Position, reason: str) -> ScenarioError:
     shown = reason if len(reason) <= REASON_LENGTH_MAX else f"{reason[:REASON_LENGTH_MAX]}..."
     return ScenarioError(f"{name}, line {place[0]}, column {place[1]}: {shown}")
 
@@ -359,24 +365,24 @@ def map_folder_paths(scenario: Scenario, changed: Callable[[str], str]) -> Scena
     These are the `files` folders of containers and services, and the working folders of local commands.
     """
 
-    def move_program(program: AnyProgram) -> AnyProgram:
+    def map_paths_in_program(program: AnyProgram) -> AnyProgram:
         if not program.files:
             return program
         return replace(program, files=changed(program.files))
 
-    def move_step(step: AnyStep) -> AnyStep:
+    def map_paths_in_step(step: AnyStep) -> AnyStep:
         match step:
             case RunStep():
-                return replace(step, container=move_program(step.container))
+                return replace(step, container=map_paths_in_program(step.container))
             case ExecStep() if step.folder:
                 return replace(step, folder=changed(step.folder))
             case CreateServiceStep():
-                return replace(step, service=move_program(step.service))
+                return replace(step, service=map_paths_in_program(step.service))
         return step
 
     return replace(
         scenario,
-        containers={name: move_program(container) for name, container in scenario.containers.items()},
-        services={name: move_program(service) for name, service in scenario.services.items()},
-        timeline=tuple(move_step(step) for step in scenario.timeline),
+        containers={name: map_paths_in_program(container) for name, container in scenario.containers.items()},
+        services={name: map_paths_in_program(service) for name, service in scenario.services.items()},
+        timeline=tuple(map_paths_in_step(step) for step in scenario.timeline),
     )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 
 from shoal.scenario.compose.placed import replica_names
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.validation.limits import Problem
@@ -15,13 +15,19 @@ ReadModel: TypeAlias = Callable[..., Mapping[str, Any]]
 """Returns the project that some Compose files describe. It gets ``variables=`` if there are any."""
 
 
-def read_project_with_default_variables(scenario: Scenario, read_model: ReadModel) -> Project:
+def read_project_with_default_variables(
+    scenario: Scenario, read_model: ReadModel
+) -> DeployableComposeProject:
     """Read a scenario's Compose project, with each of the scenario's `variables` set to its first value."""
     options = {"variables": variable_values_for_seed(scenario, 0)} if scenario.variables else {}
-    return Project.from_compose_model(read_model(scenario.compose_files, **options), scenario)
+    return DeployableComposeProject.from_compose_model(
+        read_model(scenario.compose_files, **options), scenario
+    )
 
 
-def project_problems(scenario: Scenario, first: Project, read_model: ReadModel) -> Iterator[Problem]:
+def project_problems(
+    scenario: Scenario, first: DeployableComposeProject, read_model: ReadModel
+) -> Iterator[Problem]:
     """Validate a Compose project with each value of the scenario's `variables`; yield (path, message).
 
     ``first`` is the project with the first value of every variable. One variable is changed at a time.
@@ -30,7 +36,7 @@ def project_problems(scenario: Scenario, first: Project, read_model: ReadModel) 
     for name, values in scenario.variables.items():
         for value in values[1:]:
             variables = variable_values_for_seed(scenario, 0) | {name: str(value)}
-            project = Project.from_compose_model(
+            project = DeployableComposeProject.from_compose_model(
                 read_model(scenario.compose_files, variables=variables), scenario
             )
             if project.model == first.model:

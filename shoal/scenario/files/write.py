@@ -22,7 +22,7 @@ UNLIMITED_WIDTH = 1 << 30
 
 def scenario_to_yaml(scenario: Scenario, *, is_compact: bool = False) -> str:
     """Serialize a scenario as YAML. With ``is_compact``, each top-level key and each step takes one line."""
-    keys = Scenario.__struct_encode_fields__  # a ScenarioVariant has more
+    keys = Scenario.__struct_encode_fields__  # a ScenarioWithChangedFaults has more
     plain = {key: value for key, value in _to_builtins(scenario).items() if key in keys}
     for number, step in enumerate(scenario.timeline):
         if step == with_default_id(replace(step, id=""), number):

@@ -24,11 +24,11 @@ SEPARATOR = "\n---\n"
 OLD_KEYS = {"mend": "fix", "mended": "fixed"}
 
 
-class IncidentStruct(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class IncidentRecordBase(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The base class of the records in an incident's explanation: frozen, and rejecting unknown fields."""
 
 
-class WalkthroughCommand(IncidentStruct, frozen=True, kw_only=True):
+class WalkthroughCommand(IncidentRecordBase, frozen=True, kw_only=True):
     """One command that a student types on a live cluster."""
 
     run: str
@@ -40,7 +40,7 @@ class WalkthroughCommand(IncidentStruct, frozen=True, kw_only=True):
     """The command fails, as expected."""
 
 
-class ScenarioFixPatch(IncidentStruct, frozen=True, kw_only=True):
+class ScenarioFixPatch(IncidentRecordBase, frozen=True, kw_only=True):
     """Changes that turn the failing scenario into the fixed one."""
 
     drop: tuple[str, ...] = ()
@@ -51,7 +51,7 @@ class ScenarioFixPatch(IncidentStruct, frozen=True, kw_only=True):
     """Settings to merge into the scenario (RFC 7396)."""
 
 
-class IncidentExplanation(IncidentStruct, frozen=True, kw_only=True):
+class IncidentExplanation(IncidentRecordBase, frozen=True, kw_only=True):
     """The explanation of an incident."""
 
     title: str

@@ -8,7 +8,7 @@ from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
-class BalancerInvariant(ConvergenceInvariant):
+class BalancerBackendsInvariant(ConvergenceInvariant):
     """Checks each node's load balancer backends, which it derives from its own view, against the store."""
 
     name = "balanced"

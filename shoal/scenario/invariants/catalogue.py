@@ -4,35 +4,39 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.scenario.invariants.balancing import BalancerInvariant
+from shoal.scenario.invariants.balancing import BalancerBackendsInvariant
 from shoal.scenario.invariants.invariant import Invariant
-from shoal.scenario.invariants.isolation import IsolationInvariant
-from shoal.scenario.invariants.leaks import LeakInvariant
+from shoal.scenario.invariants.isolation import NetworkIsolationInvariant
+from shoal.scenario.invariants.leaks import NoResourceLeakInvariant
 from shoal.scenario.invariants.linearizability import LinearizabilityInvariant
 from shoal.scenario.invariants.names import DnsInvariant
-from shoal.scenario.invariants.partitions import FrameAccountingInvariant, PartitionInvariant
+from shoal.scenario.invariants.partitions import NoSilentFrameLossInvariant, PartitionBlocksFramesInvariant
 from shoal.scenario.invariants.secrets import SecretAccessInvariant
-from shoal.scenario.invariants.services import LeaderInvariant, ReplicaCountInvariant
+from shoal.scenario.invariants.services import NoStaleLeaderWritesInvariant, ReplicaCountInvariant
 from shoal.scenario.invariants.tables import ForwardingTableInvariant
-from shoal.scenario.invariants.uniqueness import UniquenessInvariant
-from shoal.scenario.invariants.views import EndpointInvariant, MembershipInvariant, StoreViewInvariant
+from shoal.scenario.invariants.uniqueness import UniqueAllocationInvariant
+from shoal.scenario.invariants.views import (
+    EndpointsMatchStoreInvariant,
+    MembershipInvariant,
+    ViewMatchesStoreInvariant,
+)
 
 KINDS: tuple[type[Invariant], ...] = (
-    UniquenessInvariant,
+    UniqueAllocationInvariant,
     LinearizabilityInvariant,
-    EndpointInvariant,
+    EndpointsMatchStoreInvariant,
     MembershipInvariant,
-    StoreViewInvariant,
+    ViewMatchesStoreInvariant,
     ForwardingTableInvariant,
     DnsInvariant,
-    BalancerInvariant,
+    BalancerBackendsInvariant,
     ReplicaCountInvariant,
-    LeaderInvariant,
+    NoStaleLeaderWritesInvariant,
     SecretAccessInvariant,
-    IsolationInvariant,
-    PartitionInvariant,
-    FrameAccountingInvariant,
-    LeakInvariant,
+    NetworkIsolationInvariant,
+    PartitionBlocksFramesInvariant,
+    NoSilentFrameLossInvariant,
+    NoResourceLeakInvariant,
 )
 """All invariant classes, in the order in which they are checked and listed."""
 

@@ -13,7 +13,7 @@ from typing import ClassVar
 
 from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Transaction
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
@@ -57,7 +57,7 @@ class Invariant:
         """Return the violations in a snapshot of the swarm. Snapshots arrive in chronological order."""
         return ()
 
-    def check_frame_hop(self, node: str, hop: Hop) -> Iterable[Finding]:
+    def check_frame_hop(self, node: str, hop: ObservedFrameHop) -> Iterable[Finding]:
         """Return the violations in one forwarding step of a frame on a node, such as its delivery."""
         return ()
 

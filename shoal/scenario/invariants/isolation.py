@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
-from shoal.node.datapath.hop import Hop
-from shoal.node.model.address import format_ip, is_link_local, is_within, parse_cidr
+from shoal.node.datapath.hop import ObservedFrameHop
+from shoal.node.model.address import format_ip, is_in_subnet, is_link_local, parse_cidr
 from shoal.node.wire import ethernet
 from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import NetworkSnapshot, SwarmSnapshot
@@ -26,7 +26,7 @@ SOURCES = {ethernet.IPV4: slice(26, 30), ethernet.IPV6: slice(22, 38)}
 """Where a frame has its source address, by EtherType."""
 
 
-class IsolationInvariant(Invariant):
+class NetworkIsolationInvariant(Invariant):
     """Checks that each frame is delivered in the network where it was sent.
 
     A frame without a known sender is assumed to come from outside.
@@ -73,11 +73,11 @@ class IsolationInvariant(Invariant):
                     self._own[node, network.name] = _parse_subnets(network)
         return ()
 
-    def check_frame_hop(self, node: str, hop: Hop) -> Iterable[Finding]:
+    def check_frame_hop(self, node: str, hop: ObservedFrameHop) -> Iterable[Finding]:
         if hop.forwarding_stage in ("transmit", "answer"):
-            self._record_origin(hop.frame, (node, hop.segment_name))
+            self._record_frame_origin(hop.frame, (node, hop.segment_name))
         elif hop.forwarding_stage == "encapsulate":
-            self._record_origin(hop.frame, (ANYWHERE, hop.segment_name))
+            self._record_frame_origin(hop.frame, (ANYWHERE, hop.segment_name))
         elif hop.forwarding_stage == "deliver" and (what := self._describe_wrong_delivery(node, hop)):
             return self._report_once(hop.at, what)
         return ()
@@ -89,22 +89,22 @@ class IsolationInvariant(Invariant):
         self._reported[what] = None
         return [self.make_finding(at, what)]
 
-    def _record_origin(self, frame: bytes, place: tuple[str, str]) -> None:
-        places = self._origins_of(frame)
+    def _record_frame_origin(self, frame: bytes, place: tuple[str, str]) -> None:
+        places = self._origins_of_frame(frame)
         if len(self._places) >= FRAMES_MAX:
             self._has_forgotten = bool(self._older)
             self._places, self._older = {}, self._places
         self._places[hash(frame)] = places if place in places else (*places, place)
 
-    def _origins_of(self, frame: bytes) -> tuple[tuple[str, str], ...]:
+    def _origins_of_frame(self, frame: bytes) -> tuple[tuple[str, str], ...]:
         return self._places.get(hash(frame)) or self._older.get(hash(frame), ())
 
     def undecided_reasons(self) -> Iterable[str]:
         if self._unchecked:
             yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
 
-    def _describe_wrong_delivery(self, node: str, hop: Hop) -> str:
-        places = self._origins_of(hop.frame)
+    def _describe_wrong_delivery(self, node: str, hop: ObservedFrameHop) -> str:
+        places = self._origins_of_frame(hop.frame)
         self._unchecked += self._has_forgotten and not places
         if places and (node, hop.segment_name) not in places and (ANYWHERE, hop.segment_name) not in places:
             sent = ", ".join(f"{segment} on {where or 'any node'}" for where, segment in places)
@@ -121,10 +121,10 @@ class IsolationInvariant(Invariant):
         if not any(source) or is_link_local(source):
             return ""  # no router forwards these
         for other, block in self._foreign.get((node, name), ()):
-            if is_within(source, *block):
+            if is_in_subnet(source, *block):
                 return f"a frame from {format_ip(source)} (network {other}) {delivered}"
         own = self._own.get((node, name))
-        if own is not None and not any(is_within(source, *block) for block in own):
+        if own is not None and not any(is_in_subnet(source, *block) for block in own):
             return f"a frame from {format_ip(source)} {delivered}, which is an internal network"
         return ""
 

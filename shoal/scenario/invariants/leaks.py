@@ -13,7 +13,7 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot
 PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
 
 
-class LeakInvariant(Invariant):
+class NoResourceLeakInvariant(Invariant):
     """Compares the allocated resources with the networks, endpoints and containers that exist."""
 
     name = "leaks"
@@ -37,14 +37,14 @@ def _leaked_addresses(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
     for (network, address), holder in snapshot.addresses.items():
         if network not in names:
             yield f"address {network} {address}", f"{address} is still taken, but its network was removed"
-        elif not is_reserved(holder) and (network, holder) not in holders:
+        elif not is_gateway_or_auxiliary_holder(holder) and (network, holder) not in holders:
             yield (
                 f"address {network} {address}",
                 f"{address} in network {names[network]} belongs to {holder[:12]}, which does not exist",
             )
 
 
-def is_reserved(holder: str) -> bool:
+def is_gateway_or_auxiliary_holder(holder: str) -> bool:
     """Return whether the address is for the gateway of a network, or was reserved by the user."""
     return holder == GATEWAY_HOLDER or holder.startswith(AUXILIARY_HOLDER)
 

@@ -14,13 +14,13 @@ from dataclasses import dataclass, field, replace
 from shoal.judge.history import Operation as Use
 from shoal.judge.history import Outcome
 from shoal.judge.models import IMPOSSIBLE, Model
-from shoal.judge.search import LinearizationSearch, TooManySteps
+from shoal.judge.search import LinearizationSearch, SearchLimitExceeded
 from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Delete, Put
 from shoal.node.state import keys
 from shoal.node.state.store_cache import CHANGE_TIMEOUT_S
 from shoal.scenario.invariants.invariant import Invariant, StoreTransactionRecord
-from shoal.scenario.invariants.leaks import is_reserved
+from shoal.scenario.invariants.leaks import is_gateway_or_auxiliary_holder
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 FREE = ""
@@ -37,7 +37,7 @@ AddressKey = tuple[str, str, str]
 """Store, network id, address."""
 
 
-class AddressModel(Model):
+class AddressAllocationModel(Model):
     """The sequential model of one address: it can be taken if free, and released only by its owner."""
 
     initial = FREE
@@ -50,7 +50,7 @@ class AddressModel(Model):
 
 
 @dataclass(slots=True)
-class AddressState:
+class AddressOwnershipHistory:
     """The state of one address: its possible owners after the last check, and the operations since then."""
 
     states: States = frozenset({(FREE, 0)})
@@ -71,7 +71,7 @@ class LinearizabilityInvariant(Invariant):
 
     def __init__(self) -> None:
         super().__init__()
-        self._registers: dict[AddressKey, AddressState] = {}
+        self._registers: dict[AddressKey, AddressOwnershipHistory] = {}
         self._changed: dict[AddressKey, None] = {}
         self._reserved: dict[AddressKey, str] = {}
         self._given_up: dict[AddressKey, None] = {}
@@ -83,9 +83,9 @@ class LinearizabilityInvariant(Invariant):
     def check_store_operation(self, operation: StoreTransactionRecord) -> Iterable[Finding]:
         if operation.succeeded is False:
             return ()
-        for place, use in self._address_operations(operation):
+        for place, use in self._allocations_and_releases_in(operation):
             if place not in self._given_up:
-                register = self._registers.setdefault(place, AddressState())
+                register = self._registers.setdefault(place, AddressOwnershipHistory())
                 register.uses.append(use)
                 self._changed[place] = None
                 if len(register.uses) + len(register.unanswered) > OPERATIONS_MAX:
@@ -96,7 +96,9 @@ class LinearizabilityInvariant(Invariant):
         del self._registers[place], self._changed[place]
         self._given_up[place] = None
 
-    def _address_operations(self, operation: StoreTransactionRecord) -> Iterator[tuple[AddressKey, Use]]:
+    def _allocations_and_releases_in(
+        self, operation: StoreTransactionRecord
+    ) -> Iterator[tuple[AddressKey, Use]]:
         """Yield a "take" or "release" operation for each IP address that a store transaction changes.
 
         A release is attributed to the endpoints that the transaction deletes, and to the services that it
@@ -120,7 +122,7 @@ class LinearizabilityInvariant(Invariant):
             place = operation.store, network, address
             if isinstance(act, Put):
                 holder = act.value.decode()
-                if is_reserved(holder):
+                if is_gateway_or_auxiliary_holder(holder):
                     self._reserved[place] = holder
                 yield place, use("take", holder)
             else:
@@ -140,7 +142,7 @@ class LinearizabilityInvariant(Invariant):
             register = self._registers[place]
             try:
                 conflict = _find_conflict(register, until)
-            except TooManySteps:
+            except SearchLimitExceeded:
                 self._stop_checking_address(place)
                 continue
             if not register.uses:
@@ -163,7 +165,7 @@ class LinearizabilityInvariant(Invariant):
             try:
                 if conflict := _find_conflict(replace(self._registers[place]), math.inf):
                     yield f"{where}: {_describe_conflict(conflict)}"
-            except TooManySteps:
+            except SearchLimitExceeded:
                 yield f"{where}: the search for an order of its last operations gave up"
 
     def _describe_address(self, place: AddressKey) -> str:
@@ -171,17 +173,17 @@ class LinearizabilityInvariant(Invariant):
         return f"{address} in network {self._names.get(network, network[:12])}"
 
 
-def _find_conflict(register: AddressState, until: float) -> list[Use]:
+def _find_conflict(register: AddressOwnershipHistory, until: float) -> list[Use]:
     """Check that the allocations and releases of one IP address before time ``until`` are linearizable.
 
     Return these operations if they have no legal order, and otherwise []. ``register`` is updated to the
-    address's state after the checked operations. Raises TooManySteps.
+    address's state after the checked operations. Raises SearchLimitExceeded.
     """
     known = sorted((use for use in register.uses if use.begin <= until), key=lambda use: use.begin)
     if not known:
         return []
     ended = [use if use.end <= until else use.unanswered() for use in known]
-    search = LinearizationSearch(AddressModel(), [*register.unanswered, *ended], STEPS_MAX)
+    search = LinearizationSearch(AddressAllocationModel(), [*register.unanswered, *ended], STEPS_MAX)
     states = frozenset(search.final_states_with_used_operations(sorted(register.states)))
     if states and any(until < use.end < math.inf for use in known):
         return []  # they are checked again, with these answers

@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator
 from shoal.judge.verdict import Finding
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.chaos.refusals import is_reset_or_icmp_error
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 
 
-class PartitionInvariant(Invariant):
+class PartitionBlocksFramesInvariant(Invariant):
     """Finds frames that cross a partition which is active in the snapshots before and after the frame."""
 
     name = "cuts"
@@ -26,12 +26,12 @@ class PartitionInvariant(Invariant):
         self._pending: dict[tuple[FaultSnapshot, str], None] = {}
         """One entry for each partition, network and sender."""
 
-    def check_frame_hop(self, node: str, hop: Hop) -> Iterable[Finding]:
+    def check_frame_hop(self, node: str, hop: ObservedFrameHop) -> Iterable[Finding]:
         if hop.forwarding_stage == "receive" and node in self._cuts:
-            self._check_arrival(node, hop)
+            self._check_frame_against_partitions(node, hop)
         return ()
 
-    def _check_arrival(self, node: str, hop: Hop) -> None:
+    def _check_frame_against_partitions(self, node: str, hop: ObservedFrameHop) -> None:
         sender = self._nodes.get(hop.peer_underlay_address, "")
         on_lan = hop.segment_name == LAN or hop.segment_name.startswith(LAN + ".")
         plane = Plane.CABLE if on_lan else Plane.DATA
@@ -51,7 +51,7 @@ class PartitionInvariant(Invariant):
         problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
         self._pending = {}
         watched, self._cuts = self._cuts, {}
-        for fault in _incoming_partitions(snapshot):
+        for fault in _partitions_blocking_inbound(snapshot):
             # A delayed frame can have passed the filter before the partition began.
             if fault in watched.get(fault.node, ()) or not snapshot.nodes[fault.node].delayed:
                 self._cuts.setdefault(fault.node, []).append(fault)
@@ -59,13 +59,13 @@ class PartitionInvariant(Invariant):
         return self.violations_past_grace_period(snapshot.at, problems)
 
 
-def _incoming_partitions(snapshot: SwarmSnapshot) -> Iterator[FaultSnapshot]:
+def _partitions_blocking_inbound(snapshot: SwarmSnapshot) -> Iterator[FaultSnapshot]:
     for fault in snapshot.faults:
         if fault.kind == Partition.__name__ and fault.whole and fault.incoming:
             yield fault
 
 
-class FrameAccountingInvariant(Invariant):
+class NoSilentFrameLossInvariant(Invariant):
     """Checks with the frame counters that no frame disappears inside a node or between nodes.
 
     The counters are in node/datapath/drops.py and node/chaos/underlay.py.

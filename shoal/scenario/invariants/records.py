@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from shoal.kvstore.store import Listing
+from shoal.kvstore.store import PrefixSnapshot
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition
 from shoal.node.chaos.table import ActiveFault as FaultListed
@@ -22,25 +22,25 @@ from shoal.node.model.service import (
     ServiceRecord,
     TaskRecord,
     TaskStatusRecord,
-    most_advanced_status,
+    status_furthest_in_lifecycle,
 )
 from shoal.node.model.status import CheckerState
 from shoal.node.services.constraints import meets_constraints
-from shoal.node.services.secret_access import secrets_of
+from shoal.node.services.secret_access import secret_ids_of_task
 from shoal.node.state import keys
 from shoal.node.state.codec import UndecodableRecord, decode
 from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,
     FaultSnapshot,
+    ForwardingTablesSnapshot,
     NetworkSnapshot,
     NodeSnapshot,
     ServiceSnapshot,
-    TablesSnapshot,
     TaskSnapshot,
 )
 
 
-class StoreRecords:
+class DecodedStoreCache:
     """Decodes the records of one store. An update decodes only what has changed.
 
     ``scope`` is "swarm", or the name of the node that owns the store. A record that cannot be decoded is left
@@ -63,7 +63,7 @@ class StoreRecords:
         self._statuses: dict[str, TaskStatusRecord] = {}
         self._scope = scope
 
-    def update_from_listing(self, listing: Listing) -> None:
+    def update_from_listing(self, listing: PrefixSnapshot) -> None:
         """Update the records from a full listing of the store."""
         before, self.keys = self.keys, {item.key: item.modified for item in listing.items}
         self.revision = listing.revision
@@ -85,7 +85,9 @@ class StoreRecords:
         nodes = {node.id: node for node in self._nodes.values()}
         for key, task in self._tasks.items():
             reported = self._statuses.get(keys.TASK_STATUS + key.removeprefix(keys.TASKS))
-            status = most_advanced_status(task.assigned, None if reported is None else reported.status)
+            status = status_furthest_in_lifecycle(
+                task.assigned, None if reported is None else reported.status
+            )
             node, service = nodes.get(task.node), self.services.get(keys.SERVICES + task.service)
             yield TaskSnapshot(
                 id=task.id,
@@ -97,7 +99,7 @@ class StoreRecords:
                 aliases={attached.target: attached.aliases for attached in task.spec.networks},
                 slot=str(task.slot or task.node),
                 node=node.name if node is not None else "",
-                secrets=secrets_of(task),
+                secrets=secret_ids_of_task(task),
                 permitted=not task.node or _may_run_task(node, task, service),
             )
 
@@ -165,7 +167,7 @@ class CombinedStoreRecords:
     tasks: tuple[TaskSnapshot, ...]
 
 
-def combine_stores(stores: Iterable[StoreRecords]) -> CombinedStoreRecords:
+def combine_stores(stores: Iterable[DecodedStoreCache]) -> CombinedStoreRecords:
     """Put the records of several stores together, in the order of the stores."""
     stores = tuple(stores)
     return CombinedStoreRecords(
@@ -194,7 +196,7 @@ def endpoint_snapshot(record: EndpointRecord) -> EndpointSnapshot:
         names=tuple(name.lower() for name in record.dns_names),
         container=record.container,
         task=record.task,
-        address6=record.ip_of(6),
+        address6=record.ip_for_family(6),
     )
 
 
@@ -258,7 +260,7 @@ def _is_on_lan(record: NetworkRecord) -> bool:
 def node_snapshot(
     config: NodeConfig,
     state: CheckerState,
-    tables: tuple[TablesSnapshot, ...],
+    tables: tuple[ForwardingTablesSnapshot, ...],
     drops: Iterable[tuple[str, int]],
 ) -> NodeSnapshot:
     """Build the snapshot of a node. ``drops`` are the reasons and counts of dropped frames."""

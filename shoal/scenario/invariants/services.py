@@ -13,7 +13,7 @@ from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, StoreTransa
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
-class LeaderInvariant(Invariant):
+class NoStaleLeaderWritesInvariant(Invariant):
     """Finds task writes by a stale leader, such as a manager that was frozen. The store must reject them."""
 
     name = "led"

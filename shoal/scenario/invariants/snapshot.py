@@ -104,7 +104,7 @@ class NetworkSnapshot:
 
 
 @dataclass(frozen=True, slots=True)
-class TablesSnapshot:
+class ForwardingTablesSnapshot:
     """The forwarding tables of one segment of one node."""
 
     network: str
@@ -147,7 +147,7 @@ class NodeSnapshot:
     """The revision of the swarm's store that the node has seen."""
     connected: bool
     """Whether the node is connected to the swarm's store."""
-    tables: tuple[TablesSnapshot, ...] = ()
+    tables: tuple[ForwardingTablesSnapshot, ...] = ()
     names: Mapping[str, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
     """Network id -> name -> sorted addresses: the answers of its name server."""
     running: tuple[str, ...] = ()

@@ -8,7 +8,7 @@ from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
 from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
-from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot, TablesSnapshot
+from shoal.scenario.invariants.snapshot import ForwardingTablesSnapshot, NodeSnapshot, SwarmSnapshot
 
 
 @dataclass(slots=True, eq=False)
@@ -38,7 +38,7 @@ class ForwardingTableInvariant(ConvergenceInvariant):
         self._subnets: dict[int, Subnet] = {}
         self._vnis: dict[str, list[int]] = {}
         """The subnets in which a node has endpoints."""
-        self._agreed: dict[tuple[str, str], tuple[TablesSnapshot, Subnet]] = {}
+        self._agreed: dict[tuple[str, str], tuple[ForwardingTablesSnapshot, Subnet]] = {}
         """The (tables, subnet) pairs that matched last time. Unchanged objects are not compared again."""
 
     def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
@@ -72,7 +72,7 @@ class ForwardingTableInvariant(ConvergenceInvariant):
                     self._vnis.setdefault(node, []).append(vni)
 
     def _compare_with_store(
-        self, node: NodeSnapshot, tables: TablesSnapshot, underlay: Mapping[str, str]
+        self, node: NodeSnapshot, tables: ForwardingTablesSnapshot, underlay: Mapping[str, str]
     ) -> dict[str, str]:
         place, subnet = (node.name, tables.network), self._subnets[tables.vni]
         agreed = self._agreed.get(place)
@@ -94,7 +94,7 @@ def parse_subnet(subnet: str) -> IPv4Network:
     return IPv4Network(subnet)
 
 
-def _network_name(tables: TablesSnapshot) -> str:
+def _network_name(tables: ForwardingTablesSnapshot) -> str:
     return tables.network.partition("/")[0]
 
 
@@ -118,7 +118,7 @@ def _overlay_subnets_by_vni(snapshot: SwarmSnapshot) -> dict[int, Subnet]:
 
 
 def _table_entry_mismatches(
-    node: NodeSnapshot, tables: TablesSnapshot, subnet: Subnet, underlay: Mapping[str, str]
+    node: NodeSnapshot, tables: ForwardingTablesSnapshot, subnet: Subnet, underlay: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
     """Yield each wrong entry of one segment's tables: its address, and a description."""
     remote = dict(tables.remote)

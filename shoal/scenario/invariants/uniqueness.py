@@ -14,7 +14,7 @@ from shoal.scenario.invariants.snapshot import (
 )
 
 
-class UniquenessInvariant(Invariant):
+class UniqueAllocationInvariant(Invariant):
     """Checks that no IP address, MAC address, VNI or published port is in use twice.
 
     Even a brief duplicate is a violation, because each change of the store is one atomic transaction.

@@ -50,7 +50,7 @@ class MembershipInvariant(ConvergenceInvariant):
         return mismatches
 
 
-class StoreViewInvariant(ConvergenceInvariant):
+class ViewMatchesStoreInvariant(ConvergenceInvariant):
     """Compares each node's view with the store: every key in a simulation, only the revision when live."""
 
     name = "views"
@@ -107,7 +107,7 @@ def _describe_revision(revision: int) -> str:
     return f"at revision {revision}" if revision else "not at all"
 
 
-class EndpointInvariant(Invariant):
+class EndpointsMatchStoreInvariant(Invariant):
     """Checks that the endpoints of running containers match the endpoints recorded in the store."""
 
     name = "held"

@@ -109,7 +109,7 @@ class WorkloadModel:
             self.latest = operation.value
         return operation
 
-    def coverage_gaps(self, operations: Sequence[OperationResult]) -> list[str]:
+    def insufficient_coverage_reasons(self, operations: Sequence[OperationResult]) -> list[str]:
         """Return the reasons why a history tests too little to pass, such as no overlapping transactions."""
         return []
 

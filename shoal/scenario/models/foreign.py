@@ -19,7 +19,7 @@ from shoal.judge.jepsen import TRANSACTION, BadHistory, escape_surrogates
 from shoal.judge.values import canonical_json
 from shoal.scenario.models.history_files import read_text
 from shoal.scenario.models.unstated import infer_initial_register_value, merge_renumbered_processes
-from shoal.scenario.results.workload_result import WorkloadResult, with_anomalies
+from shoal.scenario.results.workload_result import WorkloadResult, with_isolation_anomalies
 
 NAMES = tuple(name for name, model in JUDGES.items() if model.functions)
 
@@ -95,7 +95,7 @@ def judge_history_file(
         lost=None if judged.lost is None else judged.lost.number,
         doubled=judged.doubled,
     )
-    return with_anomalies(result, judged.isolation, terms.isolation)
+    return with_isolation_anomalies(result, judged.isolation, terms.isolation)
 
 
 def _adjust_failure_for_missing_metadata(

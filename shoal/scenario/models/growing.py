@@ -33,7 +33,7 @@ class QueueModel(WorkloadModel):
     read, read_takes, prints_counts = "dequeue", True, True
 
 
-class TotalQueueModel(QueueModel):
+class AtLeastOnceQueueModel(QueueModel):
     """A queue that delivers each item at least once, in any order."""
 
     name = "total-queue"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from shoal.judge.jepsen import BadHistory
-from shoal.node.text import NotText, decode_text
+from shoal.node.text import TextDecodeError, decode_text
 
 BYTES_MAX = 1 << 30
 _CHUNK_BYTES = 1 << 20
@@ -15,7 +15,7 @@ def read_text(file: Path) -> str:
     """Return the text of a file or a pipe. Raises BadHistory and OSError."""
     try:
         return decode_text(_read_bytes(file))
-    except NotText as error:
+    except TextDecodeError as error:
         raise BadHistory(f"{file}: {error}") from None
 
 

@@ -57,7 +57,7 @@ class ListAppendModel(WorkloadModel):
     def write(self, key: Hashable) -> Request:
         return Request(TRANSACTION, (("append", key, next(self.values)),))
 
-    def coverage_gaps(self, operations: Sequence[OperationResult]) -> list[str]:
+    def insufficient_coverage_reasons(self, operations: Sequence[OperationResult]) -> list[str]:
         transactions = [operation for operation in operations if operation.phase == "run"]
         if self.has_transactions and not _have_overlapping_transactions(transactions):
             return ["no two transactions overlapped: add clients, or make every shorter"]
@@ -75,7 +75,7 @@ def _have_overlapping_transactions(transactions: Sequence[OperationResult]) -> b
     return False
 
 
-class LogModel(WorkloadModel):
+class AppendOnlyLogModel(WorkloadModel):
     """Clients append distinct values to a log. A read returns a prefix of the log."""
 
     name, functions, reads, prints_counts = "log", {"append": "write", "read": "values"}, 0.05, True

@@ -6,8 +6,8 @@ To add a model, subclass WorkloadModel, list the class here, and add its checker
 from __future__ import annotations
 
 from shoal.scenario.models.base import WorkloadModel
-from shoal.scenario.models.growing import CounterModel, QueueModel, SetModel, TotalQueueModel
-from shoal.scenario.models.lists import ListAppendModel, LogModel
+from shoal.scenario.models.growing import AtLeastOnceQueueModel, CounterModel, QueueModel, SetModel
+from shoal.scenario.models.lists import AppendOnlyLogModel, ListAppendModel
 from shoal.scenario.models.lock import LockModel
 from shoal.scenario.models.registers import CasRegisterModel, RegisterModel
 
@@ -18,8 +18,8 @@ _ROWS: tuple[type[WorkloadModel], ...] = (
     SetModel,
     QueueModel,
     LockModel,
-    TotalQueueModel,
-    LogModel,
+    AtLeastOnceQueueModel,
+    AppendOnlyLogModel,
     ListAppendModel,
 )
 MODELS = {model.name: model for model in _ROWS}

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from shoal.node.chaos.lost_replies import SEARCHED_BYTES, compile_whole_word_pattern
 from shoal.node.wire import ip, ipv4, tcp
-from shoal.node.wire.tcp_head import End, TcpHeaderFields, peek_tcp
+from shoal.node.wire.tcp_head import End, TcpHeaderFields, peek_tcp_header
 from shoal.scenario.results.experiments import TESTS, CallGraphEdge
 
 CONNECTIONS_MAX = 50_000
@@ -66,21 +66,23 @@ class ServiceCallTracker:
 
     def observe_frame(self, at: float, service: str, frame: bytes, *, is_outgoing: bool) -> None:
         """Update the tracked connections with a frame that ``service`` has sent or received."""
-        if (segment := peek_tcp(frame)) is not None:
+        if (segment := peek_tcp_header(frame)) is not None:
             (self._record_sent_segment if is_outgoing else self._record_received_segment)(
                 at, service, segment
             )
             return
-        head = ip.peek_frame(frame)
+        head = ip.peek_ip_header_in_frame(frame)
         if head is None or head.protocol != ipv4.PROTOCOL_UDP or head.ports is None:
             return
         source, destination = (head.source, head.ports[0]), (head.destination, head.ports[1])
         if is_outgoing:
             if (service, head.protocol, destination, source) not in self._connections:
-                self._insert_bounded(self._callers, (source, destination), service)
+                self._insert_evicting_oldest(self._callers, (source, destination), service)
         elif (destination, source) not in self._callers:
             flow = _Connection(service, destination[1], (source, destination), at, is_udp=True, used=at)
-            self._insert_bounded(self._connections, (service, head.protocol, source, destination), flow)
+            self._insert_evicting_oldest(
+                self._connections, (service, head.protocol, source, destination), flow
+            )
 
     def reset_time_origin(self, now: float) -> None:
         """Shift the stored connection times so that ``now`` becomes time 0.
@@ -96,7 +98,7 @@ class ServiceCallTracker:
 
     def _record_sent_segment(self, at: float, service: str, segment: TcpHeaderFields) -> None:
         if _is_initial_syn(segment):
-            self._insert_bounded(self._callers, segment.sequence, service)
+            self._insert_evicting_oldest(self._callers, segment.sequence, service)
             return
         connection = self._connections.get((service, ipv4.PROTOCOL_TCP, segment.destination, segment.source))
         if connection is None or connection.closed is not None:
@@ -111,7 +113,7 @@ class ServiceCallTracker:
         if segment.data:
             self._sizes.setdefault(service, {})[segment.size] = at
         if _is_initial_syn(segment):
-            self._insert_bounded(
+            self._insert_evicting_oldest(
                 self._connections, key, _Connection(service, segment.destination[1], segment.sequence, at)
             )
         connection = self._connections.get(key)
@@ -126,7 +128,7 @@ class ServiceCallTracker:
         if segment.flags & (tcp.FIN | tcp.RST):
             connection.closed = at
 
-    def _insert_bounded(self, table: dict[Key, Value], key: Key, value: Value) -> None:
+    def _insert_evicting_oldest(self, table: dict[Key, Value], key: Key, value: Value) -> None:
         if key not in table and len(table) >= CONNECTIONS_MAX:
             del table[next(iter(table))]
             self.is_complete = False

@@ -7,12 +7,12 @@ from collections.abc import Mapping
 
 from shoal.judge.verdict import Verdict
 from shoal.node.model.address import format_ip, parse_ip
-from shoal.node.model.network import family_of
+from shoal.node.model.network import address_family_of
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.observers.recovery import MAY_NOT_PING, ConvergenceCheck
+from shoal.scenario.observers.recovery import MAY_NOT_PING, SwarmConvergenceCheck
 from shoal.scenario.schema.model import ExpectStep
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -27,7 +27,7 @@ class ExpectStepChecker:
     def __init__(self, testbed: Testbed, docker: DockerClient) -> None:
         self.drops_before: Mapping[str, int] = {}
         """The counts of dropped frames at the start, by reason."""
-        self._convergence = ConvergenceCheck()
+        self._convergence = SwarmConvergenceCheck()
         self._testbed = testbed
         self._docker = docker
         self._swarm = SwarmClient(testbed, docker.living)
@@ -63,7 +63,7 @@ class ExpectStepChecker:
         if step.service:
             await self._check_service(step)
         if (step.converged and not step.service) or step.no_drops or step.drops:
-            self._check_snapshot(step, await self._testbed.take_swarm_snapshot())
+            self._check_convergence_and_drops(step, await self._testbed.take_swarm_snapshot())
 
     async def _check_reachability(self, step: ExpectStep) -> None:
         ping = await self._docker.ping(step.source, step.to)
@@ -100,8 +100,8 @@ class ExpectStepChecker:
             wanted.update(
                 (_normalize_address(text),) if is_address else await self._docker.container_addresses(text)
             )
-        if families := {family_of(address) for address in wanted}:
-            heard = {address for address in heard if family_of(address) in families}
+        if families := {address_family_of(address) for address in wanted}:
+            heard = {address for address in heard if address_family_of(address) in families}
         if heard != wanted:
             actual, expected = (", ".join(sorted(addresses)) or "nothing" for addresses in (heard, wanted))
             raise StepFailed(f"{step.source} resolves {step.resolves} to {actual}, not {expected}")
@@ -118,7 +118,7 @@ class ExpectStepChecker:
         if not is_met:
             raise StepFailed(f"{step.service}: {state}")
 
-    def _check_snapshot(self, step: ExpectStep, snapshot: SwarmSnapshot) -> None:
+    def _check_convergence_and_drops(self, step: ExpectStep, snapshot: SwarmSnapshot) -> None:
         if step.converged and not step.service:
             if mismatch := self._convergence.describe_table_mismatch(snapshot, self._docker.living):
                 raise StepFailed(mismatch)

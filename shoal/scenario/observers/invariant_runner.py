@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import islice
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.worlds.exchanges import NodeRequestLog, NodeRequestRecord, store_operation_of
@@ -102,33 +102,33 @@ class InvariantRunner:
             # One that reads only snapshots and found nothing in this state would find nothing again.
             if not (is_same and invariant in self._satisfied):
                 self._report_violations(invariant.find_violations(snapshot))
-                self._remember_if_invariant_holds(invariant)
+                self._update_satisfied_invariants(invariant)
 
-    def _remember_if_invariant_holds(self, invariant: Invariant) -> None:
+    def _update_satisfied_invariants(self, invariant: Invariant) -> None:
         if invariant.has_problems or needs_frames_or_transactions(invariant):
             self._satisfied.discard(invariant)
         else:
             self._satisfied.add(invariant)
 
-    def on_frame_hop(self, node: str, hop: Hop) -> None:
+    def on_frame_hop(self, node: str, hop: ObservedFrameHop) -> None:
         self.packets.record_hop(node, hop)
         for invariant in self._of_hops:
             self._report_violations(invariant.check_frame_hop(node, hop))
 
-    def on_delayed_hop_report(self, node: str, hop: Hop, at: float) -> None:
+    def on_frame_hop_reported_late(self, node: str, hop: ObservedFrameHop, at: float) -> None:
         self.packets.record_hop(node, hop, at)
 
-    def on_hop_reports_lost(self) -> None:
-        self.packets.add_gap()
+    def on_frame_hop_reports_lost(self) -> None:
+        self.packets.mark_incomplete()
 
-    def on_exchange(self, exchange: NodeRequestRecord) -> None:
-        self.exchanges.record_exchange(exchange)
+    def on_node_request_finished(self, exchange: NodeRequestRecord) -> None:
+        self.exchanges.record_request(exchange)
         if (done := store_operation_of(exchange, self._now())) is not None:
             for invariant in self.invariants:
                 self._report_violations(invariant.check_store_operation(done))
 
-    def on_request_before_start(self, exchange: NodeRequestRecord, at: float) -> None:
-        self.exchanges.record_exchange(exchange, at)
+    def on_node_request_before_scenario(self, exchange: NodeRequestRecord, at: float) -> None:
+        self.exchanges.record_request(exchange, at)
 
     def verdict_for_unchecked_invariants(self, required: Collection[str] = ()) -> Verdict:
         """Return an undecided verdict if an invariant could not be fully checked.

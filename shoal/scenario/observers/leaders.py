@@ -21,7 +21,7 @@ def find_rival_leaders(
     Leader roles are recognized in the watch ``answers``. ``roles`` lists further roles that are exclusive.
     """
     periods: list[SplitBrainPeriod] = []
-    sole = {*roles, *exclusive_roles(answers, ())}
+    sole = {*roles, *roles_allowing_only_one_holder(answers, ())}
     holding: dict[str, list[WatchAnswer]] = {}
     for answer in sorted(answers, key=lambda answer: answer.at):
         if answer.ok and (role := f"{answer.watch}={answer.said}") in sole:
@@ -47,7 +47,7 @@ def describe_split_brain(answers: Sequence[WatchAnswer], roles: Collection[str] 
     A split brain means that several containers claim to be the leader, or claim the same one of ``roles``.
     """
     last = {(answer.watch, answer.container): answer for answer in answers}.values()
-    for role in exclusive_roles(answers, roles):
+    for role in roles_allowing_only_one_holder(answers, roles):
         names = [answer.container for answer in last if answer.ok and f"{answer.watch}={answer.said}" == role]
         if len(names) > 1:
             return f"{' and '.join(names)} still have {role}" + (
@@ -56,7 +56,7 @@ def describe_split_brain(answers: Sequence[WatchAnswer], roles: Collection[str] 
     return ""
 
 
-def exclusive_roles(answers: Sequence[WatchAnswer], aimed: Collection[str]) -> list[str]:
+def roles_allowing_only_one_holder(answers: Sequence[WatchAnswer], aimed: Collection[str]) -> list[str]:
     """Return the roles that only one container should have at a time, such as `role=master`.
 
     The candidates are leader roles in the watch answers, and the roles that steps target (``aimed``). If

@@ -34,7 +34,7 @@ NOT_FROM_SLOWNESS = re.compile(
 
 
 @dataclass(slots=True)
-class InfrastructureTrouble:
+class InfrastructureSlowdown:
     """A period in which Shoal or the machine stalled or was slow. Times are seconds since the start."""
 
     began: float
@@ -63,7 +63,7 @@ class InfrastructureTrouble:
         return f"{self.what} from {self.began:z.1f} to {self.ended:z.1f} s"
 
 
-class BlameTracker:
+class FailureCauseClassifier:
     """Decides whether a finding is due to the user's system, or may be due to Shoal or a slow machine.
 
     It records when Shoal or the machine stalled. A finding that a stall may explain makes the run undecided
@@ -78,16 +78,16 @@ class BlameTracker:
         tests_programs: bool,
     ) -> None:
         self._of_testbed = of_testbed
-        self.troubles: list[InfrastructureTrouble] = []
+        self.troubles: list[InfrastructureSlowdown] = []
         self.tests_programs = tests_programs
         """Whether a user's program is under test. If not, Shoal's swarm is."""
-        self.lapses: dict[str, InfrastructureTrouble] = {}
+        self.lapses: dict[str, InfrastructureSlowdown] = {}
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self._named = named_invariants
         self._first_bug = math.inf
         self._has_not_recovered = False
 
-    def record_trouble(self, trouble: InfrastructureTrouble) -> InfrastructureTrouble:
+    def record_slowdown(self, trouble: InfrastructureSlowdown) -> InfrastructureSlowdown:
         """Record a stall of Shoal or the machine, and return the stored record.
 
         The caller updates the record's end time for as long as the stall continues.

@@ -17,7 +17,7 @@ from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.names import DnsInvariant
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import ForwardingTableInvariant
-from shoal.scenario.invariants.views import MembershipInvariant, StoreViewInvariant
+from shoal.scenario.invariants.views import MembershipInvariant, ViewMatchesStoreInvariant
 from shoal.scenario.worlds.testbed import Testbed
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
@@ -32,7 +32,7 @@ PAIRS_MAX = 64
 NOT_PINGED = "containers were not pinged, because another fault was active or about to begin"
 
 
-class ConvergenceCheck:
+class SwarmConvergenceCheck:
     """Finds out whether all nodes of a swarm agree with its store.
 
     The rules are those of the invariants, but without their grace period or their exemption of faulty nodes.
@@ -41,7 +41,7 @@ class ConvergenceCheck:
     def __init__(self) -> None:
         self._tables: tuple[ConvergenceInvariant, ...] = (
             MembershipInvariant(),
-            StoreViewInvariant(),
+            ViewMatchesStoreInvariant(),
             ForwardingTableInvariant(),
         )
         self._names: tuple[ConvergenceInvariant, ...] = (DnsInvariant(),)
@@ -96,7 +96,7 @@ class SwarmRecoveryCheck:
         self._tests_programs = tests_programs
         self._testbed = testbed
         self._docker = docker
-        self._convergence = ConvergenceCheck()
+        self._convergence = SwarmConvergenceCheck()
 
     async def wait_for_recovery(
         self, within_s: float, may_ping: Callable[[], bool] = lambda: True

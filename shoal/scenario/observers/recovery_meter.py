@@ -25,7 +25,7 @@ PING_MARGIN_S = PING_S + 0.25
 _PING_PLANES = {Plane.DATA, Plane.CONTAINERS, Plane.CLOCK}
 
 
-class RecoveryMeter:
+class SwarmRecoveryTimer:
     """Measures in the background how long the swarm takes to recover from each fault."""
 
     def __init__(
@@ -38,7 +38,7 @@ class RecoveryMeter:
     ) -> None:
         self._scenario, self._testbed, self._record = scenario, testbed, record
         self._recovery, self._tasks = recovery, tasks
-        self._measures = sum(model.duration_of(step) > 0 for step in scenario.timeline) <= MEASURED_MAX
+        self._measures = sum(model.fault_duration_of(step) > 0 for step in scenario.timeline) <= MEASURED_MAX
         self._ahead = {
             number: step.at
             for number, step in enumerate(scenario.timeline)
@@ -62,7 +62,7 @@ class RecoveryMeter:
                 self._tasks.start(self._measure_recovery_time(done), f"recovery {done.number}")
             )
 
-    def forget_step(self, number: int) -> None:
+    def discard_skipped_fault_step(self, number: int) -> None:
         """Forget a planned fault step that was skipped, so that recovery pings are not suspended for it."""
         self._ahead.pop(number, None)
 

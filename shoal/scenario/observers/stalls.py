@@ -12,7 +12,7 @@ from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.observers.parties import BlameTracker, InfrastructureTrouble
+from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 TICK_S = 0.25
@@ -42,7 +42,7 @@ class StallDetector:
         testbed: Testbed,
         docker: DockerClient,
         faults: FaultHistory,
-        parties: BlameTracker,
+        parties: FailureCauseClassifier,
         say: Callable[[str], None],
     ) -> None:
         self._testbed, self._docker, self._faults = testbed, docker, faults
@@ -56,7 +56,7 @@ class StallDetector:
         self._pings: dict[str, asyncio.Task[Outcome]] = {}
         self._silent: dict[str, int] = {}
         """For how many ticks each host has not answered. A stall of Shoal itself is only one tick."""
-        self._open: dict[str, InfrastructureTrouble] = {}
+        self._open: dict[str, InfrastructureSlowdown] = {}
         self._members: set[str] = set()
         self._loads: deque[float] = deque([0.0] * LOAD_TICKS, LOAD_TICKS)
 
@@ -72,7 +72,7 @@ class StallDetector:
             await self._testbed.sleep_until(due)
             self._check_for_stalls(self._testbed.now() - due - self.away_s)
 
-    def check_load(self) -> None:
+    def check_machine_overload(self) -> None:
         """Record whether the machine is overloaded right now.
 
         This is called if deployment fails, because the periodic load checks have not started by then.
@@ -96,7 +96,7 @@ class StallDetector:
             if trouble := self._record_stall_duration(f"{node} stalled without a fault", silent_s):
                 trouble.is_fault |= silent_s >= FAULT_S
 
-    def _record_stall_duration(self, what: str, for_s: float) -> InfrastructureTrouble | None:
+    def _record_stall_duration(self, what: str, for_s: float) -> InfrastructureSlowdown | None:
         """Record that a stall has lasted for ``for_s`` so far. A duration of 0 ends the stall."""
         now = self._testbed.now()
         if not for_s:
@@ -106,8 +106,8 @@ class StallDetector:
             if not any(trouble.what == what for trouble in self._parties.troubles):
                 self._say(what)
             began = now - for_s - self._tick_s
-            self._open[what] = self._parties.record_trouble(
-                InfrastructureTrouble(began, now, what, LESS_LOAD, is_load=what is BUSY_TEXT)
+            self._open[what] = self._parties.record_slowdown(
+                InfrastructureSlowdown(began, now, what, LESS_LOAD, is_load=what is BUSY_TEXT)
             )
         self._open[what].ended = now
         return self._open[what]
@@ -123,7 +123,7 @@ class StallDetector:
         lapses = self._parties.lapses
         for node in sorted(gone.intersection(self._docker.living).difference(lapses)):
             what, began = f"{node} lost its lease without a fault", snapshot.at - snapshot.lease_s
-            lapses[node] = self._parties.record_trouble(
-                InfrastructureTrouble(began, snapshot.at, what, LESS_LOAD, is_fault=True)
+            lapses[node] = self._parties.record_slowdown(
+                InfrastructureSlowdown(began, snapshot.at, what, LESS_LOAD, is_fault=True)
             )
             self._say(what)

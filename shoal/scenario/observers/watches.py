@@ -14,7 +14,7 @@ from shoal.machine import timeouts
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
-from shoal.scenario.observers.leaders import describe_split_brain, exclusive_roles
+from shoal.scenario.observers.leaders import describe_split_brain, roles_allowing_only_one_holder
 from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
@@ -84,7 +84,7 @@ class WatchRecorder:
         Return "" if there is no such split brain.
         """
         names = dict.fromkeys(
-            role.partition("=")[0] for role in exclusive_roles(self.answers, self.sole_roles)
+            role.partition("=")[0] for role in roles_allowing_only_one_holder(self.answers, self.sole_roles)
         )
         asked = (
             self.run_watch_once(name, container)

@@ -21,7 +21,7 @@ GAVE_UP_S = 1.0
 
 
 @dataclass(frozen=True, slots=True)
-class Baseline:
+class FaultFreeBaseline:
     """The application's normal behaviour, measured by running the user's tests without any fault."""
 
     tests: Tests
@@ -62,7 +62,9 @@ async def require_tests_pass_again(stage: ProjectUnderTest, tests: Tests) -> Use
     return attempt
 
 
-async def measure_baseline(stage: ProjectUnderTest, tests: Tests, within_s: float, tester: str) -> Baseline:
+async def measure_baseline(
+    stage: ProjectUnderTest, tests: Tests, within_s: float, tester: str
+) -> FaultFreeBaseline:
     """Run the user's tests several times without faults, and return the application's normal behaviour.
 
     ``tester`` is the Compose service in which the tests run, if any. Raises ExperimentsStopped.
@@ -81,7 +83,7 @@ async def measure_baseline(stage: ProjectUnderTest, tests: Tests, within_s: floa
     callers = (TESTS,) if any(link.callee == tester for link in links) else (TESTS, tester)
     unanswered = list(stage.calls.unanswered_requests(callers, first.began, stage.now()))
     workers = await _find_queue_workers(stage, links, tester, first.ended)
-    return Baseline(
+    return FaultFreeBaseline(
         tests=tests,
         took_s=max(attempt.ended - attempt.began for attempt in attempts),
         start_s={

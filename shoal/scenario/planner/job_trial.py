@@ -9,13 +9,18 @@ from __future__ import annotations
 import asyncio
 
 from shoal.scenario.planner.baseline import PAUSE_S
-from shoal.scenario.planner.trial import RUNS_MAX, FaultNotInjected, FaultTrial, run_tests_in_background
+from shoal.scenario.planner.trial import (
+    RUNS_MAX,
+    FaultExperimentTrial,
+    FaultNotInjected,
+    run_tests_in_background,
+)
 
 POLL_S = 0.01
 NO_JOB = "the service took no job while the tests ran: add a test that gives it a job in each run"
 
 
-class KillWorkerMidJobTrial(FaultTrial):
+class KillWorkerMidJobTrial(FaultExperimentTrial):
     """One run of an experiment that kills a queue worker just after the worker has received a job.
 
     A job is recognized as a message whose size the worker never receives when idle.

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from shoal.node.state.ipam import SERIAL_OPTION
 from shoal.scenario.compose import deploy, placement
 from shoal.scenario.compose.names import NAME, Model
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 
 HOSTS_MAX = 6
@@ -26,7 +26,7 @@ class PublishedPort(NamedTuple):
     outside: int
 
 
-def base_scenario(model: Model, files: Sequence[Path]) -> Scenario:
+def scenario_for_compose_project(model: Model, files: Sequence[Path]) -> Scenario:
     """Return a scenario that spreads a Compose project over hosts, and has no steps yet.
 
     If possible, node-1 is reserved for Shoal's helper container `client`.
@@ -44,7 +44,11 @@ def base_scenario(model: Model, files: Sequence[Path]) -> Scenario:
         place=placement.spread_services(model, nodes[1:] or nodes),
     )
     # On an overlay, each restart would bring a new address. On the user's bridge it does not.
-    networks = Project.from_compose_model(model, scenario).add_networks_and_client(scenario).networks
+    networks = (
+        DeployableComposeProject.from_compose_model(model, scenario)
+        .add_networks_and_client_container(scenario)
+        .networks
+    )
     like_bridges = {}
     for key, written in model.get("networks", {}).items():
         network = networks.get(f"{NAME}_{key}")
@@ -53,7 +57,7 @@ def base_scenario(model: Model, files: Sequence[Path]) -> Scenario:
     return replace(scenario, networks=like_bridges)
 
 
-def published_ports(project: Project) -> Iterator[PublishedPort]:
+def published_ports(project: DeployableComposeProject) -> Iterator[PublishedPort]:
     """Yield the TCP ports that the project publishes."""
     for name, service in project.services_in_dependency_order.items():
         for port in service.get("ports", ()):

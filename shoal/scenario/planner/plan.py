@@ -8,7 +8,7 @@ from typing import Any
 
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows, Mode
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.results.experiments import TESTS, CallGraph, CallGraphEdge, ExperimentResultRow
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, LoseReplyStep, PartitionStep
@@ -46,7 +46,7 @@ class Experiment:
 
 
 def plan_experiments(
-    project: Project,
+    project: DeployableComposeProject,
     graph: CallGraph,
     *,
     jobs: Collection[str],
@@ -89,7 +89,9 @@ def plan_experiments(
     return experiments, notes
 
 
-def _service_experiments(project: Project, service: str, *, is_worker: bool) -> Iterator[Experiment]:
+def _service_experiments(
+    project: DeployableComposeProject, service: str, *, is_worker: bool
+) -> Iterator[Experiment]:
     names = tuple(project.containers_of(service))
     yield Experiment(service, "freeze", model.PauseStep(containers=names, **_UNTIMED), away=names)
     yield Experiment(service, "kill", model.KillStep(containers=names, **_UNTIMED), away=names)
@@ -109,7 +111,9 @@ def _has_dynamic_address(service: Mapping[str, Any]) -> bool:
     return any(not (options or {}).get("ipv4_address") for options in service.get("networks", {}).values())
 
 
-def _lost_host_experiment(project: Project, service: str, jobs: Collection[str]) -> Experiment:
+def _lost_host_experiment(
+    project: DeployableComposeProject, service: str, jobs: Collection[str]
+) -> Experiment:
     host = project.node_of(service)
     there = [
         name
@@ -122,7 +126,7 @@ def _lost_host_experiment(project: Project, service: str, jobs: Collection[str])
     return Experiment(service, fault, model.KillStep(node=host, **_UNTIMED), away=tuple(away))
 
 
-def _link_experiments(project: Project, link: CallGraphEdge) -> Iterator[Experiment]:
+def _link_experiments(project: DeployableComposeProject, link: CallGraphEdge) -> Iterator[Experiment]:
     callers, callees = (tuple(project.containers_of(name)) for name in (link.caller, link.callee))
     # The ports spare the calls that go the other way.
     ports = tuple(sorted({*link.ports, *link.udp_ports}))

@@ -17,9 +17,9 @@ from typing import Literal, Protocol, TypeAlias
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.baseline import (
-    Baseline,
+    FaultFreeBaseline,
     measure_baseline,
     require_tests_pass_again,
     wait_until_tests_pass,
@@ -28,7 +28,7 @@ from shoal.scenario.planner.job_trial import KillWorkerMidJobTrial
 from shoal.scenario.planner.plan import Experiment, plan_experiments
 from shoal.scenario.planner.probes import find_health_probes
 from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest, Tests
-from shoal.scenario.planner.trial import FAULT_S_MIN, UNTOUCHED, FaultTrial
+from shoal.scenario.planner.trial import FAULT_S_MIN, UNTOUCHED, FaultExperimentTrial
 from shoal.scenario.results.experiments import TESTS, CallGraph, ExperimentResultRow, TryCommandResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import SETTLE_S
@@ -44,7 +44,7 @@ LASTING = ("stays broken", "crashes")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TryOptions:
+class TryCommandOptions:
     """The options of `shoal try`."""
 
     command: tuple[str, ...] = ()
@@ -80,8 +80,8 @@ class FaultExperimentRunner:
     def __init__(
         self,
         scenario: model.Scenario,
-        project: Project,
-        options: TryOptions,
+        project: DeployableComposeProject,
+        options: TryCommandOptions,
         progress: ExperimentProgressListener,
     ) -> None:
         self.scenario, self.project, self._options, self._progress = scenario, project, options, progress
@@ -97,7 +97,7 @@ class FaultExperimentRunner:
         """How often in a row the tests were seen to pass without a fault."""
         self._running = AsyncExitStack()
         self._start: Callable[[], AbstractAsyncContextManager[ProjectUnderTest]]
-        self._baseline: Baseline
+        self._baseline: FaultFreeBaseline
 
     async def run(self, start: Callable[[], AbstractAsyncContextManager[ProjectUnderTest]]) -> None:
         """Run all experiments. ``start`` starts the project afresh, or raises ExperimentsStopped."""
@@ -202,7 +202,7 @@ class FaultExperimentRunner:
     async def _reproduce_failure_after_restart(
         self, experiment: Experiment, first: ExperimentResultRow, *, was_brief: bool
     ) -> ExperimentResultRow:
-        rounds: list[tuple[FaultTrial, ExperimentResultRow]] = []
+        rounds: list[tuple[FaultExperimentTrial, ExperimentResultRow]] = []
         for _ in range(min(max(ROUNDS_MIN, self._trials), ROUNDS_MAX)):
             trial, row = await self._run_trial(experiment)
             rounds.append((trial, row))
@@ -252,9 +252,9 @@ class FaultExperimentRunner:
 
     async def _run_trial(
         self, experiment: Experiment, *, is_brief: bool = False
-    ) -> tuple[FaultTrial, ExperimentResultRow]:
+    ) -> tuple[FaultExperimentTrial, ExperimentResultRow]:
         stage = self._stage or await self._restart_project()
-        kind = KillWorkerMidJobTrial if experiment.waits_for_job else FaultTrial
+        kind = KillWorkerMidJobTrial if experiment.waits_for_job else FaultExperimentTrial
         trial = kind(stage, self._baseline, experiment, self._options.settle_s, is_brief)
         row = await trial.run_experiment()
         self._trials += 1
@@ -268,7 +268,7 @@ class FaultExperimentRunner:
         return trial, row
 
 
-def counts_as_failure(row: ExperimentResultRow, options: TryOptions, graph: CallGraph) -> bool:
+def counts_as_failure(row: ExperimentResultRow, options: TryCommandOptions, graph: CallGraph) -> bool:
     """Return whether the result of an experiment counts as a failure under `--fail-on`."""
     if options.fail_on == "fails":
         return row.effect not in ("unaffected", "undecided")
@@ -289,7 +289,9 @@ def _mark_failure_not_reproduced(row: ExperimentResultRow) -> ExperimentResultRo
 
 
 def _reproducing_scenario(
-    base: model.Scenario, baseline: Baseline, rounds: list[tuple[FaultTrial, ExperimentResultRow]]
+    base: model.Scenario,
+    baseline: FaultFreeBaseline,
+    rounds: list[tuple[FaultExperimentTrial, ExperimentResultRow]],
 ) -> model.Scenario:
     """Return a scenario that reproduces a failed experiment.
 

@@ -7,7 +7,7 @@ import asyncio
 from shoal.machine import timeouts
 from shoal.node.containers.health import health_check_from_config
 from shoal.scenario.compose.names import CLIENT
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.commands import REFUSED
 from shoal.scenario.planner.layout import PublishedPort, published_ports
 from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest, Tests
@@ -22,7 +22,9 @@ _GET = (
 RETRY_S = 0.5
 
 
-async def find_health_probes(stage: ProjectUnderTest, project: Project, within_s: float) -> Tests:
+async def find_health_probes(
+    stage: ProjectUnderTest, project: DeployableComposeProject, within_s: float
+) -> Tests:
     """Return steps that stand in for missing tests: health checks, and HTTP GETs on published ports.
 
     Each port gets ``within_s`` seconds to open. Raises ExperimentsStopped if the project offers neither.

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import ok
 from shoal.scenario.observers.calls import ServiceCallTracker
-from shoal.scenario.play.run import Run, execute_simultaneously
+from shoal.scenario.play.run import Run, execute_steps_simultaneously
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
@@ -65,7 +65,7 @@ class ProjectUnderTest:
     async def execute_step(self, step: model.AnyStep) -> list[StepResult]:
         """Execute a step, on all its targets at once."""
         steps = split_by_target(step, self.run.testbed.node_names(), random.Random(0))
-        return await execute_simultaneously(self.run, {next(self._numbers): single for single in steps})
+        return await execute_steps_simultaneously(self.run, {next(self._numbers): single for single in steps})
 
     async def run_tests(self, tests: Tests, limit_s: float, without: Collection[str] = ()) -> UserTestsResult:
         """Run the user's test commands concurrently, each with a timeout of ``limit_s`` seconds.

@@ -18,14 +18,14 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FAULT_S_MAX
-from shoal.scenario.planner.baseline import GAVE_UP_S, PAUSE_S, Baseline
+from shoal.scenario.planner.baseline import GAVE_UP_S, PAUSE_S, FaultFreeBaseline
 from shoal.scenario.planner.new_lines import unusual_log_lines
 from shoal.scenario.planner.plan import Experiment
 from shoal.scenario.planner.stage import ProjectUnderTest, UserTestsResult
 from shoal.scenario.results.experiments import TESTS, Effect, ExperimentResultRow
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.transcript import ProgramHistory
+from shoal.scenario.worlds.transcript import MainProcessSummary
 
 FAULT_S_MIN, RUNS_MAX = 2.0, 4
 """A fault lasts at least this long. Quick tests run several times in it."""
@@ -82,7 +82,7 @@ def consecutive_passes_needed(attempts: Sequence[UserTestsResult], took_s: float
     return max(2 if attempts else 1, int(SERIES_S / took_s))
 
 
-def error_exits_since(programs: Iterable[ProgramHistory], began: float) -> dict[str, str]:
+def error_exits_since(programs: Iterable[MainProcessSummary], began: float) -> dict[str, str]:
     """Map each container that has exited with an error since time ``began`` to its first error message."""
     errors: dict[str, str] = {}
     for program in programs:
@@ -93,7 +93,7 @@ def error_exits_since(programs: Iterable[ProgramHistory], began: float) -> dict[
 
 
 @dataclass(slots=True)
-class FaultTrial:
+class FaultExperimentTrial:
     """One execution of a fault experiment, on a running Compose project whose tests pass.
 
     The application gets ``settle_s`` seconds to recover. With ``is_brief``, it gets only a few seconds and
@@ -101,7 +101,7 @@ class FaultTrial:
     """
 
     stage: ProjectUnderTest
-    baseline: Baseline
+    baseline: FaultFreeBaseline
     experiment: Experiment
     settle_s: float
     is_brief: bool = False

@@ -8,15 +8,15 @@ from collections.abc import Awaitable, Callable
 from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 
 
-def is_background(step: model.AnyStep) -> bool:
+def is_background_step(step: model.AnyStep) -> bool:
     """Return whether a step has `background: true`."""
     return isinstance(step, model.ExecStep) and step.background
 
 
-class BackgroundSteps:
+class BackgroundStepRunner:
     """The background steps of one run. ``do`` executes a step, and records its result."""
 
     def __init__(self, tasks: TaskScope, do: Callable[[int, model.AnyStep], Awaitable[object]]) -> None:
@@ -41,5 +41,5 @@ class BackgroundSteps:
 
     def verdict_for_unfinished_steps(self) -> Verdict:
         """Return an undecided verdict if a background step is still running."""
-        running = [describe(step) for task, step in self._running.items() if not task.done()]
+        running = [describe_step(step) for task, step in self._running.items() if not task.done()]
         return Verdict(undecided=tuple(f'"{what}" has not ended: call finish()' for what in running))

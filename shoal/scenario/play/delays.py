@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 
 LATE_S = 0.5
 """A smaller delay is not reported: real steps take some time, and a seed adds some to simulated ones."""
@@ -47,7 +47,7 @@ class ScheduleDelayTracker:
 
 def describe_blocking_step(step: model.AnyStep) -> str:
     """Describe a slow step as the cause of a delay of the timeline."""
-    cause = f'the timeline waited for "{describe(step)}"'
+    cause = f'the timeline waited for "{describe_step(step)}"'
     if isinstance(step, model.ExecStep):
         cause += " (add `background: true` to run it during the faults)"
     return cause
@@ -57,7 +57,7 @@ def describe_late_faults(timeline: Sequence[model.AnyStep], results: Sequence[St
     """Yield notes for the user about faults that began later than scheduled, one note per cause."""
     by_reason: dict[str, list[StepResult]] = {}
     for done in results:
-        if done.why_late and not done.is_skipped and model.is_disruptive(timeline[done.number]):
+        if done.why_late and not done.is_skipped and model.is_disruptive_step(timeline[done.number]):
             by_reason.setdefault(done.why_late, []).append(done)
     groups = list(by_reason.values())
     for first, *others in groups[:NOTES_MAX]:

@@ -25,7 +25,7 @@ DEPLOYED_KEYS = (
 
 
 @dataclass(frozen=True, slots=True)
-class Deployment:
+class DeploymentResult:
     """The result of starting a scenario's networks, containers and services.
 
     ``docker`` is the client that tracks the containers. ``problem`` is the error message, or "" on success.
@@ -42,12 +42,12 @@ def deployment_only_scenario(scenario: Scenario) -> Scenario:
 
 async def deploy(
     scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None
-) -> Deployment:
+) -> DeploymentResult:
     """Create the networks, containers and services, and run the commands of `setup`."""
     try:
         await set_up(scenario, testbed, docker, project)
         await SwarmRecoveryCheck(testbed, docker).wait_for_propagation()
         await run_setup_commands(scenario, docker)
     except StepFailed as error:
-        return Deployment(docker, str(error))
-    return Deployment(docker, "")
+        return DeploymentResult(docker, str(error))
+    return DeploymentResult(docker, "")

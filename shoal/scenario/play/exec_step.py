@@ -22,7 +22,7 @@ from shoal.scenario.observers.expectations import RETRY_S
 from shoal.scenario.play.local_command import run_local_command
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed
 
 QUOTED_MAX = 200
@@ -30,7 +30,9 @@ KILLED_CODES = (-1, 128 + signal.SIGKILL)
 """The exit codes of a command whose container or host ended while the command was running."""
 
 
-async def run_exec(step: model.ExecStep, testbed: Testbed, docker: DockerClient, faults: FaultHistory) -> str:
+async def run_exec_step(
+    step: model.ExecStep, testbed: Testbed, docker: DockerClient, faults: FaultHistory
+) -> str:
     """Run the command of an `exec` step, and return the end of its output.
 
     With `within`, a wrong result is retried. Raises StepFailed if it stays wrong, unless the step has
@@ -46,7 +48,7 @@ async def run_exec(step: model.ExecStep, testbed: Testbed, docker: DockerClient,
         else:
             outcome = await docker.execute(step.container, step.command, limit_s, received=received)
         try:
-            _check_outcome(step, outcome)
+            _check_exit_code_and_output(step, outcome)
             return output_tail(outcome.text)
         except StepFailed as error:
             problem = str(error)
@@ -84,7 +86,7 @@ def _attempt_timeout_s(step: model.ExecStep, left_s: float) -> float:
     return max(RETRY_S, left_s) + TIMEOUT_S if step.within else COMMAND_S
 
 
-def _check_outcome(step: model.ExecStep, outcome: Outcome) -> None:
+def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
     """Raise StepFailed unless a command has the exit code and the output that its step expects."""
     last = last_line(output_tail(outcome.text))
     if outcome.code < 0 <= step.code:
@@ -119,7 +121,7 @@ def _describe_killing_fault(container: str, node: str, faults: FaultHistory, sin
         if fault.began < since or not isinstance(step, model.KillStep | model.RestartStep):
             continue
         if step.container == container or step.node == node:
-            return f'"{describe(step)}"'
+            return f'"{describe_step(step)}"'
     return ""
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
 from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.parties import BlameTracker
+from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.result import FAILED, UNDECIDED, StepResult
 from shoal.scenario.schema.model import AnyStep
 
@@ -28,7 +28,7 @@ class RunLog:
     """
 
     def __init__(
-        self, now: Callable[[], float], emit: Emit, observer: InvariantRunner, parties: BlameTracker
+        self, now: Callable[[], float], emit: Emit, observer: InvariantRunner, parties: FailureCauseClassifier
     ) -> None:
         self._now, self._emit, self._observer, self._parties = now, emit, observer, parties
         self.story: deque[Line] = deque(maxlen=KEPT_MAX)

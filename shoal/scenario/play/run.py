@@ -15,11 +15,11 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
-from shoal.scenario.automatic.checks import CrashAndRecoveryChecks
+from shoal.scenario.automatic.checks import CrashAndRecoveryChecker
 from shoal.scenario.checks.disk_context import append_disk_fault_remarks
-from shoal.scenario.checks.evidence import Check, Evidence
-from shoal.scenario.checks.result import result_from_evidence
-from shoal.scenario.checks.started import tests_user_programs
+from shoal.scenario.checks.evidence import Check, RunObservations
+from shoal.scenario.checks.result import result_from_observations
+from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.checks.table import run_checks
 from shoal.scenario.compose.outages import ContainerOutageRecorder
 from shoal.scenario.docker.client import DockerClient
@@ -28,27 +28,27 @@ from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import count_drops
 from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.parties import SWARM, BlameTracker, InfrastructureTrouble
+from shoal.scenario.observers.parties import SWARM, FailureCauseClassifier, InfrastructureSlowdown
 from shoal.scenario.observers.recovery import SwarmRecoveryCheck
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallDetector
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
-from shoal.scenario.play.background import BackgroundSteps, is_background
+from shoal.scenario.play.background import BackgroundStepRunner, is_background_step
 from shoal.scenario.play.log import Emit, RunLog, ignore_progress
 from shoal.scenario.play.progress import WaitStepExecutor
-from shoal.scenario.play.script_hooks import ScriptHooks
+from shoal.scenario.play.script_hooks import ScriptActivityTracker
 from shoal.scenario.play.step_executor import StepExecutor, StepSkipped
 from shoal.scenario.results.fault_effects import FaultEffect
-from shoal.scenario.results.output_excerpt import unusual_output_after_faults, with_recent_output
+from shoal.scenario.results.output_excerpt import finding_with_recent_output, unusual_output_after_faults
 from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import RoleNotResolved
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 from shoal.scenario.worlds.transcript import ContainerOutput
@@ -71,14 +71,16 @@ class Run:
         docker: DockerClient | None = None,
     ) -> None:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
-        self.parties = BlameTracker(
-            scenario.invariants, testbed.limitation_messages, tests_programs=tests_user_programs(scenario)
+        self.parties = FailureCauseClassifier(
+            scenario.invariants,
+            testbed.limitation_messages,
+            tests_programs=has_user_programs_under_test(scenario),
         )
         self.invariants = _new_invariant_runner(testbed, self.parties, self._on_invariant_violated)
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker, self._services = docker or DockerClient(testbed), ServiceHistory(self.log.log_progress)
         self.tasks = TaskScope(self._on_task_crashed)
-        self.background = BackgroundSteps(self.tasks, self.execute_step)
+        self.background = BackgroundStepRunner(self.tasks, self.execute_step)
         self.faults = FaultHistory(testbed.now, self.docker.containers)
         self.watches = WatchRecorder(
             testbed, self.docker, self.log.log_progress, self.faults.is_node_unavailable
@@ -99,8 +101,8 @@ class Run:
         self.crash: BaseException | None = None
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self._automatic: CrashAndRecoveryChecks = _new_automatic_checks(self)
-        self.script = ScriptHooks(self.log, self._automatic, self.fault_effects)
+        self._automatic: CrashAndRecoveryChecker = _new_crash_and_recovery_checks(self)
+        self.script = ScriptActivityTracker(self.log, self._automatic, self.fault_effects)
         self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
@@ -126,7 +128,7 @@ class Run:
             if not shares_cluster:
                 self._lease_s = first.lease_s
                 testbed.register_observer(self.invariants, closely=True)
-            is_sparse = partial(_should_snapshot_rarely, self, self._services)
+            is_sparse = partial(_should_throttle_snapshots, self, self._services)
             self.tasks.start(self.invariants.check_snapshots_periodically(testbed, is_sparse), "invariants")
         if testbed.can_stall and not shares_cluster:  # others may pause the hosts of a shared cluster
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
@@ -144,7 +146,7 @@ class Run:
             judge=old.judge + part.judge,
         )
         self._tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
-        self.parties.tests_programs |= tests_user_programs(part)
+        self.parties.tests_programs |= has_user_programs_under_test(part)
         if part.compose:
             await self._project.start_polling(self.tasks)
         for number, spec in enumerate(part.traffic, len(old.traffic)):
@@ -175,10 +177,11 @@ class Run:
             aimed, self._aims[number] = await self.watches.resolve_roles(step, within_s)
         except RoleNotResolved as error:
             self.log.record_step(
-                step, _step_result(number, step, began, self.testbed.now(), skipped=str(error))
+                step, _build_step_result(number, step, began, self.testbed.now(), skipped=str(error))
             )
             self.log.add_verdict(
-                Verdict(undecided=(f'"{describe(step)}" at {began:.1f} s was {NOT_DONE}{error}',)), number
+                Verdict(undecided=(f'"{describe_step(step)}" at {began:.1f} s was {NOT_DONE}{error}',)),
+                number,
             )
             return None
         return aimed
@@ -193,21 +196,23 @@ class Run:
         problem = said = skipped = ""
         self._has_recovered = self._is_finished = False
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
-        self.parties.tests_programs |= tests_user_programs(model.Scenario(title="", timeline=(step,)))
+        self.parties.tests_programs |= has_user_programs_under_test(
+            model.Scenario(title="", timeline=(step,))
+        )
         if not isinstance(step, model.ExpectStep):
-            self.log.log_progress(describe(step))
+            self.log.log_progress(describe_step(step))
         try:
             said = await self.executor.execute_step(number, step, self.seed)
         except StepFailed as error:
             problem, said = str(error), error.output
         except Undecided as error:
             problem = str(error)
-            self.parties.record_trouble(
-                InfrastructureTrouble(began, self.testbed.now(), "a watch did not answer in time", LONGER)
+            self.parties.record_slowdown(
+                InfrastructureSlowdown(began, self.testbed.now(), "a watch did not answer in time", LONGER)
             )
         except StepSkipped as error:
             skipped = str(error)
-        done = _step_result(number, step, began, self.testbed.now(), skipped=skipped)
+        done = _build_step_result(number, step, began, self.testbed.now(), skipped=skipped)
         done = replace(done, problem=problem, said=done.said or said, aimed=self._aims.pop(number, {}))
         self.log.record_step(step, done)
         if (
@@ -227,7 +232,7 @@ class Run:
         Return True if the swarm recovered. Return False without waiting if a fault is still active, or if no
         step has run since the previous call.
         """
-        is_disturbed = any(model.duration_of(fault.step) for fault in self.faults.active_faults())
+        is_disturbed = any(model.fault_duration_of(fault.step) for fault in self.faults.active_faults())
         if self._has_recovered or is_disturbed or self._lease_s is None:
             return False
         self._has_recovered = True
@@ -263,7 +268,7 @@ class Run:
             services=bool(self._services.answers),
         )
         effects = await self.executor.counter.effects_so_far(subject)
-        drawn = self.scenario.drawn or () if isinstance(self.scenario, ScenarioVariant) else ()
+        drawn = self.scenario.drawn or () if isinstance(self.scenario, ScenarioWithChangedFaults) else ()
         return tuple(replace(effect, is_drawn=effect.id in drawn) for effect in effects)
 
     async def check_and_build_result(self, *, is_cut: bool = False, leave_out: Check | None = None) -> Result:
@@ -276,15 +281,15 @@ class Run:
             self.invariants.on_snapshot(await testbed.take_swarm_snapshot())
         now, effects = testbed.now(), await self.fault_effects()
         done, output = log.steps_for_verdict(), await testbed.read_container_output()
-        log.add_verdict(testbed.take_crashes())
+        log.add_verdict(testbed.collect_new_node_crashes())
         automatic, allowed = self._automatic.verdict_and_notes(output)
-        evidence = Evidence(
+        evidence = RunObservations(
             scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
             is_simulated=testbed.world == "simulated",
             now=now,
             is_cut=is_cut,
             steps=tuple(result for _, result in done),
-            faults=self.script.faults_for_verdict(effects),
+            faults=self.script.faults_required_to_have_effect(effects),
             output=output,
             seen_exits=self._automatic.seen_exits,
             automatic=automatic,
@@ -301,7 +306,7 @@ class Run:
         verdict = _add_context_to_findings(verdict, self, self._automatic, output)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         return replace(
-            result_from_evidence(evidence, verdict, testbed.world, self.seed),
+            result_from_observations(evidence, verdict, testbed.world, self.seed),
             workloads=tuple(checked.histories),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
@@ -322,7 +327,7 @@ class Run:
         self.is_broken.set()
 
 
-async def execute_simultaneously(run: Run, steps: Mapping[int, model.AnyStep]) -> list[StepResult]:
+async def execute_steps_simultaneously(run: Run, steps: Mapping[int, model.AnyStep]) -> list[StepResult]:
     """Execute several kills or pauses simultaneously, or a single step of any kind.
 
     None of the targeted nodes is restarted or resumed until all of them have gone down.
@@ -339,7 +344,7 @@ def _report_step_result(log: RunLog, step: model.AnyStep, done: StepResult, *, n
     """Fail the run if a step has failed. Otherwise log its success or its warnings as a progress line."""
     if done.problem:
         text = f"{done.what}: {done.problem}" if names_step else done.problem
-        log.fail_run("step", done.what, text, None if is_background(step) else done.number)
+        log.fail_run("step", done.what, text, None if is_background_step(step) else done.number)
     elif isinstance(step, model.ExpectStep | model.WaitStep) and not done.is_skipped:
         log.log_progress(f"{done.what}: ok")
     elif done.said and not isinstance(step, model.ExecStep):
@@ -347,22 +352,24 @@ def _report_step_result(log: RunLog, step: model.AnyStep, done: StepResult, *, n
 
 
 def _add_context_to_findings(
-    verdict: Verdict, run: Run, automatic: CrashAndRecoveryChecks, output: ContainerOutput
+    verdict: Verdict, run: Run, automatic: CrashAndRecoveryChecker, output: ContainerOutput
 ) -> Verdict:
     """Add the preceding errors, faults and container output to each finding of a verdict."""
     printed = [*output.lines, *run.log.outputs]
-    findings = [automatic.add_last_error_and_fault(finding, output) for finding in verdict.findings]
+    findings = [automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings]
     findings = [append_disk_fault_remarks(finding, run.faults.faults.values()) for finding in findings]
-    return Verdict(tuple(with_recent_output(finding, printed) for finding in findings), verdict.undecided)
+    return Verdict(
+        tuple(finding_with_recent_output(finding, printed) for finding in findings), verdict.undecided
+    )
 
 
-def _should_snapshot_rarely(run: Run, services: ServiceHistory) -> bool:
+def _should_throttle_snapshots(run: Run, services: ServiceHistory) -> bool:
     """Return whether snapshots should be rare, because they are expensive and the scenario needs none."""
     return run.testbed.avoids_polling and not (run.scenario.invariants or services.answers)
 
 
 def _new_invariant_runner(
-    testbed: Testbed, parties: BlameTracker, report: Callable[[Finding], None]
+    testbed: Testbed, parties: FailureCauseClassifier, report: Callable[[Finding], None]
 ) -> InvariantRunner:
     # While users' programs are under test, the swarm itself is only checked regularly.
     return InvariantRunner(
@@ -376,8 +383,8 @@ def _create_step_executor(run: Run) -> StepExecutor:
     return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
 
 
-def _new_automatic_checks(run: Run) -> CrashAndRecoveryChecks:
-    return CrashAndRecoveryChecks(
+def _new_crash_and_recovery_checks(run: Run) -> CrashAndRecoveryChecker:
+    return CrashAndRecoveryChecker(
         testbed=run.testbed,
         docker=run.docker,
         faults=run.faults,
@@ -394,14 +401,16 @@ def _report_failed_undo(log: RunLog, fault: Fault, text: str) -> None:
     if getattr(fault.step, "optional", False):
         log.log_progress(f"{NOT_DONE}{text}")
     else:
-        log.fail_run("step", describe(fault.step), f"{describe(fault.step)}: {text}", fault.number)
+        log.fail_run("step", describe_step(fault.step), f"{describe_step(fault.step)}: {text}", fault.number)
 
 
-def _step_result(number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str) -> StepResult:
+def _build_step_result(
+    number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str
+) -> StepResult:
     return StepResult(
         number=number,
         kind=str(type(step).__struct_config__.tag),
-        what=describe(step),
+        what=describe_step(step),
         began=began,
         ended=ended,
         said=skipped and f"{NOT_DONE}{skipped}",

@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.automatic.checks import CrashAndRecoveryChecks
-from shoal.scenario.automatic.disturbances import Disturbance, disturbance_of_command
+from shoal.scenario.automatic.checks import CrashAndRecoveryChecker
+from shoal.scenario.automatic.disturbances import DisruptiveAction, disruption_from_command
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.play.log import RunLog
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -21,10 +21,10 @@ from shoal.scenario.results.result import StepResult
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import ExecStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.clients import WorkloadRunner
 
 
-class ScriptHooks:
+class ScriptActivityTracker:
     """Receives a user script's actions and observations, so that the run's checks take them into account.
 
     ``faults`` is a callback that returns what each fault has affected.
@@ -33,11 +33,11 @@ class ScriptHooks:
     def __init__(
         self,
         log: RunLog,
-        automatic: CrashAndRecoveryChecks,
+        automatic: CrashAndRecoveryChecker,
         faults: Callable[[], Awaitable[Sequence[FaultEffect]]],
     ) -> None:
         self._log, self._automatic, self._faults = log, automatic, faults
-        self._unread: dict[Workload, WorkloadResult] = {}
+        self._unread: dict[WorkloadRunner, WorkloadResult] = {}
         self.tests_containers = False
         self.is_random: Callable[[], bool] = lambda: False
         """Returns whether the script chooses steps at random. Then only one fault must have an effect."""
@@ -47,7 +47,7 @@ class ScriptHooks:
         """The failed workloads whose findings the script has not looked at."""
         return list(self._unread.values())
 
-    def faults_for_verdict(self, effects: Sequence[FaultEffect]) -> list[FaultEffect]:
+    def faults_required_to_have_effect(self, effects: Sequence[FaultEffect]) -> list[FaultEffect]:
         """Select the faults that must have had an effect for a script's run to pass.
 
         Faults whose step raised an error in the script are left out. If the script has used its random
@@ -58,7 +58,7 @@ class ScriptHooks:
             return [replace(fault, is_drawn=True) for fault in faults]
         return faults
 
-    def track_rng(self, rng: random.Random) -> None:
+    def track_rng_use(self, rng: random.Random) -> None:
         """Watch the script's random generator.
 
         Once the script uses it, the script's faults count as random.
@@ -66,15 +66,15 @@ class ScriptHooks:
         unused = rng.getstate()
         self.is_random = lambda: rng.getstate() != unused
 
-    def mark_containers_tested(self) -> None:
+    def mark_script_tests_containers(self) -> None:
         """Record that the script tests containers, so a fault is effective only if it affects containers."""
         self.tests_containers = True
 
-    def mark_exit_seen(self, container: str) -> None:
+    def mark_container_exit_seen(self, container: str) -> None:
         """Record that the script has seen a container exit, so that the automatic checks ignore it."""
         self._automatic.seen_exits.add(container)
 
-    def forget_seen_exit(self, container: str) -> None:
+    def forget_seen_container_exit(self, container: str) -> None:
         """Stop ignoring exits under this container name, because a new container is reusing the name."""
         self._automatic.seen_exits.discard(container)
 
@@ -85,7 +85,7 @@ class ScriptHooks:
         """
         now = self._automatic.testbed.now()
         self._automatic.docker.knows_all = False
-        self._automatic.add_disturbance(Disturbance(request, now, now, is_lasting=True))
+        self._automatic.record_disruptive_action(DisruptiveAction(request, now, now, is_lasting=True))
 
     def record_command(self, container: str, command: tuple[str, ...], began: float) -> None:
         """Record that the script has run a command in a container.
@@ -94,10 +94,10 @@ class ScriptHooks:
         """
         self._automatic.has_script_executed = True
         step = ExecStep(at=Seconds(began), container=container, command=command)
-        if disturbance := disturbance_of_command(step, began, self._automatic.testbed.now()):
-            self._automatic.add_disturbance(disturbance)
+        if disturbance := disruption_from_command(step, began, self._automatic.testbed.now()):
+            self._automatic.record_disruptive_action(disturbance)
 
-    def take_step_result(self, number: int) -> StepResult:
+    def get_step_result_and_clear_failure(self, number: int) -> StepResult:
         """Return the result of a step, and remove any failure of the step from the run's verdict.
 
         The caller must raise such a failure as an exception in the user's script.
@@ -112,7 +112,7 @@ class ScriptHooks:
         """
         return self._log.pop_deferred_step_failure()
 
-    async def finish_workload(self, workload: Workload) -> tuple[WorkloadResult, Verdict]:
+    async def finish_workload(self, workload: WorkloadRunner) -> tuple[WorkloadResult, Verdict]:
         """Stop a workload and do its final reads. Return its result, and a verdict on its recovery.
 
         That verdict says whether operations succeed again after the faults. It also counts for the whole run.
@@ -121,7 +121,7 @@ class ScriptHooks:
         result = workload.judge_operations()
         faults = [
             fault
-            for fault in self.faults_for_verdict(await self._faults())
+            for fault in self.faults_required_to_have_effect(await self._faults())
             if fault.ended is None or fault.ended > result.began
         ]
         result = self._automatic.parties.attribute_workload_blame(
@@ -131,6 +131,6 @@ class ScriptHooks:
             self._unread[workload] = result
         return result, works_again
 
-    def mark_findings_read(self, workload: Workload) -> None:
+    def mark_findings_read(self, workload: WorkloadRunner) -> None:
         """Record that the script has read a workload's failure, so that it no longer fails the run."""
         self._unread.pop(workload, None)

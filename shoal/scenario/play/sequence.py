@@ -9,10 +9,10 @@ from shoal.scenario.checks.idle_faults import check_faults_had_effect
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.docker.set_up import run_setup_commands, set_up
-from shoal.scenario.play.background import is_background
+from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
@@ -53,7 +53,7 @@ async def _play_and_clean_up(run: Run) -> bool:
             )
     finally:
         for fault in reversed(run.faults.active_faults()):
-            if isinstance(fault.step, model.LifecycleStep | model.CommandStep) and model.duration_of(
+            if isinstance(fault.step, model.LifecycleStep | model.CommandStep) and model.fault_duration_of(
                 fault.step
             ):
                 await run.faults.undo_kill_or_pause(fault, "heal")
@@ -66,14 +66,16 @@ async def _play_and_clean_up(run: Run) -> bool:
 async def _execute_in_order(run: Run, scenario: model.Scenario) -> bool:
     """Execute the steps in order until a step fails. Return whether all steps were done."""
     begun = run.testbed.now()
-    for number, step in enumerate(map(_with_timeout, scenario.timeline)):
+    for number, step in enumerate(map(_with_default_exec_timeout, scenario.timeline)):
         await run.testbed.sleep_until(begun + step.at)
         if isinstance(step, model.WaitStep) or roles_of(step):
             run.log.fail_run(
-                "step", describe(step), f"{describe(step)}: there is no watch here to look up a role"
+                "step",
+                describe_step(step),
+                f"{describe_step(step)}: there is no watch here to look up a role",
             )
             return False
-        if is_background(step):
+        if is_background_step(step):
             await run.background.start(number, step)
         # A lab says in its own words what it expects.
         elif (
@@ -86,7 +88,7 @@ async def _execute_in_order(run: Run, scenario: model.Scenario) -> bool:
     return True
 
 
-def _with_timeout(step: model.AnyStep) -> model.AnyStep:
+def _with_default_exec_timeout(step: model.AnyStep) -> model.AnyStep:
     """Make the default timeout of an `exec` step explicit, so that a hanging command fails the lab."""
     if isinstance(step, model.ExecStep) and step.timeout is None and not step.within:
         return replace(step, timeout=Seconds(COMMAND_S))

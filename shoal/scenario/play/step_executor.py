@@ -13,11 +13,11 @@ from shoal.scenario.faults.damage import damage_file
 from shoal.scenario.faults.lifecycle import LifecycleStepExecutor
 from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.observers.expectations import ExpectStepChecker
-from shoal.scenario.play.exec_step import run_exec
+from shoal.scenario.play.exec_step import run_exec_step
 from shoal.scenario.play.progress import WaitStepExecutor
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.swarm_steps import SwarmStep
 from shoal.scenario.worlds.testbed import (
@@ -78,7 +78,7 @@ class StepExecutor:
             case model.ExecStep(local=True) if not self.allows_local:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
-                return await run_exec(step, self._testbed, self._docker, self.record)
+                return await run_exec_step(step, self._testbed, self._docker, self.record)
             case SwarmStep():
                 _check_response(await self._swarm.execute_step(step), step.fails)
             case _:
@@ -136,7 +136,7 @@ class StepExecutor:
     async def _inject_fault_into_nodes(self, fault: Fault, step: FaultStep) -> str:
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         warnings = []
-        for node, injection in injections(step, self._testbed.node_names(), homes):
+        for node, injection in fault_injection_requests(step, self._testbed.node_names(), homes):
             fault.planes = injection.scope.planes
             if warning := await self._testbed.inject_fault(node, injection):
                 fault.warnings.append(warning)
@@ -172,7 +172,7 @@ class StepExecutor:
                     if isinstance(fault.step, StoreMemberLostStep):
                         await self._testbed.lose_store_member(fault.step.member, RETURN_S)
                     self.record.close(fault, "heal")
-            for fault in sorted(away, key=_undo_order):
+            for fault in sorted(away, key=_fault_undo_sort_key):
                 await self.record.undo_kill_or_pause(fault, "heal")
         except NodeError as error:
             raise StepFailed(describe_error_and_record_timeout(error, self._testbed)) from None
@@ -203,13 +203,13 @@ class StepExecutor:
                     else docker.change_state(step.container, "stop")
                 )
             case model.ConnectStep():
-                return await docker.connect_or_disconnect(step.container, step.network, "connect")
+                return await docker.connect_or_disconnect_network(step.container, step.network, "connect")
             case model.DisconnectStep():
-                return await docker.connect_or_disconnect(step.container, step.network, "disconnect")
+                return await docker.connect_or_disconnect_network(step.container, step.network, "disconnect")
         raise AssertionError(f"{type(step).__name__} is no request")
 
 
-def _undo_order(fault: Fault) -> tuple[bool, bool]:
+def _fault_undo_sort_key(fault: Fault) -> tuple[bool, bool]:
     """Return the sort key for undoing faults: nodes first, then containers, then commands."""
     return not getattr(fault.step, "node", ""), isinstance(fault.step, model.CommandStep)
 

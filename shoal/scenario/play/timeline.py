@@ -18,22 +18,22 @@ from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import is_restarting
 from shoal.scenario.docker.set_up import StartProject
 from shoal.scenario.invariants.invariant import SETTLE_S
-from shoal.scenario.observers.recovery_meter import RecoveryMeter
-from shoal.scenario.play.background import is_background
+from shoal.scenario.observers.recovery_meter import SwarmRecoveryTimer
+from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
-from shoal.scenario.play.deployment import Deployment, deploy
+from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
-from shoal.scenario.play.run import Run, execute_simultaneously
+from shoal.scenario.play.run import Run, execute_steps_simultaneously
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.result import SET_UP, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.crash_point import crash_point_of
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import are_simultaneous
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.worlds.testbed import Testbed
 
 SLOW_MACHINE = "the machine was busy"
@@ -55,7 +55,7 @@ class TimelinePlayer:
         *,
         emit: Emit = ignore_progress,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
-        deployment: Deployment | None = None,
+        deployment: DeploymentResult | None = None,
     ) -> None:
         """Prepare to play a scenario. Pass ``deployment`` if its containers have already been started."""
         self._deployment = deployment
@@ -64,8 +64,8 @@ class TimelinePlayer:
         self.parties, self.executor = run.parties, run.executor
         self.on_interrupt: Callable[[Result], None] | None = None
         """Gets the result so far if the run is cancelled."""
-        self._meter = RecoveryMeter(scenario, testbed, run.faults, run.recovery, run.tasks)
-        self._until = scenario.until if isinstance(scenario, ScenarioVariant) else {}
+        self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
+        self._until = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         self._delays = ScheduleDelayTracker()
         self._why_late: dict[int, str] = {}
         self._left_out: list[int] = []
@@ -82,7 +82,7 @@ class TimelinePlayer:
             deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
             self._testbed.start_scenario_clock()
             if deployment.problem:
-                run.stalls.check_load()
+                run.stalls.check_machine_overload()
                 run.log.fail_run("step", SET_UP, deployment.problem)
             else:
                 is_whole = await self._play_until(until)
@@ -105,17 +105,17 @@ class TimelinePlayer:
                 late_s = round(done.began - timeline[done.number].at, 6)
                 steps[place] = replace(done, late_s=late_s, why_late=reason)
         notes = [
-            *ScenarioVariant.from_scenario(self._scenario).choices,
+            *ScenarioWithChangedFaults.from_scenario(self._scenario).choices,
             *describe_late_faults(timeline, steps),
         ]
         if self._left_out:
-            notes.append(self._describe_dropped_faults())
+            notes.append(self._describe_skipped_late_faults())
         played = [timeline[done.number] for done in steps]
         for step, note in zip(
             played, unaffected_replica_notes(played, self._run.docker.containers), strict=True
         ):
             if note and not model.is_fault(step):  # a fault has this note in its own line
-                notes.append(f"{describe(step)}: {note}")
+                notes.append(f"{describe_step(step)}: {note}")
         return replace(
             result,
             steps=tuple(steps),
@@ -123,7 +123,7 @@ class TimelinePlayer:
             notes=(*result.notes, *notes),
         )
 
-    def _describe_dropped_faults(self) -> str:
+    def _describe_skipped_late_faults(self) -> str:
         text = f"chaos left out {counted(len(self._left_out), 'fault')} that came too late for its `until`"
         reason = self._why_late.get(self._left_out[0])
         return f"{text}, because {reason}" if reason else text
@@ -151,15 +151,15 @@ class TimelinePlayer:
         await self._execute_steps()
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
             run.log.add_verdict(
-                Verdict(undecided=(f"no random fault happened: {self._describe_dropped_faults()}",))
+                Verdict(undecided=(f"no random fault happened: {self._describe_skipped_late_faults()}",))
             )
         await self._testbed.sleep_until(self._scenario.lasts + self._shift_s)
         for fault in run.faults.active_faults():
-            if model.duration_of(fault.step):
+            if model.fault_duration_of(fault.step):
                 await run.faults.wait_until_ended(fault)
         run.log.log_progress("the timeline is over, and no fault is left")
         await run.end_faults_and_check()
-        await _wait_for_all(self._meter.measuring)
+        await _wait_for_all_tasks(self._meter.measuring)
 
     async def _execute_steps(self) -> None:
         """Execute every step at its time, or as soon as the previous step is done."""
@@ -172,22 +172,22 @@ class TimelinePlayer:
                 continue
             number = numbers[-1]
             if not isinstance(timeline[number], model.ExpectStep):
-                await _wait_for_all(instant_checks)  # this step would change what they see
+                await _wait_for_all_tasks(instant_checks)  # this step would change what they see
                 instant_checks.clear()
                 self._record_delay_cause(timeline[number], "an `expect` before it had not ended")
-            steps = self._drop_or_shorten_late_faults(steps)
+            steps = self._skip_or_shorten_late_faults(steps)
             step = steps.get(number)
             if step is not None and _runs_concurrently(step):  # such a step is alone in its group
                 task = self._run.tasks.start(self._execute_step(number, step), f"step {number}")
                 concurrent_steps.append(task)
                 if isinstance(step, model.ExpectStep) and not step.within:
                     instant_checks.append(task)
-                if is_background(step):
+                if is_background_step(step):
                     await asyncio.sleep(0)  # it begins before the next step
             elif steps:
-                for result in await execute_simultaneously(self._run, steps):
+                for result in await execute_steps_simultaneously(self._run, steps):
                     self._meter.on_step_finished(result)
-        await _wait_for_all(concurrent_steps)
+        await _wait_for_all_tasks(concurrent_steps)
 
     async def _prepare_simultaneous_steps(self, numbers: list[int]) -> dict[int, model.AnyStep]:
         """Wait until the simultaneous steps at the timeline indexes ``numbers`` are due.
@@ -244,7 +244,7 @@ class TimelinePlayer:
         """Return the seconds until a random fault's `chaos` period ends; infinity for any other step."""
         return self._until.get(step.id, math.inf) + self._stood_s - self._testbed.now()
 
-    def _drop_or_shorten_late_faults(self, steps: dict[int, model.AnyStep]) -> dict[int, model.AnyStep]:
+    def _skip_or_shorten_late_faults(self, steps: dict[int, model.AnyStep]) -> dict[int, model.AnyStep]:
         """Keep delayed random faults within their `chaos` period, and return the steps to execute.
 
         A fault that would begin after that period is dropped. A fault that would outlast it is shortened.
@@ -256,8 +256,8 @@ class TimelinePlayer:
             left_s = round(self._chaos_time_left_s(step), 3)
             if left_s <= 0:
                 self._left_out.append(number)
-                self._meter.forget_step(number)
-            elif reason and left_s < model.duration_of(step):
+                self._meter.discard_skipped_fault_step(number)
+            elif reason and left_s < model.fault_duration_of(step):
                 kept[number] = replace(step, lasts=Seconds(left_s))
             else:
                 kept[number] = step
@@ -279,8 +279,10 @@ class TimelinePlayer:
             if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (*nodes, *names):
                 # Other steps can be meant to meet a restart, and a command to meet another fault.
                 restarts = isinstance(away, model.RestartStep) and isinstance(step, model.ExecStep)
-                restarts &= not any(model.duration_of(other.step) for other in run.faults.active_faults())
-                if restarts or 0 < model.duration_of(away) <= step.at - away.at:
+                restarts &= not any(
+                    model.fault_duration_of(other.step) for other in run.faults.active_faults()
+                )
+                if restarts or 0 < model.fault_duration_of(away) <= step.at - away.at:
                     await run.faults.wait_until_ended(fault)
         deadline = timeouts.Deadline(SETTLE_S)
         back = [node for node in run.docker.ended_nodes if not run.faults.is_node_unavailable(node)]
@@ -316,7 +318,7 @@ def _runs_concurrently(step: model.AnyStep) -> bool:
     )
 
 
-async def _wait_for_all(tasks: list[asyncio.Task[None]]) -> None:
+async def _wait_for_all_tasks(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
         if not task.done():
             await asyncio.wait([task])

@@ -64,10 +64,10 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """How many faults before this one are not listed, because the run had too many."""
 
     def __str__(self) -> str:
-        parts = (self._describe_hits(), self.unreached, *self.notes)
+        parts = (self._describe_affected_count(), self.unreached, *self.notes)
         return f"{self.what}: {'; '.join(part for part in parts if part)}"
 
-    def _describe_hits(self) -> str:
+    def _describe_affected_count(self) -> str:
         least = "at least " if self.is_lower_bound else ""
         if not self.matched:
             text = "touched nothing"

@@ -25,7 +25,7 @@ _VARYING = re.compile(r"""(HTTP/\d\.\d" \d{3})|\b[0-9a-f]{8,}(?:-[0-9a-f]+)*\b|\
 """Matches ids and numbers. Its group is the status in an access log, which tells lines apart."""
 
 
-def with_recent_output(failure: Finding, lines: Sequence[Line]) -> Finding:
+def finding_with_recent_output(failure: Finding, lines: Sequence[Line]) -> Finding:
     """Return a copy of a finding with the last lines that each container printed before the failure."""
     last: dict[str, list[Line]] = {}
     for line in sorted(lines, key=lambda line: line.at):

@@ -96,7 +96,7 @@ def traffic_results(
     done = [fault for fault in faults if fault.ended_by != "refusal"]
     results = []
     for number, name in enumerate(names):
-        own = sorted((sample for sample in samples if sample.traffic == number), key=_start_time)
+        own = sorted((sample for sample in samples if sample.traffic == number), key=_request_start_time)
         if total := compute_request_statistics(own):
             results.append(
                 TrafficResult(
@@ -145,20 +145,22 @@ def _statistics_around_faults(
 
 def _samples_sent_between(samples: Sequence[Sample], since: float, until: float) -> Sequence[Sample]:
     return samples[
-        bisect_left(samples, since, key=_start_time) : bisect_left(samples, until, key=_start_time)
+        bisect_left(samples, since, key=_request_start_time) : bisect_left(
+            samples, until, key=_request_start_time
+        )
     ]
 
 
-def _start_time(sample: Sample) -> float:
+def _request_start_time(sample: Sample) -> float:
     return sample.at
 
 
-def latency_text(seconds: float) -> str:
+def format_latency(seconds: float) -> str:
     """Format a latency with three digits: "12.5 ms", "3.01 s"."""
     return f"{1000 * seconds:.3g} ms" if seconds < 0.9995 else f"{seconds:.3g} s"
 
 
-def share_text(part: int, whole: int) -> str:
+def format_percentage(part: int, whole: int) -> str:
     """Format ``part / whole`` as a percentage, with enough digits to avoid rounding to 0% or 100%."""
     digits = 6 if 0.999 < part / whole < 1 else 3
     return f"{100 * part / whole:.{digits}g}%"

@@ -178,7 +178,9 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
         return {**plain, **self.verdict.as_json()}
 
 
-def with_anomalies(result: WorkloadResult, found: Isolation | None, levels: Sequence[str]) -> WorkloadResult:
+def with_isolation_anomalies(
+    result: WorkloadResult, found: Isolation | None, levels: Sequence[str]
+) -> WorkloadResult:
     """Add the judge's transaction anomalies to a result. ``levels`` are the claimed isolation levels."""
     if found is None:
         return result

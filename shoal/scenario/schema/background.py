@@ -53,7 +53,7 @@ class ScenarioClient(Struct, frozen=True, kw_only=True):
     """
 
     @property
-    def built_in_settings(self) -> DatabaseClientPreset:
+    def database_client_preset(self) -> DatabaseClientPreset:
         """The built-in settings for this client program, such as psql; empty settings if it is unknown."""
         return KNOWN_CLIENTS.get(
             self.command[0].rpartition("/")[2] if self.command else "", DatabaseClientPreset()
@@ -215,7 +215,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
             command is None
             and function == "rollback"
             and self.client_spec
-            and self.client_spec.built_in_settings.is_sql
+            and self.client_spec.database_client_preset.is_sql
         ):
             command = "rollback"
         return command if isinstance(command, ScenarioCommand) else ScenarioCommand(command=command or ())

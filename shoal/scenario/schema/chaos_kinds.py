@@ -64,7 +64,7 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """The container in which `command` and `undo` run. By default, they run in the target container."""
 
     @property
-    def is_recipe(self) -> bool:
+    def uses_common_recipe(self) -> bool:
         """Whether this entry uses the common recipe (`do: [auto]`), which chooses the kinds of fault."""
         return "auto" in self.kinds
 

@@ -60,7 +60,7 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     this name."""
 
 
-class Program(Struct, frozen=True, kw_only=True):
+class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):
     """The fields that containers and services share: image, command, networks and published ports."""
 
     network: str = ""
@@ -90,7 +90,7 @@ class Program(Struct, frozen=True, kw_only=True):
         return bool(self.files) or image is None or image.name in ("host", "python")
 
 
-class ScenarioContainer(Program, frozen=True, kw_only=True):
+class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
     """A container on a given node, as `docker run -d` starts it."""
 
     on: str

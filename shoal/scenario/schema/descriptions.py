@@ -13,7 +13,7 @@ from shoal.scenario.schema.fault_text import describe_scope
 from shoal.scenario.schema.step import FaultStep, Step
 
 
-def describe(step: Step) -> str:
+def describe_step(step: Step) -> str:
     """Return a one-line description of a timeline step, for progress output and reports."""
     if isinstance(step, FaultStep):
         return f"{step.describe()}{describe_scope(step)} for {span(step.lasts)}"
@@ -24,7 +24,7 @@ def describe(step: Step) -> str:
     if isinstance(step, model.LifecycleStep) and (several := step.nodes or step.containers):
         names = f"{several} of the nodes" if isinstance(several, str) else ", ".join(several)
         names = f"{step.pick} of {names}" if step.pick else names
-        return describe(
+        return describe_step(
             replace(step, nodes=(), containers=(), **{"node" if step.nodes else "container": names})
         )
     match step:

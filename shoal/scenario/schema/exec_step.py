@@ -37,6 +37,6 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """With true, the result is not checked. Use it for tests that only make requests during a fault."""
 
 
-def is_local(step: Step) -> bool:
+def is_local_exec_step(step: Step) -> bool:
     """Return whether a step runs a command on the user's own machine."""
     return isinstance(step, ExecStep) and step.local

@@ -31,7 +31,7 @@ _PLANES = {
 }
 
 
-def describe(seen: ActiveFault, *, in_words: bool = False) -> str:
+def describe_active_fault(seen: ActiveFault, *, in_words: bool = False) -> str:
     """Describe a fault of one node: "no traffic to and from node-2 (data)".
 
     ``in_words`` spells the planes out in plain words, and omits them if all traffic between hosts is hit.
@@ -44,13 +44,13 @@ def describe(seen: ActiveFault, *, in_words: bool = False) -> str:
     manner = kind.description_suffix() if isinstance(kind, Partition) else ""
     planes, networks = ", ".join(scope.planes), ", ".join(scope.networks)
     if in_words:
-        is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.is_like_firewall_rule
+        is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.selects_host_wide_port_or_esp
         is_obvious = scope.planes == (Plane.CONTAINERS,) and bool(scope.containers or scope.to)
         planes = (
             "" if is_all or is_obvious else ", ".join(_PLANES.get(plane, plane) for plane in scope.planes)
         )
         networks = networks and f"in {networks}"
-    if scope.is_like_firewall_rule:
+    if scope.selects_host_wide_port_or_esp:
         planes += " and hosts"
     where = "; ".join(filter(None, (planes, networks)))
     return f"{what}{manner} ({where})" if where else f"{what}{manner}"

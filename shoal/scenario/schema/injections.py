@@ -12,7 +12,7 @@ from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
-from shoal.scenario.schema.partition_shapes import unreachable_in_ring
+from shoal.scenario.schema.partition_shapes import unreachable_peers_in_ring
 from shoal.scenario.schema.step import FaultStep
 
 WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
@@ -29,7 +29,7 @@ GOSSIP_PORT = 7946
 CLOCK_ADVICE = "Play it on virtual time, or skew only a host's own clock: on: [node-2], planes: [clock]"
 
 
-def injections(
+def fault_injection_requests(
     step: FaultStep, nodes: Sequence[str], homes: Mapping[str, Collection[str]]
 ) -> Iterator[tuple[str, FaultInjectionRequest]]:
     """Translate a fault step into (node, injection request) pairs. Raises InvalidParameter.
@@ -43,14 +43,14 @@ def injections(
             where = f" on {', '.join(step.on)}" if step.on else ""
             raise InvalidParameter(f'there is no container "{name}"{where}')
     kind, chosen = step.to_impairment(), step.planes or step.default_planes()
-    _check_scope(step, chosen)
-    ends = list(_nodes_with_peers(step, nodes))
+    _check_fault_scope(step, chosen)
+    ends = list(_affected_nodes_and_peers(step, nodes))
     _, peers, direction = ends[0]
     if chosen == (Plane.CONTAINERS,) and (step.to or peers) and all(end[1] == peers for end in ends):
         hosts = tuple(end[0] for end in ends)
         packets = step.containers, step.to, step.protocols, step.ports
         scope = Scope(peers, direction, chosen, step.networks, *packets, () if hosts == (*nodes,) else hosts)
-        for node in nodes:  # see Scope.selects_both_ends
+        for node in nodes:  # see Scope.selects_containers_and_peers
             yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
         return
     for node, peers, direction in ends:
@@ -96,7 +96,7 @@ def _expand_partition_shape(step: PartitionStep, nodes: Sequence[str]) -> Partit
     )
 
 
-def _check_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
+def _check_fault_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
     """Raise InvalidParameter if a fault's scope can match no traffic on its planes."""
     direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
     for plane in planes:
@@ -112,12 +112,12 @@ def _check_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
         raise InvalidParameter(f"the {planes[0]} plane does not track connections: leave out the flows")
 
 
-def _nodes_with_peers(
+def _affected_nodes_and_peers(
     step: FaultStep, nodes: Sequence[str]
 ) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
     """Yield (node, affected peers, traffic direction) for each node that must apply a step's fault."""
     if isinstance(step, PartitionStep) and step.shape == "ring":
-        for node, unreached in unreachable_in_ring(step.on).items():
+        for node, unreached in unreachable_peers_in_ring(step.on).items():
             yield node, unreached, step.direction
         return
     if isinstance(step, PartitionStep) and step.groups:

@@ -25,7 +25,7 @@ def schema() -> dict[str, Any]:
     kinds: list[type[msgspec.Struct]] = [Scenario, *_subclasses(Struct)]
     for kind in kinds:
         if definition := whole["$defs"].get(kind.__name__):
-            _describe_keys(kind, definition["properties"])
+            _add_key_descriptions(kind, definition["properties"])
     whole["$defs"]["Scenario"]["properties"][MARK] = {
         "type": "integer",
         "minimum": FIRST,
@@ -46,7 +46,7 @@ def _subclasses(base: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
         yield from (kind, *_subclasses(kind))
 
 
-def _describe_keys(kind: type[msgspec.Struct], keys: dict[str, Any]) -> None:
+def _add_key_descriptions(kind: type[msgspec.Struct], keys: dict[str, Any]) -> None:
     bases = [base for base in reversed(kind.__mro__) if base.__module__.startswith("shoal.")]
     bases = [base for base in bases if base.__doc__]  # a generated class has no source
     texts = {name: text for base in bases for name, text in _field_docstrings(base).items()}

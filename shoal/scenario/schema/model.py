@@ -24,7 +24,7 @@ from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
 from shoal.scenario.schema.crash_point import CrashPoint as CrashPoint
 from shoal.scenario.schema.exec_step import ExecStep as ExecStep
-from shoal.scenario.schema.exec_step import is_local as is_local
+from shoal.scenario.schema.exec_step import is_local_exec_step as is_local_exec_step
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.rules import ScenarioRule
@@ -166,7 +166,7 @@ class HealStep(Step, tag="heal", frozen=True, kw_only=True):
 
     def ends_fault_of(self, step: Step) -> bool:
         """Return whether this `heal` step ends the fault that the earlier ``step`` began."""
-        return duration_of(step) > 0 and (not self.ids or step.id in self.ids)
+        return fault_duration_of(step) > 0 and (not self.ids or step.id in self.ids)
 
 
 def is_fault(step: Step) -> bool:
@@ -176,12 +176,12 @@ def is_fault(step: Step) -> bool:
     )
 
 
-def is_disruptive(step: Step) -> bool:
+def is_disruptive_step(step: Step) -> bool:
     """Return whether a step is a fault, or stops, removes or disconnects a container."""
     return is_fault(step) or isinstance(step, StopStep | RemoveStep | DisconnectStep)
 
 
-def duration_of(step: Step) -> float:
+def fault_duration_of(step: Step) -> float:
     """Return the duration in seconds (the key `for`) of a fault, kill or pause; 0 for any other step."""
     return float(getattr(step, "lasts", 0.0))
 

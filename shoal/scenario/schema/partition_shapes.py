@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 
-def unreachable_in_ring(members: Sequence[str]) -> dict[str, tuple[str, ...]]:
+def unreachable_peers_in_ring(members: Sequence[str]) -> dict[str, tuple[str, ...]]:
     """Return the members that each member cannot reach, so that each sees a different majority.
 
-    >>> unreachable_in_ring("abcdefg")["a"]
+    >>> unreachable_peers_in_ring("abcdefg")["a"]
     ('d', 'e')
     """
     size = len(members)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.scenario.schema.model import ExpectStep, HealStep, Scenario, duration_of
+from shoal.scenario.schema.model import ExpectStep, HealStep, Scenario, fault_duration_of
 from shoal.scenario.schema.step import Step
 
 
@@ -17,9 +17,9 @@ def planned_end_of(timeline: Sequence[Step], number: int) -> float:
     For a step without a duration, return its start time.
     """
     step = timeline[number]
-    later = timeline[number + 1 :] if duration_of(step) else ()
+    later = timeline[number + 1 :] if fault_duration_of(step) else ()
     heals = (other.at for other in later if isinstance(other, HealStep) and other.ends_fault_of(step))
-    return min(step.at + duration_of(step), next(heals, float("inf")))
+    return min(step.at + fault_duration_of(step), next(heals, float("inf")))
 
 
 def planned_duration_of(scenario: Scenario) -> float:

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema import model
-from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
 
 
-def all_programs(scenario: Scenario) -> Iterator[tuple[tuple[str | int, ...], Program]]:
+def all_programs(scenario: Scenario) -> Iterator[tuple[tuple[str | int, ...], ContainerOrServiceSpec]]:
     """Yield (key path in the scenario, spec) for every container and service, including those of steps."""
     for name, container in scenario.containers.items():
         yield ("containers", name), container
@@ -30,15 +30,15 @@ def node_names(scenario: Scenario) -> tuple[str, ...]:
     return tuple(f"node-{number}" for number in range(1, scenario.nodes + 1))
 
 
-def is_python(program: Program) -> bool:
+def is_python(program: ContainerOrServiceSpec) -> bool:
     """Return whether a container or service has the built-in image python."""
     image = catalogue.find_built_in_image(program.image)
     return image is not None and image.name == "python"
 
 
-def programs_on_targets(
+def container_specs_for_targets(
     scenario: Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]
-) -> Iterator[Program]:
+) -> Iterator[ContainerOrServiceSpec]:
     """Yield the specs of the named containers, and of all that can run on the given nodes.
 
     The latter are the containers placed on ``nodes``, and every swarm service.

@@ -6,7 +6,7 @@ from typing import Literal
 
 import msgspec
 
-from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
@@ -58,7 +58,7 @@ class RestartPolicy(Struct, frozen=True, kw_only=True):
     """Only attempts within this time count for `max_attempts`. With 0s, all attempts count."""
 
 
-class ScenarioService(Program, frozen=True, kw_only=True):
+class ScenarioService(ContainerOrServiceSpec, frozen=True, kw_only=True):
     """A swarm service, as created by `docker service create`. The swarm decides where its tasks run."""
 
     mode: Literal["replicated", "global"] = "replicated"

@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 from shoal.scenario.schema.model import Scenario
 
 
-class ScenarioVariant(Scenario, frozen=True, kw_only=True):
+class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """A scenario whose faults were added at random or removed after loading, with a record of the changes.
 
     The fields that this subclass adds are never written to scenario files.
@@ -32,6 +32,6 @@ class ScenarioVariant(Scenario, frozen=True, kw_only=True):
         return math.inf in self.until.values()
 
     @classmethod
-    def from_scenario(cls, scenario: Scenario) -> ScenarioVariant:
+    def from_scenario(cls, scenario: Scenario) -> ScenarioWithChangedFaults:
         """Return a copy of a scenario as an instance of this subclass, which can record generated faults."""
         return cls(**asdict(scenario))

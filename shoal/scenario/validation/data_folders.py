@@ -48,7 +48,7 @@ def data_folder_problems(scenario: model.Scenario) -> Iterator[tuple[Key, str]]:
                 )
 
 
-def disk_faults(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...], tuple[str, ...]]]:
+def disk_fault_targets(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...], tuple[str, ...]]]:
     """Yield (key path, target nodes, target containers) for each disk fault in a scenario."""
     for number, chaos in enumerate(scenario.chaos):
         if {"slow-disk", "full-disk"} & {*chaos.kinds}:
@@ -76,7 +76,7 @@ def targets_without_data_folders(
     return [name for name in (*nodes, *containers) if name not in having and not (having and "=" in name)]
 
 
-def service_data_problems(
+def service_data_folder_problems(
     services: Mapping[str, Any], data: Mapping[str, Folders]
 ) -> Iterator[tuple[Key, str]]:
     """Validate a scenario's `data` key against its Compose services, and yield (path, message) per error.

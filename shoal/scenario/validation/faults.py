@@ -9,7 +9,7 @@ from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import has_several_targets, target_problems
 from shoal.scenario.validation.limits import Key, Problem
-from shoal.scenario.validation.recipe_kinds import recipe_kinds
+from shoal.scenario.validation.recipe_kinds import targets_by_fault_kind
 
 FLIPS_MAX = 100_000
 LEAST_MEMBERS = {"ring": 4, "bridge": 3}
@@ -81,11 +81,11 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
     targets, kinds = (*chaos.nodes, *chaos.containers), {*chaos.kinds}
     if bool(chaos.nodes) == bool(chaos.containers):
         yield key, "random faults need either nodes or containers"
-    if chaos.is_recipe and len(kinds) > 1:
+    if chaos.uses_common_recipe and len(kinds) > 1:
         yield (*key, "do"), "auto chooses the kinds itself: write the others in an entry of their own"
-    if chaos.without and not chaos.is_recipe:
+    if chaos.without and not chaos.uses_common_recipe:
         yield (*key, "without"), "it takes kinds out of the common recipe: write either do or without"
-    if chaos.is_recipe and not recipe_kinds(chaos, scenario):
+    if chaos.uses_common_recipe and not targets_by_fault_kind(chaos, scenario):
         yield (*key, "without"), "no kind of fault is left for these targets: leave out fewer"
     if not kinds:
         yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
@@ -101,7 +101,7 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
     takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto"}
     if chaos.pick == () or (chaos.pick not in (None, ("one",)) and not takes_several):
         yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"
-    is_half_given = ("command" in kinds) != bool(chaos.command) and not chaos.is_recipe
+    is_half_given = ("command" in kinds) != bool(chaos.command) and not chaos.uses_common_recipe
     if is_half_given or (not chaos.command and (chaos.undo or chaos.runs_in)):
         yield key, "your own fault needs both: the kind command in do, and the key command"
     if chaos.command and chaos.nodes and not chaos.runs_in:

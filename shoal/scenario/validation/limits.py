@@ -13,7 +13,7 @@ import msgspec
 from shoal.node.services.validate_service import TASKS_MAX
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.schema.variant import ScenarioVariant
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 Key: TypeAlias = tuple[str | int, ...]
 Problem: TypeAlias = tuple[Key, str]
@@ -39,7 +39,10 @@ def problems(struct: msgspec.Struct, key: Key = ()) -> Iterator[Problem]:
     """Yield (path, message) for each number that is out of its range."""
     must_fail = bool(getattr(struct, "fails", ""))  # such a step may test the engine's own limits
     for attribute, name in zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True):
-        if isinstance(struct, ScenarioVariant) and attribute not in model.Scenario.__struct_fields__:
+        if (
+            isinstance(struct, ScenarioWithChangedFaults)
+            and attribute not in model.Scenario.__struct_fields__
+        ):
             continue  # no user has written it
         if name not in VALUES and (name == "at" or not must_fail):
             value = getattr(struct, attribute)

@@ -10,13 +10,13 @@ from typing import Literal, TypeAlias
 from shoal.advice.suggestions import suggested_command
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema import model
-from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.programs import all_programs, is_python, node_names, programs_on_targets
+from shoal.scenario.schema.programs import all_programs, container_specs_for_targets, is_python, node_names
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
-from shoal.scenario.validation.data_folders import ADVICE, disk_faults, targets_without_data_folders
+from shoal.scenario.validation.data_folders import ADVICE, disk_fault_targets, targets_without_data_folders
 from shoal.scenario.validation.limits import Key, Problem
 
 REAL_NODES_MAX = 50
@@ -85,7 +85,7 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             )
     for number, step in enumerate(scenario.timeline):
         key = "timeline", number, "do"
-        if model.is_local(step):
+        if model.is_local_exec_step(step):
             yield EngineRequirement(
                 EngineFeature.LOCAL, key, "a command on your own machine runs in real time"
             )
@@ -103,7 +103,7 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             yield EngineRequirement(
                 EngineFeature.STORE_MEMBERS, key, "the simulated store has no members that can be lost"
             )
-    for key, nodes, containers in disk_faults(scenario):
+    for key, nodes, containers in disk_fault_targets(scenario):
         if names := targets_without_data_folders(scenario, nodes, containers):
             yield EngineRequirement(
                 EngineFeature.WHOLE_DISK,
@@ -112,7 +112,7 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             )
     for key, nodes, containers in _clock_faults(scenario):
         if scenario.compose or any(
-            map(_needs_real_container, programs_on_targets(scenario, nodes, containers))
+            map(_needs_real_container, container_specs_for_targets(scenario, nodes, containers))
         ):
             yield EngineRequirement(EngineFeature.CLOCKS, key, "real programs keep the clock of this machine")
 
@@ -160,7 +160,7 @@ def stubbed_images(scenario: Scenario) -> tuple[str, ...]:
     names = set()
     for _, name in needed_images(scenario):
         image = catalogue.find_built_in_image(name)
-        if image is not None and (image.is_simulated or _has_version(name)):
+        if image is not None and (image.is_simulated or _is_image_version_pinned(name)):
             names.add(name)
     return tuple(sorted(names))
 
@@ -175,13 +175,13 @@ def _engine_requirements_of_image(key: Key, name: str) -> Iterator[EngineRequire
             key,
             f'image "{image.name}" has real programs, a simulation has only Python',
         )
-    elif _has_version(name):
+    elif _is_image_version_pinned(name):
         yield EngineRequirement(
             EngineFeature.VERSION, key, f'the simulator has only a built-in {image.name}, not "{name}"'
         )
 
 
-def _has_version(image: str) -> bool:
+def _is_image_version_pinned(image: str) -> bool:
     name, _, digest = image.partition("@")
     if digest:
         return digest not in catalogue.built_in_image_records()
@@ -212,6 +212,6 @@ def _clock_faults(scenario: Scenario) -> Iterator[tuple[Key, tuple[str, ...], tu
             yield ("timeline", number, "do"), nodes, step.containers
 
 
-def _needs_real_container(program: Program) -> bool:
+def _needs_real_container(program: ContainerOrServiceSpec) -> bool:
     image = catalogue.find_built_in_image(program.image)
     return image is None or not (image.is_simulated or is_python(program))

@@ -9,13 +9,13 @@ from typing import TypeAlias
 from shoal.node.errors import NodeError
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
-from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.crash_point import crash_point_of
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_end_of
-from shoal.scenario.schema.programs import is_python, node_names, programs_on_targets
+from shoal.scenario.schema.programs import container_specs_for_targets, is_python, node_names
 from shoal.scenario.schema.roles import is_role, roles_of
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.schema.services import ScenarioService
@@ -27,7 +27,7 @@ from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import traffic_and_watch_problems, unknown_exempted_name_problems
 from shoal.scenario.validation.data_folders import (
     data_folder_problems,
-    disk_faults,
+    disk_fault_targets,
     targets_without_data_folders,
 )
 from shoal.scenario.validation.faults import chaos_problems, step_problems
@@ -47,7 +47,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
     if not scenario.compose:  # else only Compose knows the names: see project.py
         if scenario.place:
             yield ("place",), "it places the services of a project: add compose"
-        yield from _NameChecker(scenario).find_name_errors()
+        yield from _UndefinedNameChecker(scenario).find_name_errors()
     yield from variable_problems(scenario)
     yield from _timing_problems(scenario)
     yield from traffic_and_watch_problems(scenario)
@@ -57,7 +57,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
     yield from limits.problems(scenario)
 
 
-class _NameChecker:
+class _UndefinedNameChecker:
     """Checks that every node, network, container and service that a scenario refers to is defined."""
 
     def __init__(self, scenario: Scenario) -> None:
@@ -111,7 +111,7 @@ class _NameChecker:
         for number, step in enumerate(scenario.timeline):
             yield from self._check_step(("timeline", number), step)
 
-    def _check_program(self, key: Key, program: Program) -> Iterator[Problem]:
+    def _check_program(self, key: Key, program: ContainerOrServiceSpec) -> Iterator[Problem]:
         if program.network:
             yield from self._check_name((*key, "network"), program.network, self._networks, "network")
         yield from self._check_names((*key, "networks"), program.networks, self._networks, "network")
@@ -127,14 +127,16 @@ class _NameChecker:
                 yield (*key, "publish", number), f'"{port}" is no port of a service: write it as in 8080:80'
 
     def _check_step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
-        for path, node in nodes_of(step):
+        for path, node in nodes_named_in_step(step):
             yield from self._check_name((*key, *path), node, self._nodes, "node")
         yield from step_problems(step, key)
         if isinstance(step, model.LifecycleStep) and has_several_targets(step):
             yield from self._check_names((*key, "containers"), step.containers, self._containers, "container")
         elif isinstance(step, model.LifecycleStep | model.DiskStep):
             yield from self._check_target(key, step)
-        elif isinstance(container := getattr(step, "container", None), str) and not model.is_local(step):
+        elif isinstance(container := getattr(step, "container", None), str) and not model.is_local_exec_step(
+            step
+        ):
             yield from self._check_name((*key, "container"), container, self._containers, "container")
         if isinstance(step, model.RunStep):
             yield from self._check_program((*key, "container"), step.container)
@@ -184,7 +186,7 @@ class _NameChecker:
         yield from self._check_names((*key, "to"), step.to, self._containers, "container")
         anywhere = dict.fromkeys(step.containers, (*self._nodes, *step.on))
         try:
-            list(injections(step, self._nodes, anywhere if roles_of(step) else self._homes))
+            list(fault_injection_requests(step, self._nodes, anywhere if roles_of(step) else self._homes))
         except NodeError as error:
             yield key, str(error)
 
@@ -224,7 +226,7 @@ def expectation_problems(step: model.ExpectStep, key: Key = ()) -> Iterator[Prob
         )
 
 
-def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
+def nodes_named_in_step(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
     """Yield the name of every node that a step mentions, with the path to it."""
     match step:
         case FaultStep():
@@ -306,7 +308,7 @@ def _heal_problems(scenario: Scenario) -> Iterator[Problem]:
     """Check that `heal` names only faults that come before it."""
     known: set[str] = set()
     for number, step in enumerate(scenario.timeline):
-        if model.duration_of(step):
+        if model.fault_duration_of(step):
             known.add(with_default_id(step, number).id)
         if not isinstance(step, model.HealStep):
             continue
@@ -319,12 +321,12 @@ def _disk_fault_problems(scenario: Scenario) -> Iterator[Problem]:
     """Yield (path, message) for each invalid data folder, and each disk fault that no engine can apply."""
     needs_live = next(simulator_problems(scenario, "remove one of the two"), None)
     yield from data_folder_problems(scenario)
-    for key, nodes, containers in disk_faults(scenario):
+    for key, nodes, containers in disk_fault_targets(scenario):
         if not (where := ", ".join(targets_without_data_folders(scenario, nodes, containers))):
             continue
         if needs_live is not None:
             yield key, f"real programs notice a disk's faults only in `data` folders, and {where} has none"
-        elif not any(map(is_python, programs_on_targets(scenario, nodes, containers))):
+        elif not any(map(is_python, container_specs_for_targets(scenario, nodes, containers))):
             yield (
                 key,
                 f"only `data` folders and the image python notice a disk's faults, and {where} has none",

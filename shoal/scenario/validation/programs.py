@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from shoal.node.model.ids import NAME_PATTERN
-from shoal.node.text import NotText, check_script_encoding
+from shoal.node.text import TextDecodeError, check_script_encoding
 from shoal.scenario.schema.model import RunStep, Scenario
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.validation.problems import Key, Problem
@@ -51,7 +51,7 @@ def script_encoding_problems(scenario: Scenario, beside: Path) -> Iterator[Probl
                     if path.is_file():
                         with path.open("rb") as file:
                             check_script_encoding(file.read(HEAD_BYTES))
-                except NotText as error:
+                except TextDecodeError as error:
                     yield (*key, "command"), f"{word}: {error}"
                 except OSError:
                     continue  # the word is no file name, or the interpreter will tell the error

@@ -9,7 +9,7 @@ from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.scenario.validation.needs import unmet_engine_requirements
 
 
-def recipe_kinds(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, tuple[str, ...]]:
+def targets_by_fault_kind(chaos: ScenarioChaos, scenario: Scenario) -> dict[RecipeKind, tuple[str, ...]]:
     """Return the kinds of fault that a `chaos` entry may draw, each with the targets that it can hit."""
     targets = tuple(dict.fromkeys(chaos.nodes or chaos.containers))
     with_data = tuple(
@@ -47,7 +47,7 @@ def disk_fault_coverage_notes(chaos: ScenarioChaos, scenario: Scenario) -> list[
         return []
     if chaos.nodes and not unmet_engine_requirements(scenario, "simulator"):
         return ["power failures follow the strict disk model here, which can lose more than ext4"]
-    if has_data_folders(scenario) and "power-failure" not in recipe_kinds(chaos, scenario):
+    if has_data_folders(scenario) and "power-failure" not in targets_by_fault_kind(chaos, scenario):
         return [
             f"the recipe draws no power failure or crash point for {', '.join(chaos.containers)}: "
             "name real containers that have `data`, or their hosts in `nodes`"

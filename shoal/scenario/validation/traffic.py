@@ -49,10 +49,10 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
     else:
         for key in spec.http_request.explicit_option_names:
             yield (key,), f'"{key}" belongs to an HTTP request: add "kind: fetch"'
-    yield from _limit_problems(spec)
+    yield from _loss_and_latency_limit_problems(spec)
 
 
-def _limit_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+def _loss_and_latency_limit_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     if isinstance(spec.may_lose, str) and not re.fullmatch(f"{_PERCENT} ?%", spec.may_lose):
         yield ("may_lose",), "write a number of requests, or a percentage up to 100, such as 5%"
     for name, limit_s in spec.latency.items():
@@ -87,7 +87,7 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
             ("reads",),
             "write a share below 1, such as 0.2" if model.read else f"a {spec.model} has no reads",
         )
-    yield from _option_problems(spec)
+    yield from _workload_option_problems(spec)
     needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
     for function in FUNCTIONS:
         if getattr(spec, function) is not None and function not in model.functions | model.optional:
@@ -99,7 +99,7 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
             yield (), f'"{function}" is missing here: {needs}'
 
 
-def _option_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+def _workload_option_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     model, client = MODELS[spec.model], spec.client_spec
     if spec.keys is not None and model.keys is None:
         yield ("keys",), f"a {spec.model} has no keys: leave this out"
@@ -128,11 +128,11 @@ def _statement_problems(spec: ScenarioTraffic, statement: tuple[str, ...] | str)
             yield "write a list of the program and its arguments, or add a client that reads this from stdin"
     elif not isinstance(statement, str):
         yield "with client, write the statement as one text in quotes, not as a list"
-    elif "\n" in statement.strip() and not (client.echo or client.built_in_settings.echo):
+    elif "\n" in statement.strip() and not (client.echo or client.database_client_preset.echo):
         yield "a client without echo gets one line for each call"
-    elif client.built_in_settings.is_sql and (bare := _QUOTED.sub("", statement)).count("(") != bare.count(
-        ")"
-    ):
+    elif client.database_client_preset.is_sql and (bare := _QUOTED.sub("", statement)).count(
+        "("
+    ) != bare.count(")"):
         yield "its parentheses do not match, so the client would wait for more"
 
 

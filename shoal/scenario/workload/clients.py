@@ -27,7 +27,7 @@ from shoal.scenario.workload.programs import (
     PersistentClientProcess,
 )
 from shoal.scenario.workload.recording import WorkloadRecording
-from shoal.scenario.workload.settling import ROUND_S, FinalReader, Unsettled
+from shoal.scenario.workload.settling import ROUND_S, FinalReadRunner, Unsettled
 from shoal.scenario.workload.verdict import judge_workload
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -41,7 +41,7 @@ BLOCK, BLOCKS = 1_000_000, 2_000
 PAUSED = "clients paused while too many commands hung, which can lengthen the times without success"
 
 
-class Workload:
+class WorkloadRunner:
     """Runs the clients of one workload, and records their history. ``seed`` decides their operations."""
 
     def __init__(
@@ -81,7 +81,7 @@ class Workload:
         """Whether the workload has stopped and completed its final reads."""
         return self._is_over.is_set()
 
-    def make_name_unique(self, others: Collection[Workload]) -> None:
+    def make_name_unique(self, others: Collection[WorkloadRunner]) -> None:
         """Append a number to this workload's name if any of the workloads ``others`` has the same name."""
         if twins := sum(other.spec.name == self.spec.name for other in others):
             self._recording.name = f"{self.spec.name} ({twins + 1})"
@@ -122,12 +122,14 @@ class Workload:
         If the workload has a `recovery` time limit, first wait for a write to succeed after the last fault.
         """
         if self.spec.recovery is not None:
-            self._recording.recovery = await self._check_write_recovery(self.spec.recovery)
+            self._recording.recovery = await self._check_writes_resume_after_faults(self.spec.recovery)
         self._is_stopping.set()
         await self._has_stopped.wait()
         if self._model.read and self._model.latest is not None and not self._recording.cannot_be_judged:
             readers = [self._get_or_create_client(name, name) for name in self.spec.source_containers]
-            settling = FinalReader(self._recording, self._operations, readers, self._testbed, self._docker)
+            settling = FinalReadRunner(
+                self._recording, self._operations, readers, self._testbed, self._docker
+            )
             self._recording.ending = await settling.read_final_state(unsettled, say)
         self._is_over.set()
 
@@ -216,7 +218,7 @@ class Workload:
                     break
             if read.outcome == "ok":
                 if read.result:
-                    operations.stop_because_of_old_data(
+                    operations.stop_because_of_preexisting_data(
                         f"the {self.spec.model} is not empty before the first write: {NEW_KEY}"
                     )
                 return
@@ -227,7 +229,7 @@ class Workload:
                 operations.own_values, model.values = range(start, start + BLOCK), itertools.count(start + 1)
                 return
             if not await self._wait_until_next_operation(self._testbed.now() + ROUND_S / 2):
-                operations.stop_because_of_old_data(
+                operations.stop_because_of_preexisting_data(
                     f'no read showed that the {self.spec.model} begins at 0, "{read.said}": '
                     "create it in `setup`"
                 )
@@ -249,7 +251,7 @@ class Workload:
             )
         return not (self._is_stopping.is_set() or self._recording.stopped)
 
-    async def _check_write_recovery(self, limit_s: float) -> Verdict:
+    async def _check_writes_resume_after_faults(self, limit_s: float) -> Verdict:
         """Wait for a successful write, and check that it came within ``limit_s`` after the last fault."""
         recording, faults = self._recording, self._faults.faults.values()
         ends = [

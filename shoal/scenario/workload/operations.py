@@ -17,7 +17,12 @@ from shoal.scenario.models.base import TRANSACTION, Request
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload.programs import ExecPerOperationClient, PersistentClientProcess
 from shoal.scenario.workload.recording import WorkloadRecording
-from shoal.scenario.workload.replies import NumericReplyValidator, Reply, interpret_reply, is_error
+from shoal.scenario.workload.replies import (
+    NumericReplyValidator,
+    OperationReply,
+    interpret_reply,
+    mentions_error,
+)
 from shoal.scenario.worlds.testbed import Outcome
 
 SAID_MAX = 200
@@ -35,7 +40,7 @@ class Client(NamedTuple):
 
 
 class _CommandReply(NamedTuple):
-    reply: Reply
+    reply: OperationReply
     said: str = ""
     is_late: bool = False
     is_unsent: bool = False
@@ -102,7 +107,7 @@ class OperationRunner:
         if isinstance(client.program, PersistentClientProcess) and (
             reply.outcome is Known.UNKNOWN or reply.is_unreadable
         ):
-            client.program.handle_unclear_reply(said, is_unreadable=reply.is_unreadable)
+            client.program.discard_after_unclear_reply(said, is_unreadable=reply.is_unreadable)
         if client.program.problem:
             self._recording.stopped = self._recording.stopped or client.program.problem
             self._recording.cannot_be_judged = True
@@ -122,20 +127,20 @@ class OperationRunner:
         self, client: Client, request: Request, timeout_s: float
     ) -> _CommandReply:
         self._counts[request.function].unconfirmed += 1
-        return self._interpret_outcome(
+        return self._parse_command_reply(
             request.function,
             await client.program.run_command(self._fill_in_command(client, request), timeout_s),
         )
 
-    def _interpret_outcome(self, function: str, ended: Outcome) -> _CommandReply:
+    def _parse_command_reply(self, function: str, ended: Outcome) -> _CommandReply:
         reply = interpret_reply(self._shapes[function], self._commands[function], ended.code, *ended.streams)
         if (reply := self._counts[function].validate_reply(reply)).outcome is Known.OK:
-            self._check_read_for_old_data(reply.result)
+            self._check_read_for_preexisting_data(reply.result)
             return _CommandReply(reply)
         said = " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX]
         said = said or ("nothing" if self._spec.client else f"nothing, with exit code {ended.code}")
         return _CommandReply(
-            Reply(Known.FAILED) if ended.is_unsent else reply, said, ended.is_late, ended.is_unsent
+            OperationReply(Known.FAILED) if ended.is_unsent else reply, said, ended.is_late, ended.is_unsent
         )
 
     async def _run_transaction(self, client: Client, request: Request, timeout_s: float) -> _CommandReply:
@@ -164,7 +169,7 @@ class OperationRunner:
         done = (
             (verb, key, answer.reply.result if verb == "r" else value) for (verb, key, value), answer in pairs
         )
-        return _CommandReply(Reply(Known.OK, tuple(done)))
+        return _CommandReply(OperationReply(Known.OK, tuple(done)))
 
     def _should_pipeline_statements(self, program: PersistentClientProcess) -> bool:
         """Return whether all statements of a transaction are sent at once."""
@@ -186,7 +191,9 @@ class OperationRunner:
             self._counts[call.function].unconfirmed += 1
             program.is_continued = bool(answers)
             answers.append(
-                self._interpret_outcome(call.function, await program.run_command(statement, timeout_s, ahead))
+                self._parse_command_reply(
+                    call.function, await program.run_command(statement, timeout_s, ahead)
+                )
             )
             if not program.is_running or not (ahead or answers[-1].reply.outcome is Known.OK):
                 break
@@ -194,12 +201,12 @@ class OperationRunner:
             # Without a statement for it, the end of the client's connection ends the transaction.
             rollback = self._commands["rollback"].command_words
             reply = await program.run_command(rollback, timeout_s) if rollback else None
-            if reply is None or reply.code or is_error(reply.text):
+            if reply is None or reply.code or mentions_error(reply.text):
                 program.discard_process()
         program.is_continued = False
         return answers
 
-    def _check_read_for_old_data(self, result: int | tuple[int, ...] | None) -> None:
+    def _check_read_for_preexisting_data(self, result: int | tuple[int, ...] | None) -> None:
         """Stop the workload if a read's result contains a value left over from an earlier run.
 
         Also add the size of the result to the total number of values read.
@@ -209,10 +216,10 @@ class OperationRunner:
         values = result if isinstance(result, tuple) else (result,)
         self.elements += len(values)
         if (own := self.own_values) is not None and (old := [value for value in values if value not in own]):
-            self.stop_because_of_old_data(
+            self.stop_because_of_preexisting_data(
                 f"the {self._spec.model} has {old[0]}, which this run did not write: {NEW_KEY}"
             )
 
-    def stop_because_of_old_data(self, reason: str) -> None:
+    def stop_because_of_preexisting_data(self, reason: str) -> None:
         """Stop the workload and mark its history as uncheckable, because old data may be in the system."""
         self._recording.cannot_be_judged, self._recording.stopped = True, reason

@@ -15,7 +15,7 @@ from shoal.scenario.docker.commands import COMMAND_S, NO_ANSWER, STARTING_S
 from shoal.scenario.schema.background import ScenarioClient
 from shoal.scenario.schema.known_clients import strip_redis_redirect_lines
 from shoal.scenario.worlds.channel import ExecStreams
-from shoal.scenario.worlds.engine_api import CommandNotStarted, EngineError
+from shoal.scenario.worlds.engine_api import CommandNotStarted, EngineApiError
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 JOINED = ("sh", "-c", 'exec "$0" "$@" 2>&1')
@@ -104,12 +104,15 @@ class PersistentClientProcess:
     ) -> None:
         self._container, self._docker, self._testbed = container, docker, testbed
         self._starts = starts
-        self._echo, self._is_sql = spec.echo or spec.built_in_settings.echo, spec.built_in_settings.is_sql
-        self._command = (*(JOINED if self._echo else ()), *spec.command, *spec.built_in_settings.flags)
+        self._echo, self._is_sql = (
+            spec.echo or spec.database_client_preset.echo,
+            spec.database_client_preset.is_sql,
+        )
+        self._command = (*(JOINED if self._echo else ()), *spec.command, *spec.database_client_preset.flags)
         self._marks = (f"shoal-reply-{number}-ends" for number in itertools.count(1))
         self._ends: deque[bytes] = deque()
         """The end marks of the replies that are still outstanding."""
-        self.guard = spec.built_in_settings.guard
+        self.guard = spec.database_client_preset.guard
         self._channel: ExecStreams | None = None
         self._replaced: list[ExecStreams] = []
         self._started_at = -math.inf
@@ -160,7 +163,7 @@ class PersistentClientProcess:
         reply = await self._read_reply(channel, timeout_s)
         return self._abandon_unresponsive_process(channel, timeout_s) if reply is None else Outcome(0, reply)
 
-    def handle_unclear_reply(self, said: str, *, is_unreadable: bool) -> None:
+    def discard_after_unclear_reply(self, said: str, *, is_unreadable: bool) -> None:
         """Discard the client process after an inconclusive reply, unless its replies have end markers.
 
         Without markers, the text may have been a stray line, and all later replies would be out of step.
@@ -209,8 +212,8 @@ class PersistentClientProcess:
                 )
         except TimeoutError:
             raise CommandNotStarted(f"{placed.node} has not started the client") from None
-        except EngineError as error:
-            if self._docker.has_lost_host(self._container):
+        except EngineApiError as error:
+            if self._docker.was_container_host_killed(self._container):
                 raise CommandNotStarted(f"{placed.node} is down") from None
             raise CommandNotStarted(str(error)) from None
         # A server that is still loading answers the echo with an error, so it is sent again.

@@ -40,7 +40,7 @@ _ARRAY = re.compile(r"\{([0-9,]+)\}\s*")
 _NOTHING = ("(nil)", "null", "NULL", "(empty array)")
 
 
-class Reply(NamedTuple):
+class OperationReply(NamedTuple):
     """The outcome of an operation, and the result of a read."""
 
     outcome: Outcome
@@ -70,7 +70,7 @@ class NumericReplyValidator:
         self._highest = self._last = self._repeats = 0
         self._are_counts = True
 
-    def validate_reply(self, reply: Reply) -> Reply:
+    def validate_reply(self, reply: OperationReply) -> OperationReply:
         """Return a write's reply, with an unknown outcome if the number in it may be an error code.
 
         A number confirms the write only if it is plausible as a count, such as the new length of a list.
@@ -83,7 +83,7 @@ class NumericReplyValidator:
         if not self._is_plausible_write_count(number):
             self._are_counts = False
         if number > 1 and not self._are_counts:
-            return Reply(Outcome.UNKNOWN, is_unreadable=True)
+            return OperationReply(Outcome.UNKNOWN, is_unreadable=True)
         self._highest = max(self._highest, number)
         self.unconfirmed -= 1
         return reply
@@ -97,55 +97,55 @@ class NumericReplyValidator:
 
 def interpret_reply(
     shape: Shape, command: ScenarioCommand, code: int, stdout: str, stderr: str = ""
-) -> Reply:
+) -> OperationReply:
     """Interpret a command's exit code and output. ``code`` is negative if it has no exit code.
 
     The answer is on stdout, or on stderr if stdout is empty. Otherwise stderr is only searched for errors and
     warnings.
     """
     if not 0 <= code < INTERRUPTED:
-        return Reply(Outcome.UNKNOWN)
+        return OperationReply(Outcome.UNKNOWN)
     stdout = strip_redis_redirect_lines(stdout)
     text, aside = (stdout, stderr) if stdout.strip() else (stderr or stdout, "")
-    is_ok = bool(command.ok and _matches(command.ok, stdout, stderr))
-    if command.failed and _matches(command.failed, stdout, stderr):
-        return Reply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
+    is_ok = bool(command.ok and _output_matches_pattern(command.ok, stdout, stderr))
+    if command.failed and _output_matches_pattern(command.failed, stdout, stderr):
+        return OperationReply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
     if code or (command.ok and not is_ok):
-        return Reply(Outcome.UNKNOWN)
+        return OperationReply(Outcome.UNKNOWN)
     if not is_ok and (_ERROR.search(aside) or _WARNING.search(aside)):
-        return Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(aside))
+        return OperationReply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(aside))
     if shape in ("value", "values"):
         reply = _parse_read_reply(shape, command, text)
         if reply and not reply.result and aside.strip() and not is_ok:
             reply = None  # a pipeline prints 0 or nothing after any error
     else:
-        reply = Reply(Outcome.OK) if is_ok else _parse_write_reply(shape, text)
-    return reply or Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))
+        reply = OperationReply(Outcome.OK) if is_ok else _parse_write_reply(shape, text)
+    return reply or OperationReply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))
 
 
-def is_error(text: str) -> bool:
+def mentions_error(text: str) -> bool:
     """Return whether a reply contains the word "error", ignoring case."""
     return "error" in text.lower()
 
 
-def _matches(pattern: str, stdout: str, stderr: str) -> bool:
+def _output_matches_pattern(pattern: str, stdout: str, stderr: str) -> bool:
     texts = (stdout, stderr) if stdout and stderr else (stdout or stderr,)
     return any(map(compile_pattern(pattern, by_line=True, groups_max=None).search, texts))
 
 
-def _parse_write_reply(shape: Shape, text: str) -> Reply | None:
+def _parse_write_reply(shape: Shape, text: str) -> OperationReply | None:
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     # An empty line is not the same as no output: it is how redis-cli prints nil.
     if all(map(_ACKNOWLEDGEMENT.fullmatch, lines)) and (lines or (shape == "write" and not text)):
-        return Reply(Outcome.OK, number=max(map(int, filter(_NUMBER.fullmatch, lines)), default=0))
+        return OperationReply(Outcome.OK, number=max(map(int, filter(_NUMBER.fullmatch, lines)), default=0))
     if lines == ["ROLLBACK"]:  # PostgreSQL's answer to the commit of a transaction that it has aborted
-        return Reply(Outcome.FAILED)
+        return OperationReply(Outcome.FAILED)
     if shape == "conditional" and text and len(lines) <= 1 and all(map(_REFUSAL.fullmatch, lines)):
-        return Reply(Outcome.FAILED, is_refusal=True)
+        return OperationReply(Outcome.FAILED, is_refusal=True)
     return None
 
 
-def _parse_read_reply(shape: Shape, command: ScenarioCommand, text: str) -> Reply | None:
+def _parse_read_reply(shape: Shape, command: ScenarioCommand, text: str) -> OperationReply | None:
     if not text.strip() or text.strip() in _NOTHING:
         words = []
     elif command.values:
@@ -159,4 +159,4 @@ def _parse_read_reply(shape: Shape, command: ScenarioCommand, text: str) -> Repl
     if not all(map(_NUMBER.fullmatch, words)) or (shape == "value" and len(words) > 1):
         return None
     numbers = tuple(map(int, words))
-    return Reply(Outcome.OK, numbers if shape == "values" else next(iter(numbers), None))
+    return OperationReply(Outcome.OK, numbers if shape == "values" else next(iter(numbers), None))

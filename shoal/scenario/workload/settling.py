@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from typing import TypeAlias
 
-from shoal.judge.by_model.replicas import ReplicaReads, could_be_mistaken_for_marker_writes
+from shoal.judge.by_model.replicas import ReplicaReadComparison, could_falsely_appear_caught_up
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import FinalState
 from shoal.judge.history import Phase
@@ -33,7 +33,7 @@ Unsettled: TypeAlias = Callable[[], Awaitable[str]]
 """Returns why the system is not in its final state yet, or ""."""
 
 
-class FinalReader:
+class FinalReadRunner:
     """Does the final reads of a workload after its clients have stopped, with one reader per container."""
 
     def __init__(
@@ -62,7 +62,7 @@ class FinalReader:
 
     async def _repeat_final_reads(
         self, unsettled: Unsettled, say: Callable[[str], None]
-    ) -> tuple[ReplicaReads, FinalState]:
+    ) -> tuple[ReplicaReadComparison, FinalState]:
         """Repeat the final reads until no confirmed write is missing, and return the last round's results.
 
         Give up once the reads have made no progress for the workload's recovery time (`settle`).
@@ -89,7 +89,7 @@ class FinalReader:
                 has_said = True
             await self._testbed.sleep_until(now + ROUND_S)
 
-    def _needs_replication_markers(self, final: ReplicaReads, ending: FinalState) -> bool:
+    def _needs_replication_markers(self, final: ReplicaReadComparison, ending: FinalState) -> bool:
         """Return whether to write extra values (markers) to find out why some replicas lack writes.
 
         A replica that shows the new markers, but not the older writes, has lost data and is not just lagging.
@@ -105,7 +105,7 @@ class FinalReader:
             return False
         return any(missing.number > everywhere for missing in final.missing.values())
 
-    async def _write_replication_markers(self, final: ReplicaReads) -> bool:
+    async def _write_replication_markers(self, final: ReplicaReadComparison) -> bool:
         """Write new values (markers) through every container, to test whether replication still works.
 
         Return False if too few of these writes were confirmed. One container would not be enough, because a
@@ -126,7 +126,7 @@ class FinalReader:
             is_enough = bool(written_by) and (
                 self._model.has_own_values
                 or not any(
-                    could_be_mistaken_for_marker_writes(missing.number, name, written_by)
+                    could_falsely_appear_caught_up(missing.number, name, written_by)
                     for name, missing in final.missing.items()
                 )
             )
@@ -149,7 +149,7 @@ class FinalReader:
                 return confirmed
         return MARKERS
 
-    def _key_for_replication_markers(self, final: ReplicaReads) -> Hashable:
+    def _key_for_replication_markers(self, final: ReplicaReadComparison) -> Hashable:
         """Choose the key for the replication probes (markers): the key with the fewest missing writes."""
         if len(self._keys) == 1:
             return self._keys[0]
@@ -159,7 +159,7 @@ class FinalReader:
             key=lambda key: sum(final.writes_missing_from_read(reads[key]).number for reads in answers),
         )
 
-    async def _read_until_replicas_catch_up(self, final: ReplicaReads) -> None:
+    async def _read_until_replicas_catch_up(self, final: ReplicaReadComparison) -> None:
         """After the replication probes (markers) are written, read until all replicas show all writes.
 
         Give up once no replica has made progress for the workload's recovery time (`settle`).
@@ -179,12 +179,14 @@ class FinalReader:
                 return
             await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
 
-    async def _read_from_all_containers(self, clients: Sequence[Client], phase: Phase) -> ReplicaReads:
+    async def _read_from_all_containers(
+        self, clients: Sequence[Client], phase: Phase
+    ) -> ReplicaReadComparison:
         await asyncio.gather(*(self._read_all_keys(client, phase) for client in clients))
         newer = [
             operation.to_judge_operation() for operation in self._recording.operations[len(self._history) :]
         ]
-        return ReplicaReads(self._judge, [*self._history, *newer], phase)
+        return ReplicaReadComparison(self._judge, [*self._history, *newer], phase)
 
     async def _read_all_keys(self, client: Client, phase: Phase) -> None:
         """Read all keys, stopping at a failure. A queue is read until it is empty, up to a limit."""
@@ -201,7 +203,7 @@ class FinalReader:
 
     async def _is_container_down(self, name: str) -> bool:
         """Return whether a container is known to be removed, to have exited, or to have lost its host."""
-        if name not in self._docker.containers or self._docker.has_lost_host(name):
+        if name not in self._docker.containers or self._docker.was_container_host_killed(name):
             return True
         answer = await self._docker.send_container_request(name, "GET", "/json")
         return not json.loads(answer.text)["State"]["Running"] if ok(answer) else answer.code == 404

@@ -15,7 +15,7 @@ from shoal.scenario.docker.commands import last_line
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.clients import Workload
+from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.settling import Unsettled
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
@@ -41,7 +41,7 @@ def describe_unsent_requests(name: str, count: int) -> str:
     )
 
 
-class FinishedTraffic(NamedTuple):
+class FinishedTrafficSamples(NamedTuple):
     """The recorded requests of a finished `traffic` entry whose error rate or latency must be checked."""
 
     spec: ScenarioTraffic
@@ -88,8 +88,8 @@ class BackgroundTrafficRunner:
         lost: Callable[[str, str], None],
     ) -> None:
         self.samples: list[Sample] = []
-        self.workloads: list[Workload] = []
-        self.finished: list[FinishedTraffic] = []
+        self.workloads: list[WorkloadRunner] = []
+        self.finished: list[FinishedTrafficSamples] = []
         self.writes, self.answers = LatestSuccessTracker(), LatestSuccessTracker()
         self._report = lost
         self._lost: dict[int, int] = {}
@@ -114,7 +114,7 @@ class BackgroundTrafficRunner:
             self._sending[number] = spec
             self._tasks.start(self._send_periodically(number, spec), f"traffic {number}")
             return
-        workload = Workload(
+        workload = WorkloadRunner(
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
         )
         workload.is_scripted = is_scripted
@@ -128,7 +128,7 @@ class BackgroundTrafficRunner:
         """Count the clients of all workloads that still run."""
         return sum(workload.spec.client_count for workload in self.workloads if not workload.is_finished)
 
-    def unfinished_workloads(self) -> list[Workload]:
+    def unfinished_workloads(self) -> list[WorkloadRunner]:
         """Return the workloads that are still running, except those that a user's script controls."""
         return [workload for workload in self.workloads if not (workload.is_finished or workload.is_scripted)]
 
@@ -179,7 +179,7 @@ class BackgroundTrafficRunner:
                 samples = [sample for sample in self.samples if sample.traffic == number]
                 overhead_s = await self._docker.overhead_s(spec.source_containers[0]) if spec.latency else 0.0
                 is_cut = len(self.samples) >= SAMPLES_MAX
-                self.finished.append(FinishedTraffic(spec, samples, left_out, is_cut, overhead_s))
+                self.finished.append(FinishedTrafficSamples(spec, samples, left_out, is_cut, overhead_s))
             del self._limited[number]
         return Verdict(undecided=tuple(undecided))
 

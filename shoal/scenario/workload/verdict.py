@@ -21,7 +21,7 @@ from shoal.scenario.results.workload_result import (
     WorkloadVerdictInputs,
     append_longest_outages,
     periods_without_success,
-    with_anomalies,
+    with_isolation_anomalies,
 )
 from shoal.scenario.workload.recording import WorkloadRecording
 
@@ -39,7 +39,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         undecided += judged.verdict.undecided
     undecided += recording.recovery.undecided
     if not findings and not undecided:
-        undecided = recording.model.coverage_gaps(recording.operations)
+        undecided = recording.model.insufficient_coverage_reasons(recording.operations)
 
     operations = tuple(_operations_for_report(recording, judged.lost))
     outages = tuple(periods_without_success(operations, spec.every_s))
@@ -63,7 +63,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         notes=tuple(notes),
         basis=basis,
     )
-    return with_anomalies(result, judged.isolation, terms.isolation)
+    return with_isolation_anomalies(result, judged.isolation, terms.isolation)
 
 
 def _summary_sentence(recording: WorkloadRecording, judged: ModelVerdict, undecided: Sequence[str]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from shoal.node.api.frames import take_frames
+from shoal.node.api.frames import pop_complete_frames
 from shoal.node.model.output import STDOUT
 
 STDOUT_MAX = 1 << 26
@@ -27,7 +27,7 @@ class ExecStreams:
     def demultiplex_output(self, data: bytes) -> None:
         """Split the next bytes of Docker's multiplexed output stream into the stdout and stderr buffers."""
         self._frames += data
-        for stream, piece in take_frames(self._frames):
+        for stream, piece in pop_complete_frames(self._frames):
             (self.stdout if stream == STDOUT else self.stderr).extend(piece)
         del self.stderr[:-STDERR_MAX]
         if len(self.stdout) > STDOUT_MAX:

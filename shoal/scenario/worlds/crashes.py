@@ -42,7 +42,7 @@ class NodeCrashCollector:
         if self._count <= CRASHES_MAX:
             self._verdict += Verdict((finding,))
 
-    def take_new_crashes(self, start: float = 0.0) -> Verdict:
+    def pop_new_crashes_as_verdict(self, start: float = 0.0) -> Verdict:
         """Return the crashes since the last call, with times relative to ``start``."""
         verdict, self._verdict = self._verdict, Verdict()
         findings = tuple(

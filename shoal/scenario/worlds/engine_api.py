@@ -12,10 +12,13 @@ from shoal.node.runtime.runtime import NOT_EXECUTABLE_CODE, NOT_FOUND_CODE
 from shoal.scenario.worlds.testbed import Outcome
 
 Send = Callable[[str, str, object], Awaitable[tuple[int, bytes]]]
-"""Sends a method, path and JSON body. Returns the status and body of the response, or raises EngineError."""
+"""Sends a method, path and JSON body.
+
+Returns the status and body of the response, or raises EngineApiError.
+"""
 
 
-class EngineError(Exception):
+class EngineApiError(Exception):
     """An Engine API request failed. ``status`` is the HTTP status, or 0 if there was no response."""
 
     def __init__(self, message: str, status: int = 0) -> None:
@@ -23,27 +26,27 @@ class EngineError(Exception):
         self.status = status
 
 
-class CommandNotStarted(EngineError):
+class CommandNotStarted(EngineApiError):
     """A command could not be started, so it has certainly had no effect."""
 
 
 def response_body_or_raise(status: int, data: bytes) -> bytes:
-    """Return the body of a response. Raises EngineError if its status is an error."""
+    """Return the body of a response. Raises EngineApiError if its status is an error."""
     if status < 400:
         return data
     try:
         message = str(json.loads(data)["message"])
     except (ValueError, KeyError, TypeError):
         message = data.decode(errors="replace").strip()
-    raise EngineError(message, status)
+    raise EngineApiError(message, status)
 
 
 async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome:
-    """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineError."""
+    """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineApiError."""
     spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
     try:
         created = response_body_or_raise(*await send("POST", f"/containers/{quote(container)}/exec", spec))
-    except EngineError as error:
+    except EngineApiError as error:
         raise CommandNotStarted(str(error), error.status) from None
     identity = json.loads(created)["Id"]
     output = response_body_or_raise(*await send("POST", f"/exec/{identity}/start?systemerr=1", {}))
@@ -63,8 +66,8 @@ def interactive_exec_request(container: str, command: Sequence[str]) -> tuple[st
     return "POST", f"/containers/{quote(container)}/exec", spec
 
 
-def exec_id(created: Outcome) -> str:
-    """Return the id from the response to a request that creates an exec. Raises EngineError."""
+def parse_exec_id(created: Outcome) -> str:
+    """Return the id from the response to a request that creates an exec. Raises EngineApiError."""
     if created.code < 0:
         raise CommandNotStarted(created.text)
     return str(json.loads(response_body_or_raise(created.code, created.text.encode()))["Id"])
@@ -73,7 +76,7 @@ def exec_id(created: Outcome) -> str:
 async def logs(send: Send, container: str, **options: int) -> Outcome:
     """Fetch a container's log as `docker logs` does, and return it as an Outcome with exit code 0.
 
-    ``options`` are query parameters. Raises EngineError.
+    ``options`` are query parameters. Raises EngineApiError.
     """
     query = urlencode({"stdout": 1, "stderr": 1, **options})
     return Outcome(

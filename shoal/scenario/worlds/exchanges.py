@@ -12,7 +12,16 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from shoal.kvstore.store import Batch, CommitResult, Compare, Delete, KeyValue, Listing, Put, Transaction
+from shoal.kvstore.store import (
+    CommitResult,
+    Compare,
+    Delete,
+    KeyValue,
+    PrefixSnapshot,
+    Put,
+    Transaction,
+    WatchEventBatch,
+)
 from shoal.node.model.ids import SHORT_LENGTH, short
 from shoal.node.state import keys
 from shoal.scenario.invariants.invariant import StoreTransactionRecord
@@ -46,7 +55,7 @@ class NodeRequestRecord(msgspec.Struct, frozen=True):
     took_s: float = 0.0
 
     @property
-    def is_routine(self) -> bool:
+    def is_routine_success(self) -> bool:
         """Whether this is a successful periodic or read-only exchange, which would not explain a failure."""
         is_known = self.verb == "watch event" and self.to == OWN  # the transaction itself comes just before
         return not self.problem and (is_known or self.verb in ("get", "list", "renew", "probe", "announce"))
@@ -68,12 +77,14 @@ class NodeRequestLog:
         self._now = now
         self._last: deque[tuple[float, NodeRequestRecord]] = deque(maxlen=KEPT)
 
-    def record_exchange(self, exchange: NodeRequestRecord, at: float | None = None) -> None:
+    def record_request(self, exchange: NodeRequestRecord, at: float | None = None) -> None:
         """Log a node's request and its response at time ``at``, by default now.
 
         Successful reads, heartbeats and repeated errors are ignored.
         """
-        if not exchange.is_routine and not any(exchange.is_same_failure_as(other) for _, other in self._last):
+        if not exchange.is_routine_success and not any(
+            exchange.is_same_failure_as(other) for _, other in self._last
+        ):
             self._last.append((self._now() if at is None else at, exchange))
 
     def report_lines(self) -> tuple[Line, ...]:
@@ -99,7 +110,7 @@ def store_operation_of(exchange: NodeRequestRecord, now: float) -> StoreTransact
 def describe_request_and_response(exchange: NodeRequestRecord) -> str:
     """Describe a node's request and its response in one line."""
     asked = f"{exchange.to}: {exchange.verb} {_describe_request(exchange.about)}".rstrip()
-    if isinstance(exchange.about, Batch):
+    if isinstance(exchange.about, WatchEventBatch):
         return asked
     late = f" after {exchange.took_s:.2f} s" if exchange.took_s >= SLOW_S else ""
     if exchange.problem:
@@ -110,14 +121,14 @@ def describe_request_and_response(exchange: NodeRequestRecord) -> str:
 
 def _describe_request(about: object) -> str:
     match about:
-        case Batch():
-            return f"of revision {about.revision}: " + _describe_changes(
+        case WatchEventBatch():
+            return f"of revision {about.revision}: " + _describe_puts_and_deletes(
                 Delete(event.key) if event.item is None else Put(event.key, b"") for event in about.events
             )
         case Transaction():
             relied = _join_first_few([_describe_transaction_condition(compare) for compare in about.compares])
-            return _describe_changes(about.operations) + (f" if {relied}" if relied else "")
-    return shorten_key(str(about))
+            return _describe_puts_and_deletes(about.operations) + (f" if {relied}" if relied else "")
+    return shorten_store_key(str(about))
 
 
 def _describe_response(exchange: NodeRequestRecord) -> str:
@@ -130,7 +141,7 @@ def _describe_response(exchange: NodeRequestRecord) -> str:
             return "refused: " + _join_first_few(
                 [_describe_transaction_condition(compare) for compare in stands if compare not in relied]
             )
-        case "list", Listing(revision=revision, items=items):
+        case "list", PrefixSnapshot(revision=revision, items=items):
             return f"{len(items)} keys, revision {revision}"
         case "get", KeyValue(modified=modified):
             return f"at {modified}"
@@ -144,14 +155,14 @@ def _describe_response(exchange: NodeRequestRecord) -> str:
 
 
 def _describe_transaction_condition(compare: Compare) -> str:
-    return f"{shorten_key(compare.key)} " + (f"at {compare.modified}" if compare.modified else "absent")
+    return f"{shorten_store_key(compare.key)} " + (f"at {compare.modified}" if compare.modified else "absent")
 
 
-def _describe_changes(operations: Iterable[Put | Delete]) -> str:
+def _describe_puts_and_deletes(operations: Iterable[Put | Delete]) -> str:
     """List the store keys that these operations write and delete, as in "put a, b; delete c"."""
     named: dict[str, list[str]] = {"put": [], "delete": []}
     for change in operations:
-        named["put" if isinstance(change, Put) else "delete"].append(shorten_key(change.key))
+        named["put" if isinstance(change, Put) else "delete"].append(shorten_store_key(change.key))
     return (
         "; ".join(f"{verb} {_join_first_few(names)}" for verb, names in named.items() if names) or "nothing"
     )
@@ -162,7 +173,7 @@ def _join_first_few(texts: list[str]) -> str:
     return ", ".join(texts[:KEYS_SHOWN]) + (f" and {more} more" if more > 0 else "")
 
 
-def shorten_key(key: str) -> str:
+def shorten_store_key(key: str) -> str:
     """Abbreviate a store key for display, by removing the root prefix and truncating long ids."""
     parts = key.removeprefix(keys.ROOT).split("/")
     return "/".join(short(part) if len(part) > 2 * SHORT_LENGTH else part for part in parts)

@@ -37,7 +37,7 @@ def last_error(lines: Sequence[str]) -> str:
     return ""
 
 
-def exit_message(lines: Sequence[tuple[float, str]]) -> str:
+def line_explaining_exit(lines: Sequence[tuple[float, str]]) -> str:
     """Return the output line that best explains why a program exited.
 
     ``lines`` holds (time, text) pairs. The result is an error printed at the very end of the output or, if

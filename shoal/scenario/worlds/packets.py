@@ -10,7 +10,7 @@ import struct
 from collections import deque
 from collections.abc import Callable
 
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.wire import ethernet, ip, ipv4, ipv6, show
 from shoal.scenario.results.result import Line
 
@@ -30,11 +30,11 @@ class PacketLog:
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        self._last: deque[tuple[float, str, Hop]] = deque(maxlen=KEPT)
+        self._last: deque[tuple[float, str, ObservedFrameHop]] = deque(maxlen=KEPT)
         self._is_live = False
         self._gap_at = -math.inf
 
-    def record_hop(self, node: str, hop: Hop, at: float | None = None) -> None:
+    def record_hop(self, node: str, hop: ObservedFrameHop, at: float | None = None) -> None:
         """Record one forwarding step of a frame on a node.
 
         A live cluster reports these steps late, and passes their time in ``at``. The default is now.
@@ -42,7 +42,7 @@ class PacketLog:
         self._is_live |= at is not None
         self._last.append((self._now() if at is None else at, node, hop))
 
-    def add_gap(self) -> None:
+    def mark_incomplete(self) -> None:
         """Record that the packet log is incomplete up to now, because a node could not report every frame."""
         self._gap_at = self._now()
 
@@ -56,14 +56,14 @@ class PacketLog:
         shown = []
         for number, (at, node, hop) in enumerate(steps[-SHOWN:], start=max(0, len(steps) - SHOWN)):
             is_due = hop.forwarding_stage == "encapsulate" and self._gap_at < at < now - FLIGHT_S
-            lost = is_due and not _has_arrived(steps, number)
+            lost = is_due and not _was_frame_received(steps, number)
             shown.append(Line(at=at, who=node, what=describe_hop(hop, is_lost=lost)))
         notes = [GAP] if shown and shown[0].at <= self._gap_at else []
         notes += [NOT_SHOWN] if self._is_live else []
         return (*shown, *(Line(at=now, who="scenario", what=note) for note in notes))
 
 
-def _has_arrived(steps: list[tuple[float, str, Hop]], number: int) -> bool:
+def _was_frame_received(steps: list[tuple[float, str, ObservedFrameHop]], number: int) -> bool:
     """Return whether another node received the frame that was sent in hop ``number``."""
     sent_at, _, sent = steps[number]
     return any(
@@ -75,10 +75,11 @@ def _has_arrived(steps: list[tuple[float, str, Hop]], number: int) -> bool:
 def describe_layers(frame: bytes) -> list[str]:
     """Describe the headers of a frame, also of one that was truncated to FRAME_BYTES."""
     shown, packet = show.describe_layers(frame), frame[ethernet.HEADER_BYTES :]
-    head = ip.peek_frame(frame)
+    head = ip.peek_ip_header_in_frame(frame)
     if len(frame) != FRAME_BYTES or head is None or head.total_bytes <= len(packet):
         return shown
-    what = f"protocol {head.protocol if len(head.source) == 4 else ipv6.swap_icmp_number(head.protocol)}"
+    protocol = head.protocol if len(head.source) == 4 else ipv6.swap_icmp_and_icmpv6_protocol(head.protocol)
+    what = f"protocol {protocol}"
     if head.protocol == ipv4.PROTOCOL_TCP and head.is_first and len(packet) >= head.payload_at + 8:
         source, destination, sequence = struct.unpack_from("!HHI", packet, head.payload_at)
         what = f"TCP {source} > {destination} seq {sequence}"
@@ -86,7 +87,7 @@ def describe_layers(frame: bytes) -> list[str]:
     return [shown[0], addresses, f"{what}, {head.total_bytes} bytes with headers"]
 
 
-def describe_hop(hop: Hop, *, is_lost: bool = False) -> str:
+def describe_hop(hop: ObservedFrameHop, *, is_lost: bool = False) -> str:
     """Describe one hop: the place, what happened to the frame there, and its headers."""
     _, *headers = describe_layers(hop.frame)
     place = f"{hop.segment_name} {hop.bridge_port_name}".strip()

@@ -14,9 +14,9 @@ from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.errors import NodeError, TimedOut
-from shoal.node.model.crash_points import Point
+from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
@@ -59,7 +59,7 @@ class Outcome:
 
 
 @dataclass(frozen=True, slots=True)
-class DataLoss:
+class PowerFailureDataLoss:
     """What a power failure did to the data folders of a container."""
 
     idle: str
@@ -73,7 +73,7 @@ class DataLoss:
 class ArmedCrashPoint(Protocol):
     """A crash point that is armed in a container's data folders."""
 
-    def reached_point(self) -> Point | None:
+    def reached_crash_point(self) -> CrashPointSpec | None:
         """Return the disk call at which the program was stopped; None if that has not happened yet."""
 
     def disarm(self) -> None:
@@ -83,17 +83,17 @@ class ArmedCrashPoint(Protocol):
         """Release the crash point, so that the container's data folders accept writes again."""
 
 
-class DataFolders(Protocol):
+class DataFolderFaultInjector(Protocol):
     """The data folders of one container."""
 
     async def arm_crash_point(self, point: CrashPoint, seed: str) -> ArmedCrashPoint:
         """Arm a crash point, at which the container's program will be stopped. Raises Unsupported."""
 
-    def cut_power(self, model: DiskModel) -> DataLoss:
+    def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Discard the unsynced data in the folders, as a power failure does. Kill the container first."""
 
 
-class RunObserver(Protocol):
+class TestbedObserver(Protocol):
     """Callbacks for events on a testbed: swarm snapshots, forwarded frames, and the requests of nodes."""
 
     each_change: Callable[[], bool]
@@ -102,22 +102,22 @@ class RunObserver(Protocol):
     def on_snapshot(self, snapshot: SwarmSnapshot) -> None:
         """Receive a snapshot of the swarm, taken after a change or periodically."""
 
-    def on_frame_hop(self, node: str, hop: Hop) -> None:
+    def on_frame_hop(self, node: str, hop: ObservedFrameHop) -> None:
         """Receive one hop of a frame on a node."""
 
-    def on_delayed_hop_report(self, node: str, hop: Hop, at: float) -> None:
+    def on_frame_hop_reported_late(self, node: str, hop: ObservedFrameHop, at: float) -> None:
         """Receive a delayed report that a node handled a frame at the earlier time ``at``.
 
         It is used only in failure reports, because it comes too late to be checked against invariants.
         """
 
-    def on_hop_reports_lost(self) -> None:
+    def on_frame_hop_reports_lost(self) -> None:
         """Record that a node has omitted some hops from its report, because there were too many."""
 
-    def on_exchange(self, exchange: NodeRequestRecord) -> None:
+    def on_node_request_finished(self, exchange: NodeRequestRecord) -> None:
         """Receive a node's completed or failed request to a store or another node."""
 
-    def on_request_before_start(self, exchange: NodeRequestRecord, at: float) -> None:
+    def on_node_request_before_scenario(self, exchange: NodeRequestRecord, at: float) -> None:
         """Receive a request that a node made before the scenario began.
 
         It is used only in failure reports.
@@ -133,7 +133,7 @@ class HostController(Protocol):
     async def kill_node(self, node: str) -> None:
         """Kill a node at once, as a power failure does."""
 
-    async def halt_nodes(self, nodes: Sequence[str]) -> None:
+    async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
         """Halt nodes simultaneously, so that none of them sees another fail.
 
         The caller must then call ``kill_node`` or ``pause_node`` for each of these nodes.
@@ -177,10 +177,10 @@ class HostController(Protocol):
         The inspection is slow, so doing it first lets the fault itself take effect at once.
         """
 
-    async def data_folders(self, node: str, container: str) -> DataFolders:
+    async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
         """Return the data folders of a container. Raises Unsupported, and NodeError if its node is away."""
 
-    def data_losses(self, node: str, model: DiskModel = "strict") -> Mapping[str, DataLoss]:
+    def data_losses(self, node: str, model: DiskModel = "strict") -> Mapping[str, PowerFailureDataLoss]:
         """Return the unsynced data that each container lost in the kill of ``node`` that just happened."""
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
@@ -233,7 +233,7 @@ class Testbed(HostController, Protocol):
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
-        """Start a command as `docker exec -i` does. Raises EngineError."""
+        """Start a command as `docker exec -i` does. Raises EngineApiError."""
 
     async def read_container_output(
         self, *, others: bool = False, with_lines: bool = True
@@ -258,10 +258,10 @@ class Testbed(HostController, Protocol):
         The collection is shared, and callers may add messages to it.
         """
 
-    def take_crashes(self) -> Verdict:
+    def collect_new_node_crashes(self) -> Verdict:
         """Return the crashes in the nodes' own code that have occurred since this method was last called."""
 
-    def register_observer(self, observer: RunObserver, *, closely: bool) -> None:
+    def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Register an observer for snapshots of the swarm.
 
         With ``closely``, it also receives forwarded frames and the requests of nodes, if the engine has them.

@@ -42,7 +42,7 @@ class ContainerLogGap(NamedTuple):
         return f"{logs} incomplete: {self.reason}"
 
 
-class ProgramHistory(NamedTuple):
+class MainProcessSummary(NamedTuple):
     """The history of a container's main process: whether it runs, its exits, and its last output lines."""
 
     container: str
@@ -72,9 +72,9 @@ class ContainerOutput:
     unfinished: tuple[Line, ...] = ()
     """Last lines that have no newline yet. They are in ``lines``, too."""
     gaps: tuple[ContainerLogGap, ...] = ()
-    programs: tuple[ProgramHistory, ...] = ()
+    programs: tuple[MainProcessSummary, ...] = ()
 
-    def gaps_of(self, containers: Iterable[str] = ()) -> list[ContainerLogGap]:
+    def log_gaps_of(self, containers: Iterable[str] = ()) -> list[ContainerLogGap]:
         """Return the gaps in the logs of the given containers, or in all logs if ``containers`` is empty."""
         names = set(containers)
         return [gap for gap in self.gaps if not names or not gap.container or gap.container in names]
@@ -215,9 +215,9 @@ class ContainerOutputCollector:
             programs=tuple(self._summarize_program(log, start, now) for log in logs if log.has_run),
         )
 
-    def _summarize_program(self, log: _ContainerLog, start: float, now: float) -> ProgramHistory:
+    def _summarize_program(self, log: _ContainerLog, start: float, now: float) -> MainProcessSummary:
         is_running = log.running_since is not None
-        return ProgramHistory(
+        return MainProcessSummary(
             container=log.named.name,
             service=log.named.service,
             failed_start=self._describe_failed_start(log, now),
@@ -282,7 +282,7 @@ class ContainerOutputCollector:
             self._store_line(log, part.at, part.at - part.since, part.data)
         ran_s = 0.0 if log.running_since is None else at - log.running_since
         log.running_since, log.error = None, ""
-        message = last_error.exit_message(log.last_lines)
+        message = last_error.line_explaining_exit(log.last_lines)
         log.last_lines.clear()
         if len(log.exits) < EXITS_MAX:
             log.exits.append(

@@ -18,11 +18,11 @@ import msgspec
 
 from shoal.node.programs.files import InMemoryFileSystem
 from shoal.node.programs.process import Process
-from shoal.node.programs.resolve import NameNotResolved, addresses_of, reverse_lookup
+from shoal.node.programs.resolve import NameNotResolved, resolve_host_name, reverse_lookup
 from shoal.simulator.kernel import calls, container_files, hang
 from shoal.simulator.kernel.calls import MESSAGE_BYTES_MAX, AnyCall
-from shoal.simulator.kernel.channel_table import ChannelTable
-from shoal.simulator.kernel.channels import Data, LookupChannel, StdinChannel
+from shoal.simulator.kernel.channel_table import IoChannelTable
+from shoal.simulator.kernel.channels import Data, DnsLookupChannel, StdinChannel
 from shoal.simulator.kernel.disk import HEALTHY, DiskFault
 from shoal.simulator.kernel.fork_server import ProgramProcess
 from shoal.simulator.kernel.inodes import VirtualInodeTable
@@ -63,9 +63,9 @@ class SyscallServer:
         self.aborted = ""
         """Why the program was aborted; "" if it exited normally or was stopped."""
         self._sleeper = InterruptibleSleeper(self._process.clock)
-        self._channels = ChannelTable(self._sleeper.wake)
+        self._channels = IoChannelTable(self._sleeper.wake)
         self._signals: list[int] = []
-        self.stdin = self._channels.add(0, StdinChannel(self._channels.change_callback(0)))
+        self.stdin = self._channels.add(0, StdinChannel(self._channels.make_readiness_callback(0)))
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
         self._streams = OutputForwarder(self._process, self._running)
@@ -75,12 +75,12 @@ class SyscallServer:
             calls.Handles: self._set_signal_handling,
             calls.Taken: self._mark_data_consumed,
             calls.Synced: self._file_call_handler(container_files.record_sync),
-            calls.Resized: self._record_resize,
+            calls.Resized: self._record_file_resize,
             calls.Unlinked: self._file_call_handler(container_files.record_unlink),
             calls.SyncsItself: self._file_call_handler(container_files.mark_always_synced),
             calls.Inode: lambda call: self._inodes.virtual_inode_for(call.number),
             calls.WritesRefused: lambda call: self._disk_fault().count_affected_calls(call.count),
-            calls.Resolve: lambda call: self._start_dns_lookup(call, addresses_of, call.name),
+            calls.Resolve: lambda call: self._start_dns_lookup(call, resolve_host_name, call.name),
             calls.NameOf: lambda call: self._start_dns_lookup(call, reverse_lookup, call.address),
             **SocketCallHandlers(self._channels, self._process.sandbox).handlers_by_call_type(),
         }
@@ -127,11 +127,11 @@ class SyscallServer:
                 self._execute_call(earlier)  # queued calls get no response
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
-                self._streams.forward_c_output()
+                self._streams.forward_native_output()
                 self.aborted = self._streams.unsupported_call_message() if call.code else ""
                 return call.code & 255
             if type(call) is calls.Wait:
-                self._streams.forward_c_output()
+                self._streams.forward_native_output()
                 await self._process.stdout.drain()
                 if not (self._signals or self._channels.has_events):
                     await self._sleeper.sleep_until(call.until)
@@ -157,7 +157,7 @@ class SyscallServer:
                 result,
                 now,
                 clock.wall(),
-                self._channels.take_events(),
+                self._channels.pop_readiness_events(),
                 signals,
                 self._disk_fault().error,
             )
@@ -206,7 +206,7 @@ class SyscallServer:
     def _file_call_handler(self, act: Callable[[InMemoryFileSystem, str], None]) -> CallHandler:
         return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
 
-    def _record_resize(self, call: calls.Resized) -> None:
+    def _record_file_resize(self, call: calls.Resized) -> None:
         inode = call.inode - calls.INODE_PADDING
         container_files.record_resize(self._process.userland.files, inode, call.before, call.start, call.size)
 
@@ -232,14 +232,17 @@ class SyscallServer:
             self._channels.mark_changed(call.channel)
 
     def _start_dns_lookup(
-        self, call: calls.ChannelCall, lookup: Callable[[Process, str], Coroutine[Any, Any, Data]], about: str
+        self,
+        call: calls.IoChannelSyscall,
+        lookup: Callable[[Process, str], Coroutine[Any, Any, Data]],
+        about: str,
     ) -> None:
         """Start a DNS lookup of the name or address ``about`` in a background task.
 
         The program gets the result later, as an event with the number ``call.channel``.
         """
         channel = self._channels.add(
-            call.channel, LookupChannel(self._channels.change_callback(call.channel))
+            call.channel, DnsLookupChannel(self._channels.make_readiness_callback(call.channel))
         )
 
         async def run_lookup() -> None:

@@ -37,7 +37,7 @@ class Call(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
     """The base class of the simulated system calls that a program's shim sends to the simulator."""
 
 
-class ChannelCall(Call, frozen=True):
+class IoChannelSyscall(Call, frozen=True):
     """A simulated system call on a socket, on standard input, or on a pending DNS lookup.
 
     ``channel`` identifies that object, as a file descriptor would. Standard input has the number 0.
@@ -138,57 +138,57 @@ class Inode(Call, frozen=True, tag="inode"):
     number: Annotated[int, Meta(ge=0)]
 
 
-class Resolve(ChannelCall, frozen=True, tag="resolve"):
+class Resolve(IoChannelSyscall, frozen=True, tag="resolve"):
     """Asks for a DNS lookup of a name. The addresses arrive later, in an event numbered ``channel``."""
 
     name: Name
 
 
-class NameOf(ChannelCall, frozen=True, tag="name_of"):
+class NameOf(IoChannelSyscall, frozen=True, tag="name_of"):
     """Asks for a reverse DNS lookup of an address. The name arrives in an event numbered ``channel``."""
 
     address: Host
 
 
-class OpenSocket(ChannelCall, frozen=True, tag="socket"):
+class OpenSocket(IoChannelSyscall, frozen=True, tag="socket"):
     """socket(2): create a TCP or UDP socket, to which later calls refer by the number ``channel``."""
 
     kind: Literal[1, 2]
 
 
-class Bind(ChannelCall, frozen=True, tag="bind"):
+class Bind(IoChannelSyscall, frozen=True, tag="bind"):
     """bind(2). Returns the local address."""
 
     host: Host
     port: Port
 
 
-class Listen(ChannelCall, frozen=True, tag="listen"):
+class Listen(IoChannelSyscall, frozen=True, tag="listen"):
     """listen(2). Returns the local address."""
 
     backlog: int
 
 
-class Accept(ChannelCall, frozen=True, tag="accept"):
+class Accept(IoChannelSyscall, frozen=True, tag="accept"):
     """accept(2). The new socket gets the number ``connection``. Returns the remote and the local address."""
 
     connection: int
 
 
-class Connect(ChannelCall, frozen=True, tag="connect"):
+class Connect(IoChannelSyscall, frozen=True, tag="connect"):
     """connect(2): start a TCP handshake, or set a UDP socket's peer. Returns the local address."""
 
     host: Host
     port: Port
 
 
-class Send(ChannelCall, frozen=True, tag="send"):
+class Send(IoChannelSyscall, frozen=True, tag="send"):
     """send(2). Returns the number of bytes accepted."""
 
     data: Data
 
 
-class SendTo(ChannelCall, frozen=True, tag="send_to"):
+class SendTo(IoChannelSyscall, frozen=True, tag="send_to"):
     """sendto(2): send one datagram to an address."""
 
     data: Data
@@ -196,7 +196,7 @@ class SendTo(ChannelCall, frozen=True, tag="send_to"):
     port: Port
 
 
-class Receive(ChannelCall, frozen=True, tag="receive"):
+class Receive(IoChannelSyscall, frozen=True, tag="receive"):
     """recv(2). Returns the next received bytes, or b"" at EOF, or fails with the socket's error.
 
     The simulator normally sends received data to the program in advance. So a program makes this call only
@@ -204,29 +204,29 @@ class Receive(ChannelCall, frozen=True, tag="receive"):
     """
 
 
-class ReceiveFrom(ChannelCall, frozen=True, tag="receive_from"):
+class ReceiveFrom(IoChannelSyscall, frozen=True, tag="receive_from"):
     """recvfrom(2). Returns the next datagram and its sender."""
 
 
-class Taken(ChannelCall, frozen=True, tag="taken"):
+class Taken(IoChannelSyscall, frozen=True, tag="taken"):
     """Tells the simulator that the program has emptied a socket or stdin buffer, and can take more data."""
 
 
-class SocketError(ChannelCall, frozen=True, tag="error"):
+class SocketError(IoChannelSyscall, frozen=True, tag="error"):
     """Return a socket's pending errno (SO_ERROR). On a UDP socket, this also clears it."""
 
 
-class Shutdown(ChannelCall, frozen=True, tag="shutdown"):
+class Shutdown(IoChannelSyscall, frozen=True, tag="shutdown"):
     """shutdown(2) on a TCP socket. SHUT_RD has no effect."""
 
     how: Literal[0, 1, 2]
 
 
-class LocalAddress(ChannelCall, frozen=True, tag="local_address"):
+class LocalAddress(IoChannelSyscall, frozen=True, tag="local_address"):
     """getsockname(2). Returns the local address."""
 
 
-class Close(ChannelCall, frozen=True, tag="close"):
+class Close(IoChannelSyscall, frozen=True, tag="close"):
     """close(2). With ``aborts``, the connection is reset."""
 
     aborts: bool
@@ -240,7 +240,7 @@ EarlierCall = (
 AnyCall = EarlierCall | Wait | Step | Exit
 
 
-class CallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
+class SyscallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """One message from a program to the simulated kernel, with several system calls.
 
     The calls in ``earlier`` need no response. The program blocks until it gets the response to ``call``.
@@ -250,7 +250,7 @@ class CallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fie
     call: AnyCall
 
 
-decode = msgspec.json.Decoder(CallBatch).decode
-"""Decodes and validates a CallBatch. Raises msgspec.DecodeError."""
+decode = msgspec.json.Decoder(SyscallBatch).decode
+"""Decodes and validates a SyscallBatch. Raises msgspec.DecodeError."""
 decode_output = msgspec.json.Decoder(Output).decode
 """Decodes and validates one Output call. Raises msgspec.DecodeError."""

@@ -9,18 +9,18 @@ from typing import TypeVar
 
 from shoal.node.stack.errors import os_error
 from shoal.simulator.kernel.calls import ANSWER_DATA_BYTES_MAX
-from shoal.simulator.kernel.channels import Data, LookupChannel, ProgramChannel
+from shoal.simulator.kernel.channels import Data, DnsLookupChannel, ProgramIoChannel
 
 CHANNELS_MAX = 4_096
 LOOKUPS_MAX = 1_024
 """Extra channels for DNS lookups, which cannot report EMFILE. A jail's thread limit is reached first."""
 
-AnyChannel = TypeVar("AnyChannel", bound=ProgramChannel)
+AnyChannel = TypeVar("AnyChannel", bound=ProgramIoChannel)
 ChannelEvent = tuple[int, int, int, Data]
 """(channel number, readiness bits, free send buffer in bytes, received data)."""
 
 
-class ChannelTable:
+class IoChannelTable:
     """Maps numbers to a program's channels (sockets, stdin, DNS lookups), like a file descriptor table.
 
     ``wake`` is called when a channel has an event for the program, such as received data.
@@ -28,7 +28,7 @@ class ChannelTable:
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
-        self._channels: dict[int, ProgramChannel] = {}
+        self._channels: dict[int, ProgramIoChannel] = {}
         self._changed: dict[int, None] = {}
 
     def add(self, number: int, channel: AnyChannel) -> AnyChannel:
@@ -36,34 +36,34 @@ class ChannelTable:
 
         Raises OSError EMFILE if the table is full or the number is taken.
         """
-        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, LookupChannel) else 0)
+        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, DnsLookupChannel) else 0)
         if len(self._channels) >= most or number in self._channels:
             channel.close()
             raise os_error(errno.EMFILE)
         self._channels[number] = channel
-        self.change_callback(number)()
+        self.make_readiness_callback(number)()
         return channel
 
-    def get(self, number: int) -> ProgramChannel | None:
+    def get(self, number: int) -> ProgramIoChannel | None:
         """Return the socket, stdin or DNS lookup that has this number, or None."""
         return self._channels.get(number)
 
-    def remove(self, number: int) -> ProgramChannel | None:
+    def remove(self, number: int) -> ProgramIoChannel | None:
         """Remove and return the socket, stdin or DNS lookup with this number, if any. It stays open."""
         return self._channels.pop(number, None)
 
-    def change_callback(self, number: int) -> Callable[[], None]:
+    def make_readiness_callback(self, number: int) -> Callable[[], None]:
         """Return a callback to invoke whenever a socket or stream may have become readable or writable.
 
         ``number`` identifies the socket or stream. The callback wakes the program if there is a new event.
         """
 
-        def on_change() -> None:
+        def on_readiness_change() -> None:
             self._changed[number] = None
             if self._has_event(number):
                 self._wake()
 
-        return on_change
+        return on_readiness_change
 
     def mark_changed(self, number: int) -> None:
         """Flag the socket or stream ``number`` as changed, so that the program is told its new state."""
@@ -78,7 +78,7 @@ class ChannelTable:
         """Whether any socket, stdin or DNS lookup has an event that the program has not received yet."""
         return any(map(self._has_event, self._changed))
 
-    def take_events(self) -> list[ChannelEvent]:
+    def pop_readiness_events(self) -> list[ChannelEvent]:
         """Return an event for each socket, stdin or DNS lookup that has changed, to send to the program.
 
         An event is (number, readiness bits, free send buffer, received data). The received data is removed
@@ -99,11 +99,7 @@ class ChannelTable:
                     postponed[number] = None
                     continue
                 data: Data = None
-                if (
-                    channel.is_read
-                    and size < ANSWER_DATA_BYTES_MAX
-                    and (data := channel.take_received_data())
-                ):
+                if channel.is_read and size < ANSWER_DATA_BYTES_MAX and (data := channel.pop_received_data()):
                     channel.is_read = False
                     size += len(data) if isinstance(data, bytes) else len(marshal.dumps(data))
                 if not data and number in events:

@@ -20,7 +20,7 @@ Data = bytes | list[tuple[bytes, str, int]] | list[str] | str | int | None
 """The payload of an event: bytes, datagrams with their senders, addresses, a name, or an error code."""
 
 
-class ProgramChannel:
+class ProgramIoChannel:
     """The base class for the simulator's side of a program's socket, standard input or DNS lookup.
 
     ``changed`` is called whenever the object may have become readable, writable or closed.
@@ -46,7 +46,7 @@ class ProgramChannel:
         """
         raise NotImplementedError
 
-    def take_received_data(self) -> Data:
+    def pop_received_data(self) -> Data:
         """Return received data for delivery to the program, or None."""
         return None
 
@@ -60,7 +60,7 @@ class ProgramChannel:
         """Release the channel, because the program has closed it or exited."""
 
 
-class LookupChannel(ProgramChannel):
+class DnsLookupChannel(ProgramIoChannel):
     """A channel that delivers the result of one DNS lookup."""
 
     has_receive_call = False
@@ -78,11 +78,11 @@ class LookupChannel(ProgramChannel):
     def poll_flags(self) -> int:
         return READABLE if self._data is not None else 0
 
-    def take_received_data(self) -> Data:
+    def pop_received_data(self) -> Data:
         return self._data
 
 
-class StdinChannel(ProgramChannel):
+class StdinChannel(ProgramIoChannel):
     """The program's standard input."""
 
     has_receive_call = False
@@ -119,7 +119,7 @@ class StdinChannel(ProgramChannel):
             return READABLE
         return READABLE | FINISHED if self._has_ended else 0
 
-    def take_received_data(self) -> Data:
+    def pop_received_data(self) -> Data:
         data = bytes(self._received[:DATA_BYTES_MAX])
         del self._received[: len(data)]
         if not self._has_ended:
@@ -127,7 +127,7 @@ class StdinChannel(ProgramChannel):
         return data
 
 
-class UdpChannel(ProgramChannel):
+class UdpChannel(ProgramIoChannel):
     """A UDP socket."""
 
     def __init__(self, changed: Callable[[], None], sandbox: Sandbox) -> None:
@@ -140,7 +140,7 @@ class UdpChannel(ProgramChannel):
     def poll_flags(self) -> int:
         return WRITABLE | READABLE if self.socket.is_readable else WRITABLE
 
-    def take_received_data(self) -> Data:
+    def pop_received_data(self) -> Data:
         """Remove and return received datagrams as (data, host, port); None if there are none.
 
         A pending socket error is not cleared, so the program's next call still gets it.
@@ -181,7 +181,7 @@ class UdpChannel(ProgramChannel):
         self.socket.close()
 
 
-class TcpChannel(ProgramChannel):
+class TcpChannel(ProgramIoChannel):
     """A TCP socket: new, bound to a port, listening, or connected."""
 
     def __init__(
@@ -237,7 +237,7 @@ class TcpChannel(ProgramChannel):
             raise os_error(errno.ENOTCONN)
         return self.stream
 
-    def take_received_data(self) -> Data:
+    def pop_received_data(self) -> Data:
         return self.stream.take(DATA_BYTES_MAX) if self.stream is not None and self.stream.has_data else None
 
     def bind(self, host: str, port: int) -> TextAddress:

@@ -22,8 +22,8 @@ from urllib.parse import quote
 
 from shoal.linux import syscalls
 from shoal.node.model.mount import MountPoint
-from shoal.node.model.torn_files import SizeHistory
-from shoal.node.programs.files import InMemoryFileSystem, NonFileEntry
+from shoal.node.model.torn_files import FileSizesSinceSync
+from shoal.node.programs.files import DirectoryOrWhiteoutMarker, InMemoryFileSystem
 from shoal.simulator.kernel.durable_folder import FolderSyncTracker
 from shoal.simulator.kernel.fd_in_root import ChrootedFileDescriptor
 from shoal.simulator.kernel.folders import chown_to_program_user
@@ -32,7 +32,7 @@ FOLDER_BYTES_MAX = 64 << 20
 """The limit on what simulated programs may write to a container that is backed by a real directory."""
 
 
-class DirectoryBackedFiles(MutableMapping[str, bytes | NonFileEntry]):
+class DirectoryBackedFiles(MutableMapping[str, bytes | DirectoryOrWhiteoutMarker]):
     """A container's real directory, viewed as a mapping from path to content.
 
     The mapping contains only the paths that differ from the container's image. Symlinks are resolved inside
@@ -47,14 +47,14 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | NonFileEntry]):
         self.folder = folder
         self._owner = folder.stat().st_uid, folder.stat().st_gid
         self._hidden = frozenset(hidden)
-        self._unchanged: dict[str, bytes | NonFileEntry] = {}
+        self._unchanged: dict[str, bytes | DirectoryOrWhiteoutMarker] = {}
         self.record: FolderSyncTracker | None = None
         """Tracks what is durable on the simulated disk; None for a directory of the user."""
         self.wall: Callable[[], float] | None = None
         """The clock for file timestamps; None leaves them to the machine."""
         self._syncing: set[str] = set()
 
-    def write_initial_files(self, unchanged: Mapping[str, bytes | NonFileEntry]) -> None:
+    def write_initial_files(self, unchanged: Mapping[str, bytes | DirectoryOrWhiteoutMarker]) -> None:
         """Fill the container's new, empty directory with the files of its image.
 
         Call this only before a program has run there, because it does not guard against symlinks.
@@ -62,21 +62,23 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | NonFileEntry]):
         self._unchanged = dict(unchanged)
         with self._open_in_root("/", syscalls.O_PATH | os.O_DIRECTORY) as folder:
             for path, content in sorted(unchanged.items()):
-                if content is NonFileEntry.DIRECTORY and path != "/":
+                if content is DirectoryOrWhiteoutMarker.DIRECTORY and path != "/":
                     self._make_directory(path.lstrip("/"), folder)
                 else:
                     self._write_entry(path, content)
-            for path in [path for path, content in unchanged.items() if content is NonFileEntry.DIRECTORY]:
+            for path in [
+                path for path, content in unchanged.items() if content is DirectoryOrWhiteoutMarker.DIRECTORY
+            ]:
                 self._set_timestamps(path.lstrip("/") or ".", folder)
 
-    def refresh_image_files(self, unchanged: Mapping[str, bytes | NonFileEntry]) -> None:
+    def refresh_image_files(self, unchanged: Mapping[str, bytes | DirectoryOrWhiteoutMarker]) -> None:
         """Update the files that come from the image or that Docker generates, such as /etc/hosts.
 
         ``unchanged`` has their new contents. Files that a program has modified are left alone.
         """
         for path in self._unchanged.keys() - unchanged.keys():
             if path not in self:
-                self._write_entry(path, NonFileEntry.NOTHING)
+                self._write_entry(path, DirectoryOrWhiteoutMarker.NOTHING)
             del self._unchanged[path]
         new = {path for path, content in unchanged.items() if self._unchanged.get(path) != content}
         for path in sorted(new):
@@ -107,25 +109,27 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | NonFileEntry]):
                         self.record.record_sync(f"{parent}/{sibling}")
         self.record.simulate_power_failure(rng)
 
-    def __getitem__(self, path: str) -> bytes | NonFileEntry:
+    def __getitem__(self, path: str) -> bytes | DirectoryOrWhiteoutMarker:
         """Return the content of a file that the container has changed.
 
         Raises KeyError if the file at ``path`` does not differ from the container's image.
         """
         content = self._read(path)
-        if content == self._unchanged.get(path, NonFileEntry.NOTHING) or path in self._hidden:
+        if content == self._unchanged.get(path, DirectoryOrWhiteoutMarker.NOTHING) or path in self._hidden:
             raise KeyError(path)
         return content
 
-    def __setitem__(self, path: str, content: bytes | NonFileEntry) -> None:
+    def __setitem__(self, path: str, content: bytes | DirectoryOrWhiteoutMarker) -> None:
         """Write or delete the file at ``path``, and mark the change as synced to disk. Raises OSError."""
         self._write_entry(path, content)
         if self.record is not None:
-            self.record.record_sync(path if content is not NonFileEntry.NOTHING else os.path.dirname(path))
+            self.record.record_sync(
+                path if content is not DirectoryOrWhiteoutMarker.NOTHING else os.path.dirname(path)
+            )
 
     def __delitem__(self, path: str) -> None:
         """Restore a path to its content in the image."""
-        self[path] = self._unchanged.get(path, NonFileEntry.NOTHING)
+        self[path] = self._unchanged.get(path, DirectoryOrWhiteoutMarker.NOTHING)
 
     def __iter__(self) -> Iterator[str]:
         """Iterate over the changed paths, sorted."""
@@ -144,29 +148,29 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | NonFileEntry]):
             for name in (*directories, *files):
                 yield f"/{os.path.relpath(os.path.join(parent, name), self.folder)}"
 
-    def _read(self, path: str) -> bytes | NonFileEntry:
+    def _read(self, path: str) -> bytes | DirectoryOrWhiteoutMarker:
         try:
             with self._open_in_root(path, os.O_RDONLY | os.O_NONBLOCK) as fd:
                 mode = os.fstat(fd).st_mode
                 if stat.S_ISDIR(mode):
-                    return NonFileEntry.DIRECTORY
+                    return DirectoryOrWhiteoutMarker.DIRECTORY
                 if not stat.S_ISREG(mode):
                     return b""
                 with open(fd, "rb", buffering=0, closefd=False) as file:
                     return file.read()
         except OSError as error:
-            return b"" if error.errno in (errno.EACCES, errno.ENXIO) else NonFileEntry.NOTHING
+            return b"" if error.errno in (errno.EACCES, errno.ENXIO) else DirectoryOrWhiteoutMarker.NOTHING
 
-    def _write_entry(self, path: str, content: bytes | NonFileEntry) -> None:
+    def _write_entry(self, path: str, content: bytes | DirectoryOrWhiteoutMarker) -> None:
         parent, name = os.path.split(path)
         if not name:
             return  # the folder itself
         with self._open_in_root(parent, syscalls.O_PATH | os.O_DIRECTORY) as directory:
-            if content is NonFileEntry.NOTHING:
+            if content is DirectoryOrWhiteoutMarker.NOTHING:
                 _remove(name, directory)
                 self._set_timestamps(".", directory)
                 return
-            if content is NonFileEntry.DIRECTORY:
+            if content is DirectoryOrWhiteoutMarker.DIRECTORY:
                 with suppress(FileExistsError):
                     self._make_directory(name, directory)
                     self._set_timestamps(name, directory)
@@ -214,7 +218,7 @@ class BindMount:
     is_read_only: bool
 
 
-class ContainerDirectories:
+class ContainerDirectoryManager:
     """The container and volume directories of one simulated host. ``folder`` should be on a tmpfs."""
 
     def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
@@ -226,7 +230,7 @@ class ContainerDirectories:
         self._hidden = hidden
         self._wall: Callable[[], float] | None = None
         self._known: dict[str, DirectoryBackedFiles] = {}
-        self._sizes: dict[int, SizeHistory] = {}
+        self._sizes: dict[int, FileSizesSinceSync] = {}
 
     def has_container_files(self, identity: str) -> bool:
         """Return whether a real program has ever run in the container with this ID."""
@@ -280,7 +284,7 @@ class ContainerDirectories:
             changes.wall = self._wall
             changes.refresh_image_files(files.read_only_layers)
         if files.writable_layer is not changes:
-            files.use_storage(changes, FOLDER_BYTES_MAX)
+            files.set_writable_layer_storage(changes, FOLDER_BYTES_MAX)
         return changes
 
     def remove(self, name: str) -> None:
@@ -298,10 +302,10 @@ class ContainerDirectories:
         self._sizes.clear()
 
 
-def files_of_real_path(source: Path) -> InMemoryFileSystem:
+def file_system_from_real_path(source: Path) -> InMemoryFileSystem:
     """Wrap a real directory or file as a simulated file system, so that a container can bind-mount it."""
     files = InMemoryFileSystem(directories=())
-    files.use_storage(DirectoryBackedFiles(source), FOLDER_BYTES_MAX)
+    files.set_writable_layer_storage(DirectoryBackedFiles(source), FOLDER_BYTES_MAX)
     return files
 
 

@@ -11,11 +11,11 @@ from pathlib import Path
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerRecord
 from shoal.node.programs.files import InMemoryFileSystem
-from shoal.simulator.kernel.container_files import BindMount, ContainerDirectories
+from shoal.simulator.kernel.container_files import BindMount, ContainerDirectoryManager
 from shoal.simulator.kernel.folders import remove
 from shoal.simulator.kernel.fork_server import ForkServer
 from shoal.simulator.kernel.inodes import VirtualInodeTable
-from shoal.simulator.kernel.private_files import PrivateFileCopies
+from shoal.simulator.kernel.private_files import RootOnlyFileCopier
 
 
 @dataclass(slots=True, eq=False)
@@ -57,11 +57,11 @@ class SimulatedDisk:
 
     def __init__(self) -> None:
         self._folder: Path | None = None
-        self._folders: ContainerDirectories | None = None
+        self._folders: ContainerDirectoryManager | None = None
         self.faults: dict[DiskFault, None] = {}
         """The active faults, as an ordered set."""
         self.inodes = VirtualInodeTable()
-        self._private = PrivateFileCopies()
+        self._private = RootOnlyFileCopier()
 
     def combined_fault_for(self, container: str) -> DiskFault:
         """Return the combination of the active faults that affect the container with this name."""
@@ -84,7 +84,7 @@ class SimulatedDisk:
         programs. ``wall`` is the clock for file timestamps.
         """
         if self._folders is None:
-            self._folders = ContainerDirectories(self._ensure_disk_folder(server), server.hidden)
+            self._folders = ContainerDirectoryManager(self._ensure_disk_folder(server), server.hidden)
         root, mounted = self._folders.move_files_to_disk(container.id, container.mounts, files, wall)
         bind_mounts = [
             mount for original in mounted for mount in self._private.mounts_with_readable_copies(original)
@@ -93,7 +93,7 @@ class SimulatedDisk:
             replace(mount, source=server.path_seen_by_server(mount.source)) for mount in bind_mounts
         ]
 
-    def copy_private_files(self, source: str, server: ForkServer) -> None:
+    def copy_root_only_files(self, source: str, server: ForkServer) -> None:
         """Copy the files in ``source`` that only root can read, so that jailed programs can read them.
 
         Raises InvalidParameter if they cannot be copied.
@@ -107,7 +107,7 @@ class SimulatedDisk:
                 f"cannot copy the private files of {source} for programs: {error}"
             ) from None
 
-    def has_private_file_copies(self, source: str) -> bool:
+    def has_root_only_file_copies(self, source: str) -> bool:
         """Return whether root-only files in the directory ``source`` were copied for programs to read."""
         return self._private.has_copies_from(source)
 
@@ -130,4 +130,4 @@ class SimulatedDisk:
         if self._folder is not None:
             remove(self._folder)
         self._folder = self._folders = None
-        self._private = PrivateFileCopies()
+        self._private = RootOnlyFileCopier()

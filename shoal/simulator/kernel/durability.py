@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from shoal.node.model.changed_names import UnsyncedDirectoryChanges
 from shoal.node.model.torn_files import (
     BLOCK_BYTES,
+    FileSizesSinceSync,
     FileVersion,
-    SizeHistory,
     choose_version_after_power_failure,
 )
 
@@ -36,7 +36,7 @@ class FileTree:
 
 
 def files_after_power_failure(
-    durable: FileTree, now: FileTree, sizes: Mapping[int, SizeHistory], rng: random.Random
+    durable: FileTree, now: FileTree, sizes: Mapping[int, FileSizesSinceSync], rng: random.Random
 ) -> list[tuple[str, int, Content]]:
     """Return (path, inode, content) for each file and directory that survives a power failure.
 
@@ -80,10 +80,12 @@ def apply_directory_entry_changes(
     return names
 
 
-def _surviving_content(before: bytes, now: bytes, reported: SizeHistory | None, rng: random.Random) -> bytes:
+def _surviving_content(
+    before: bytes, now: bytes, reported: FileSizesSinceSync | None, rng: random.Random
+) -> bytes:
     if reported is None and before == now:
         return now
-    sizes = SizeHistory(len(before))
+    sizes = FileSizesSinceSync(len(before))
     if reported is not None:  # C code may have appended to the file before the first report
         for step in ((min(len(before), reported.lowest), reported.lowest), *reported.steps):
             sizes.record_write(*step)

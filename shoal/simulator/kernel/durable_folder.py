@@ -12,7 +12,7 @@ from pathlib import Path
 
 from shoal.linux import syscalls
 from shoal.node.model.changed_names import UnsyncedDirectoryChanges
-from shoal.node.model.torn_files import UNDO_BYTES_MAX, SizeHistory
+from shoal.node.model.torn_files import UNDO_BYTES_MAX, FileSizesSinceSync
 from shoal.simulator.kernel.durability import (
     ROOT,
     Content,
@@ -35,7 +35,7 @@ class FolderSyncTracker:
     all directories of a host.
     """
 
-    def __init__(self, folder: Path, sizes: dict[int, SizeHistory]) -> None:
+    def __init__(self, folder: Path, sizes: dict[int, FileSizesSinceSync]) -> None:
         self._folder, self._sizes = folder, sizes
         self._names: dict[Entry, int] = {}
         self._contents: dict[int, Content] = {}
@@ -60,7 +60,7 @@ class FolderSyncTracker:
         if inode not in self._sizes:
             if len(self._sizes) >= RESIZED_MAX:
                 self._sizes.clear()
-            self._sizes[inode] = SizeHistory(before)
+            self._sizes[inode] = FileSizesSinceSync(before)
         sizes = self._sizes[inode]
         sizes.record_write(min(sizes.current_size, before), before)  # C code may have changed it
         sizes.record_write(min(start, size), size)
@@ -87,7 +87,7 @@ class FolderSyncTracker:
         else:
             is_done = self._try_sync_new_directory_entry(path, status)
         if not is_done:
-            self._sync_directory_entries(lambda changed: changed.changes_synced_with(inode))
+            self._sync_directory_entries(lambda changed: changed.entries_persisted_by_fsync(inode))
         self._grown += len(content or "") - len(self._contents.get(inode) or "")
         self._contents[inode], self._statuses[inode] = content, status
         self._sizes.pop(inode, None)
@@ -111,7 +111,9 @@ class FolderSyncTracker:
                 kept.append(inode)
         if kept:
             self._sync_directory_entries(
-                lambda changed: [entry for inode in kept for entry in changed.changes_synced_with(inode)]
+                lambda changed: [
+                    entry for inode in kept for entry in changed.entries_persisted_by_fsync(inode)
+                ]
             )
 
     def _try_sync_new_directory_entry(self, path: str, status: os.stat_result) -> bool:
@@ -169,7 +171,7 @@ class FolderSyncTracker:
                 _remove(location)
         for location, content in kept.items():
             if not os.path.lexists(location) or _read_content(location) != content:
-                _write(location, content)
+                _write_file_system_entry(location, content)
         for path, inode, content in [("", ROOT, None), *left]:
             is_old = inode not in statuses or now.contents.get(inode) != content == self._contents.get(inode)
             _restore_metadata(self._real_path(path), (self._statuses if is_old else statuses)[inode])
@@ -251,7 +253,7 @@ def _remove(path: Path) -> None:
         path.unlink()
 
 
-def _write(path: Path, content: Content) -> None:
+def _write_file_system_entry(path: Path, content: Content) -> None:
     """Create or overwrite the file, symlink or directory at ``path``.
 
     When running as root, give a newly created entry the same owner as its parent directory.

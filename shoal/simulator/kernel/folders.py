@@ -26,7 +26,7 @@ _locks: dict[Path, int] = {}
 """The file descriptor that locks each directory of this process."""
 
 
-def new_folder() -> Path:
+def create_locked_temp_folder() -> Path:
     """Create a temporary directory for programs' files, and delete those left by killed simulations.
 
     Only this user can write to the new directory. This process holds a flock on it until it is deleted, so

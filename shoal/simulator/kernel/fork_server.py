@@ -20,9 +20,9 @@ import msgspec
 
 from shoal.linux import syscalls
 from shoal.node.errors import Failed
-from shoal.pools.process_pool import at_exit
+from shoal.pools.process_pool import register_exit_callback
 from shoal.simulator.kernel import fork_server_start
-from shoal.simulator.kernel.folders import new_folder, remove
+from shoal.simulator.kernel.folders import create_locked_temp_folder, remove
 
 END_S_MAX = 10
 """How long to wait for a killed process to exit."""
@@ -47,7 +47,7 @@ PRELOADED = (
 WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
 
 
-class PythonRequest(msgspec.Struct, frozen=True, kw_only=True):
+class StartPythonRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A request to the fork server to start a Python program under the shim."""
 
     arguments: Sequence[str]
@@ -166,7 +166,7 @@ class ForkServer:
         """
         self._debugs = debugs
         self._has_warned = False
-        self._folder = new_folder()
+        self._folder = create_locked_temp_folder()
         try:
             started = fork_server_start.start(python, self._folder, preloaded, debugs=debugs)
         except BaseException:
@@ -185,7 +185,7 @@ class ForkServer:
 
     def start(
         self,
-        description: PythonRequest | ExecRequest | CompileRequest,
+        description: StartPythonRequest | ExecRequest | CompileRequest,
         timeout_s: float,
         files: Sequence[int] = (),
     ) -> ProgramProcess:
@@ -201,7 +201,7 @@ class ForkServer:
         errors, its_errors = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
         unsent = syscalls.memfd_create("unsent-output")
         try:
-            if isinstance(description, PythonRequest):
+            if isinstance(description, StartPythonRequest):
                 os.ftruncate(unsent, UNSENT_BYTES_MAX)
                 files = [unsent]
             for end in (ours, theirs):
@@ -268,7 +268,7 @@ class ForkServer:
 _fork_servers: dict[str, ForkServer] = {}
 
 
-def fork_server(python: str) -> ForkServer:
+def get_or_start_fork_server(python: str) -> ForkServer:
     """Return the fork server for the interpreter ``python``, starting it on first use. Raises Failed.
 
     All simulations in this process share that server.
@@ -285,7 +285,7 @@ def enable_debugger(python: str) -> None:
 
 def _register_fork_server(python: str, server: ForkServer) -> None:
     if not _fork_servers:
-        at_exit(end_fork_servers)
+        register_exit_callback(end_fork_servers)
     _fork_servers[python] = server
 
 

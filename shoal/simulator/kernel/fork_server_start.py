@@ -44,7 +44,7 @@ class RunningForkServer:
     hidden: Sequence[str]
 
 
-class _Handshake(msgspec.Struct, frozen=True):
+class _JailSupportMessage(msgspec.Struct, frozen=True):
     """The message in which a newly started fork server reports whether it can create jails."""
 
     refusal: str = ""
@@ -66,14 +66,16 @@ def start(python: str, folder: Path, preloaded: Sequence[str], *, debugs: bool) 
     ways: tuple[Literal["itself", "crun"], ...] = ("itself", "crun")
     for way in ways:
         try:
-            return _try_start(way, python, folder, preloaded, debugs=debugs)
+            return _try_start_fork_server(way, python, folder, preloaded, debugs=debugs)
         except _JailsUnavailable as refusal:
             errors.append(str(refusal))
-    plain = _try_start("plain", python, folder, preloaded, debugs=debugs)
-    return replace(plain, missing=dict.fromkeys(plain.missing, namespaces.why_forbidden(*errors)))
+    plain = _try_start_fork_server("plain", python, folder, preloaded, debugs=debugs)
+    return replace(
+        plain, missing=dict.fromkeys(plain.missing, namespaces.why_user_namespaces_are_forbidden(*errors))
+    )
 
 
-def _try_start(
+def _try_start_fork_server(
     way: Literal["itself", "crun", "plain"],
     python: str,
     folder: Path,
@@ -101,7 +103,7 @@ def _try_start(
         link.settimeout(TIMEOUT_S)
         message, control, _, _ = link.recvmsg(HANDSHAKE_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size))
         if message:
-            handshake = msgspec.json.decode(message, type=_Handshake)
+            handshake = msgspec.json.decode(message, type=_JailSupportMessage)
             if handshake.refusal:
                 raise _JailsUnavailable(handshake.refusal)
             link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 0)

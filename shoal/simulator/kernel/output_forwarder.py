@@ -32,7 +32,7 @@ class OutputForwarder:
             self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
         (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
 
-    def forward_c_output(self) -> None:
+    def forward_native_output(self) -> None:
         """Forward what C code has written to the real file descriptors 1 and 2.
 
         Both descriptors lead to the same pipe, so all of this output goes to the container's stderr.
@@ -49,7 +49,7 @@ class OutputForwarder:
             except msgspec.DecodeError:
                 self.write_shoal_message("the program has corrupted its output buffer")
                 break
-        self.forward_c_output()
+        self.forward_native_output()
 
     def write_shoal_message(self, message: str) -> None:
         """Write a "shoal: ..." message to standard error, on a line of its own."""

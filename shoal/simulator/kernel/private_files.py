@@ -23,7 +23,7 @@ FILE_BYTES = 4096
 """The overhead that each file counts toward COPY_BYTES_MAX."""
 
 
-def _private_paths(folder: Path) -> Iterator[Path]:
+def _root_only_paths(folder: Path) -> Iterator[Path]:
     """Yield the files and directories under ``folder`` that are not world-readable.
 
     Yield nothing unless Shoal runs as root. Symlinks are skipped. An unreadable directory is yielded as a
@@ -39,14 +39,14 @@ def _private_paths(folder: Path) -> Iterator[Path]:
             continue  # it was removed concurrently
         if stat.S_ISREG(mode) and not mode & stat.S_IROTH:
             yield path
-        elif stat.S_ISDIR(mode) and (path is folder or not _is_tool_directory(path)):
+        elif stat.S_ISDIR(mode) and (path is folder or not _is_hidden_or_dependency_dir(path)):
             if mode & 5 == 5:
                 paths += sorted(path.iterdir())
             else:
                 yield path
 
 
-def _is_tool_directory(folder: Path) -> bool:
+def _is_hidden_or_dependency_dir(folder: Path) -> bool:
     """Return whether a directory belongs to a tool, not the program: .git, .ssh, a virtual environment."""
     name = folder.name
     return name.startswith(".") or name in ("node_modules", "__pycache__") or (folder / "pyvenv.cfg").exists()
@@ -64,12 +64,12 @@ def _list_tree_within_limit(private: Path, room: int) -> tuple[list[tuple[Path, 
         if stat.S_ISDIR(status.st_mode):
             for path in sorted(location.iterdir()):
                 child_status = path.lstat()
-                if not (stat.S_ISDIR(child_status.st_mode) and _is_tool_directory(path)):
+                if not (stat.S_ISDIR(child_status.st_mode) and _is_hidden_or_dependency_dir(path)):
                     paths.append((path, child_status))
     return paths, size
 
 
-class PrivateFileCopies:
+class RootOnlyFileCopier:
     """Makes copies of files that only root can read, for a simulated host's unprivileged programs.
 
     It also provides the bind mounts that put the copies in place of the originals.
@@ -87,7 +87,7 @@ class PrivateFileCopies:
         """
         folder, room = Path(source), COPY_BYTES_MAX
         trees: dict[Path, list[tuple[Path, os.stat_result]]] = {}
-        for private in islice(_private_paths(folder), MOUNTS_MAX):
+        for private in islice(_root_only_paths(folder), MOUNTS_MAX):
             contents, size = _list_tree_within_limit(private, room)
             if contents:
                 trees[private], room = contents, room - size
@@ -104,7 +104,9 @@ class PrivateFileCopies:
         copies, mounts = new_folder(), []
         for number, (private, contents) in enumerate(trees.items()):
             for path, status in contents:
-                _copy(path, status.st_mode, copies / str(number) / path.relative_to(private))
+                _copy_file_system_entry(
+                    path, status.st_mode, copies / str(number) / path.relative_to(private)
+                )
             target = str(PROGRAM_FOLDER / private.relative_to(folder))
             mounts.append(BindMount(str(copies / str(number)), target, is_read_only=True))
         self._mounts[source], self._versions[source] = mounts, version
@@ -126,7 +128,7 @@ def is_program_folder(target: str, is_read_only: bool) -> bool:
     return is_read_only and target == PROGRAM_FOLDER
 
 
-def _copy(path: Path, mode: int, target: Path) -> None:
+def _copy_file_system_entry(path: Path, mode: int, target: Path) -> None:
     if stat.S_ISLNK(mode):
         target.symlink_to(path.readlink())
         return

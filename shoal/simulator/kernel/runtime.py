@@ -17,15 +17,15 @@ from shoal.node.errors import InvalidParameter, Unavailable
 from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.mount import MountPoint
-from shoal.node.programs.archive import SimulatedFiles
+from shoal.node.programs.archive import InMemoryContainerFileSystem
 from shoal.node.programs.files import InMemoryFileSystem
 from shoal.node.programs.process import Process
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime.catalogue import Image
 from shoal.simulator.kernel.call_server import SyscallServer
-from shoal.simulator.kernel.container_files import files_of_real_path
+from shoal.simulator.kernel.container_files import file_system_from_real_path
 from shoal.simulator.kernel.disk import SimulatedDisk
-from shoal.simulator.kernel.fork_server import PythonRequest, fork_server
+from shoal.simulator.kernel.fork_server import StartPythonRequest, get_or_start_fork_server
 from shoal.simulator.kernel.private_files import is_program_folder
 
 TIMEOUT_S = 20.0
@@ -73,23 +73,25 @@ class VirtualTimeRuntime(SimulatedRuntime):
         """
         if image.name != IMAGE:
             return await super().unavailable_reason(image, mounts)
-        require_jails(self._interpreter)
+        require_jail_support(self._interpreter)
         _check_bind_sources(mounts)
         for mount in mounts:
             if mount.type == "bind" and is_program_folder(mount.destination, mount.read_only):
-                self._disk.copy_private_files(mount.source, fork_server(self._interpreter))
+                self._disk.copy_root_only_files(mount.source, get_or_start_fork_server(self._interpreter))
         return ""
 
-    def container_file_system(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
+    def container_file_system(self, container: ContainerRecord, image: Image) -> InMemoryContainerFileSystem:
         files = super().container_file_system(container, image)
         self._containers[files] = container
         if self._disk.has_container_files(container):
-            self._disk.move_files_to_disk(container, files, fork_server(self._interpreter), self._clock.wall)
+            self._disk.move_files_to_disk(
+                container, files, get_or_start_fork_server(self._interpreter), self._clock.wall
+            )
         return files
 
     def file_system_for_mount(self, mount: MountPoint) -> InMemoryFileSystem:
         return (
-            files_of_real_path(Path(mount.source))
+            file_system_from_real_path(Path(mount.source))
             if mount.type == "bind"
             else super().file_system_for_mount(mount)
         )
@@ -107,14 +109,14 @@ class VirtualTimeRuntime(SimulatedRuntime):
 
     async def _run_python(self, process: Process) -> int:
         """Run `python [OPTION ...] FILE | -m MODULE | -c CODE [ARGUMENT ...]` under the shim."""
-        server, files = fork_server(self._interpreter), process.userland.files
+        server, files = get_or_start_fork_server(self._interpreter), process.userland.files
         if _has_only_ipv6(process):
             process.stderr.write(NO_IPV4)
             return NOT_STARTED_CODE
         try:
             for mount in self._containers[files].mounts:
-                if self._disk.has_private_file_copies(mount.source):  # the originals may have changed
-                    self._disk.copy_private_files(mount.source, server)
+                if self._disk.has_root_only_file_copies(mount.source):  # the originals may have changed
+                    self._disk.copy_root_only_files(mount.source, server)
         except InvalidParameter as refusal:
             process.stderr.write(f"shoal: {refusal}\n")
             return NOT_STARTED_CODE
@@ -122,7 +124,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
             self._containers[files], files, server, self._clock.wall
         )
         disk_fault = partial(self._disk.combined_fault_for, self._containers[files].name)
-        description = PythonRequest(
+        description = StartPythonRequest(
             arguments=process.arguments[1:],
             environment=dict(process.environment),
             directory=process.working_directory,
@@ -158,12 +160,12 @@ def _is_started_by_docker_exec(process: Process) -> bool:
     return entry is not None and entry.pid != 1
 
 
-def require_jails(python: str) -> None:
+def require_jail_support(python: str) -> None:
     """Raise Unavailable if this machine permits no jails, and Failed if the interpreter does not start.
 
     Without a jail, a program would read and write the machine's files in place of its container's.
     """
-    if reason := fork_server(python).missing.get("files"):
+    if reason := get_or_start_fork_server(python).missing.get("files"):
         raise Unavailable(
             f"Python programs in a simulation need jails, and this machine permits none: {reason}"
         )

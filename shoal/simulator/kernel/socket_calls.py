@@ -13,7 +13,7 @@ from shoal.node.stack.errors import os_error
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress
 from shoal.simulator.kernel import calls
-from shoal.simulator.kernel.channel_table import ChannelTable
+from shoal.simulator.kernel.channel_table import IoChannelTable
 from shoal.simulator.kernel.channels import TcpChannel, UdpChannel
 
 CallHandler = Callable[[Any], object]
@@ -22,7 +22,7 @@ CallHandler = Callable[[Any], object]
 class SocketCallHandlers:
     """The handlers for one program's socket calls, on its container's network stack."""
 
-    def __init__(self, channels: ChannelTable, sandbox: Sandbox) -> None:
+    def __init__(self, channels: IoChannelTable, sandbox: Sandbox) -> None:
         self._channels = channels
         self._sandbox = sandbox
 
@@ -44,33 +44,33 @@ class SocketCallHandlers:
             calls.Close: self._close,
         }
 
-    def _socket_channel(self, call: calls.ChannelCall) -> TcpChannel | UdpChannel:
+    def _socket_channel(self, call: calls.IoChannelSyscall) -> TcpChannel | UdpChannel:
         channel = self._channels.get(call.channel)
         if not isinstance(channel, TcpChannel | UdpChannel):
             raise os_error(errno.EBADF)
         self._channels.mark_changed(call.channel)
         return channel
 
-    def _tcp_channel(self, call: calls.ChannelCall) -> TcpChannel:
+    def _tcp_channel(self, call: calls.IoChannelSyscall) -> TcpChannel:
         channel = self._socket_channel(call)
         if not isinstance(channel, TcpChannel):
             raise os_error(errno.EOPNOTSUPP)
         return channel
 
-    def _udp_channel(self, call: calls.ChannelCall) -> UdpChannel:
+    def _udp_channel(self, call: calls.IoChannelSyscall) -> UdpChannel:
         channel = self._socket_channel(call)
         if not isinstance(channel, UdpChannel):
             raise os_error(errno.EISCONN)
         return channel
 
     def _handle_open(self, call: calls.OpenSocket) -> None:
-        changes = self._channels.change_callback(call.channel)
+        changes = self._channels.make_readiness_callback(call.channel)
         kind = TcpChannel if call.kind == calls.STREAM else UdpChannel
         self._channels.add(call.channel, kind(changes, self._sandbox))
 
     def _handle_accept(self, call: calls.Accept) -> tuple[TextAddress, TextAddress]:
         accepted = self._tcp_channel(call).accept()
-        changes = self._channels.change_callback(call.connection)
+        changes = self._channels.make_readiness_callback(call.connection)
         self._channels.add(call.connection, TcpChannel(changes, self._sandbox, accepted))
         return accepted.remote, accepted.local
 

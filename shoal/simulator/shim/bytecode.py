@@ -29,7 +29,7 @@ _pycs: dict[str, str] = {}
 """The contents in base64, by the path at which Python looks for them, or by MAIN."""
 
 
-def compile_main(source: str | bytes, name: str) -> CodeType:
+def compile_main_module(source: str | bytes, name: str) -> CodeType:
     """Return the code object of a program's main file, using precompiled bytecode if that matches.
 
     Annotations are not evaluated (PEP 563), because existing user programs rely on that.
@@ -45,7 +45,7 @@ def _pyc_header(source: bytes) -> bytes:
     return MAGIC_NUMBER + CHECKED_HASH + source_hash(source)
 
 
-def compile_all(program: str, connection: int) -> NoReturn:
+def compile_program_and_exit(program: str, connection: int) -> NoReturn:
     """Compile a program and the modules that it uses from its folder, then exit the process.
 
     The bytecode is sent to the simulator as JSON, through the descriptor ``connection``.
@@ -57,7 +57,11 @@ def compile_all(program: str, connection: int) -> NoReturn:
             with open(path, "rb") as file:
                 source = file.read(BYTES_MAX + 1)
             is_main = path == program
-            code = compile_main(source, path) if is_main else compile(source, path, "exec", dont_inherit=True)
+            code = (
+                compile_main_module(source, path)
+                if is_main
+                else compile(source, path, "exec", dont_inherit=True)
+            )
             pyc = _pyc_header(source) + marshal.dumps(code)
         except (OSError, SyntaxError, ValueError, RecursionError, MemoryError):
             continue  # each run compiles it, and shows the error or the warning
@@ -70,7 +74,7 @@ def compile_all(program: str, connection: int) -> NoReturn:
     posix._exit(0)
 
 
-def use_precompiled(pycs: dict[str, str]) -> None:
+def use_precompiled_bytecode(pycs: dict[str, str]) -> None:
     """Patch the import system to load bytecode from ``pycs``, which maps .pyc paths to base64 contents."""
     read = SourceFileLoader.get_data
 

@@ -24,7 +24,7 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
     child = posix.fork()
     if child == 0:
         posix.close(status)
-        _exec(execution, files)
+        _remap_fds_and_exec(execution, files)
     for file in files:
         posix.close(file)
     while True:  # as PID 1, also reap orphans
@@ -34,7 +34,7 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
             posix._exit(0)
 
 
-def _exec(execution: dict[str, Any], files: list[int]) -> NoReturn:
+def _remap_fds_and_exec(execution: dict[str, Any], files: list[int]) -> NoReturn:
     target_fds, command = execution["numbers"], execution["command"]
     free = max(*files, *target_fds) + 1  # move them aside first: sources and targets may overlap
     for spare_fd, file in enumerate(files, free):

@@ -66,7 +66,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     template = jail.JailTemplate(f"{folder}/template", missing=dict.fromkeys(jail.PARTS, "no namespaces"))
     if has_jails:
         with _exit_on_os_error(link):
-            template = jail.prepare_template(template.directory, jail.interpreter_paths())
+            template = jail.prepare_mounts_shared_by_jails(template.directory, jail.interpreter_paths())
             jail.mount_limited_tmpfs(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
             _use_up_small_inode_numbers(f"{folder}/disk")
     _send_handshake(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
@@ -151,7 +151,7 @@ def _start_program(
     if "command" in description:
         executable.run(description, connection, files)
     if "program" in description:
-        bytecode.compile_all(description["program"], connection)
+        bytecode.compile_program_and_exit(description["program"], connection)
     unsent_output.map_shared_buffer(files[0])
     become(description, connection)
 

@@ -32,7 +32,7 @@ def run_user_program(description: dict[str, Any], connection: int) -> None:
     """Run the user's Python program in this process, and report its exit code. Does not return.
 
     ``description`` is the simulator's start request as a dict, with the arguments, environment, seed and so
-    on (PythonRequest in ../kernel/fork_server.py). ``connection`` is the socket to the simulator.
+    on (StartPythonRequest in ../kernel/fork_server.py). ``connection`` is the socket to the simulator.
     """
     processes.patch_process_functions()
     Clock.now, Clock.wall = description["now"], description["wall"]
@@ -41,8 +41,8 @@ def run_user_program(description: dict[str, Any], connection: int) -> None:
     os.environ.clear()
     os.environ.update(description["environment"])
     time.tzset()  # the fork server has the machine's time zone
-    file_times.start_tracking()
-    special_files.set_up_for_program(description["seed"])
+    file_times.start_tracking_file_changes()
+    special_files.set_start_time_and_boot_id(description["seed"])
     file_locks.configure_lock_tracking(has_locks=description["jail"].get("has_locks", True))
     os.chdir(description["directory"])
     standard_streams.open_standard_streams(
@@ -51,9 +51,9 @@ def run_user_program(description: dict[str, Any], connection: int) -> None:
     simulation.connection = connection
     faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # dumps a hung program's stacks
     faulthandler.enable(file=2)
-    signals.report_default_handlers()
+    signals.report_default_sigint_handler()
     full_disk.set_write_error(description["disk_error"])
-    bytecode.use_precompiled(description["bytecode"])
+    bytecode.use_precompiled_bytecode(description["bytecode"])
     code = _run_for_exit_code(description["arguments"])
     code = _shut_down_interpreter() or code
     simulation.exit_program(code)
@@ -159,7 +159,7 @@ def _run_command_line(arguments: list[str]) -> None:
         preloading.prepend_to_sys_path(os.path.dirname(os.path.abspath(kind)))
         main.__file__, name = os.path.abspath(kind), kind
         code = _read_source(kind)
-    exec(bytecode.compile_main(code, name), main.__dict__)
+    exec(bytecode.compile_main_module(code, name), main.__dict__)
 
 
 def _read_source(path: str) -> Any:

@@ -47,7 +47,7 @@ def _if_indextoname(number: int) -> str:
     return INTERFACES[number - 1]
 
 
-def _socket_module() -> types.ModuleType:
+def _build_socket_module() -> types.ModuleType:
     """Build the replacement for the _socket module. Constants and pure functions are the real ones."""
     made = types.ModuleType("_socket")
     pure = ("inet_", "hto", "nto", "getserv", "getproto", "CMSG")
@@ -87,7 +87,7 @@ def _socket_module() -> types.ModuleType:
     return made
 
 
-def _select_module() -> types.ModuleType:
+def _build_select_module() -> types.ModuleType:
     """Build the replacement for the select module."""
     made = types.ModuleType("select")
     replaced = {
@@ -140,8 +140,8 @@ def install() -> None:
     semaphores.install()
     processes.install()
     accounting.install()
-    sys.modules["_socket"] = _socket_module()
-    sys.modules["select"] = _select_module()
+    sys.modules["_socket"] = _build_socket_module()
+    sys.modules["select"] = _build_select_module()
     randomness.install()
     for module in (sys.modules["_socket"], sys.modules["select"], _thread, time, os):
         _make_functions_static(module)

@@ -14,15 +14,15 @@ _optional: list[str] = []
 
 def install(modules: Sequence[str]) -> None:
     """Import asyncio, logging and other basic modules, then ``modules``, skipping any that are missing."""
-    _import_available(NEEDED)
+    _import_available_modules(NEEDED)
     before = set(sys.modules)
-    _import_available(modules)
+    _import_available_modules(modules)
     _optional.extend(
         name for name in sys.modules if name not in before and name[0] != "_" and "." not in name
     )
 
 
-def _import_available(modules: Sequence[str]) -> None:
+def _import_available_modules(modules: Sequence[str]) -> None:
     for name in modules:
         try:
             __import__(name)

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.cluster.layout import node_entries
+from shoal.cluster.layout import build_node_entries
 from shoal.node.__main__ import _build_parser
 from shoal.node.config import ConfigError, NodeConfig, load
 
@@ -58,7 +58,7 @@ def test_a_cluster_record_keeps_its_format() -> None:
 def test_in_shoal_up(words: str, seconds: float) -> None:
     with mock.patch("shoal.cli.commands.up.start", side_effect=SystemExit) as live:
         CliRunner().invoke(shoal, ["up", *words.split()])
-    assert node_entries(live.call_args.args[0], 0)[0].config.plugin_timeout_s == seconds
+    assert build_node_entries(live.call_args.args[0], 0)[0].config.plugin_timeout_s == seconds
     with mock.patch("shoal.cluster.simulated.lifecycle.start", side_effect=SystemExit) as simulated:
         CliRunner().invoke(shoal, ["up", "--simulated", *words.split()])
     assert (

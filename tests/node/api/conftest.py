@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.api.app import EngineApiApp
 from shoal.node.edge.clock import SystemClock
-from shoal.node.model.facts import NodeDetails, SwarmFacts
+from shoal.node.model.facts import SwarmMembershipInfo, SwarmNodeWithStatus
 from shoal.node.model.member import Member, NodeRecord, Role
 from tests.node.api.memory import Node
 from tests.node.api.memory_backend import memory_backend
@@ -33,7 +33,7 @@ def swarm(node: Node) -> None:
     """Three nodes: a leader, which is this one, a manager that is down, and a worker."""
     node.nodes = [seen(1, leader=True), seen(2, alive=False), seen(3, "worker")]
     managers = tuple((n.record.id, f"{n.record.lan_address}:2377") for n in node.nodes[:2])
-    node.swarm = SwarmFacts(
+    node.swarm = SwarmMembershipInfo(
         state="active",
         node_id="1" * 25,
         node_address="192.168.65.2",
@@ -46,7 +46,9 @@ def swarm(node: Node) -> None:
     )
 
 
-def seen(number: int, role: Role = "manager", *, alive: bool = True, leader: bool = False) -> NodeDetails:
+def seen(
+    number: int, role: Role = "manager", *, alive: bool = True, leader: bool = False
+) -> SwarmNodeWithStatus:
     """A node of the swarm as a manager sees it."""
     name, address = f"node-{number}", f"192.168.65.{number + 1}"
     record = NodeRecord(
@@ -60,4 +62,4 @@ def seen(number: int, role: Role = "manager", *, alive: bool = True, leader: boo
         control_address=f"127.0.0.{number}:2377",
         started="2026-01-01T00:00:00Z",
     )
-    return NodeDetails(record=record, member=member if alive else None, leader=leader, version=7)
+    return SwarmNodeWithStatus(record=record, member=member if alive else None, leader=leader, version=7)

@@ -18,15 +18,15 @@ from shoal.node.errors import Conflict, Failed, Forbidden, InvalidParameter, Not
 from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerExit, ContainerRecord, ExecRecord, WaitCondition
 from shoal.node.model.event import EngineEvent
-from shoal.node.model.facts import NodeDetails, SwarmFacts
-from shoal.node.model.ids import local_id, short
+from shoal.node.model.facts import SwarmMembershipInfo, SwarmNodeWithStatus
+from shoal.node.model.ids import random_local_object_id, short
 from shoal.node.model.mount import VolumeRecord
 from shoal.node.model.network import EndpointRecord, EndpointSpec, NetworkRecord, NetworkSpec, Subnet
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 from shoal.node.networks.network_services import ServiceInNetwork
 from shoal.node.networks.validate_endpoint import check_endpoint
 from shoal.node.networks.validate_network import validate_network
-from shoal.node.programs.archive import SimulatedFiles
+from shoal.node.programs.archive import InMemoryContainerFileSystem
 from tests.node.api.memory_programs import Console, Program
 
 BRIDGE_OPTIONS = {
@@ -93,7 +93,7 @@ class Life:
     endpoints: dict[str, EndpointRecord] = field(default_factory=dict)
     waiting: dict[asyncio.Future[ContainerExit], WaitCondition] = field(default_factory=dict)
     started: asyncio.Event = field(default_factory=asyncio.Event)
-    files: SimulatedFiles = field(default_factory=lambda: SimulatedFiles({}))
+    files: InMemoryContainerFileSystem = field(default_factory=lambda: InMemoryContainerFileSystem({}))
 
     def emit(self, ended: ContainerExit, *conditions: WaitCondition) -> None:
         for future in [future for future, wanted in self.waiting.items() if wanted in conditions]:
@@ -115,8 +115,8 @@ class Node:
         self.lives: dict[str, Life] = {}
         self.execs: dict[str, ExecRecord] = {}
         self.exec_programs: dict[str, Program] = {}
-        self.swarm = SwarmFacts()
-        self.nodes: list[NodeDetails] = []
+        self.swarm = SwarmMembershipInfo()
+        self.nodes: list[SwarmNodeWithStatus] = []
         self.peers: list[tuple[str, str]] = []
         self.tasks: dict[asyncio.Task[None], None] = {}
         for name, driver in (("bridge", "bridge"), ("host", "host"), ("none", "null")):
@@ -135,11 +135,11 @@ class Node:
             for s in asked
         ]
         record = NetworkRecord(
-            id=local_id(self.rng),
+            id=random_local_object_id(self.rng),
             name=spec.name,
             driver=spec.driver,
             scope="local",
-            created=rfc3339(self.clock.wall()),
+            created=format_rfc3339(self.clock.wall()),
             subnets=tuple(subnets),
             ipam_options=None if predefined else spec.ipam_options,
             internal=spec.internal,
@@ -190,7 +190,7 @@ class MemoryNetworks:
     def list(self) -> Sequence[NetworkRecord]:
         return list(self._node.networks.values())
 
-    def local_record(self, network: NetworkRecord) -> NetworkRecord:
+    def node_local_network_record(self, network: NetworkRecord) -> NetworkRecord:
         return network
 
     def find(self, term: str, scope: str = "", *, hidden: bool = True) -> NetworkRecord:
@@ -277,7 +277,7 @@ class MemoryNetworks:
             last = len(self.local_endpoints(network)) + 2
             address = f"{spec.address or base.rpartition('.')[0] + f'.{last}'}/{prefix}"
         return EndpointRecord(
-            id=local_id(self._node.rng),
+            id=random_local_object_id(self._node.rng),
             network=network.id,
             node="memory",
             name=record.name,

@@ -8,17 +8,17 @@ from random import Random
 from msgspec import structs
 
 from shoal.kvstore.memory import InMemoryEtcd
-from shoal.node.api.backend import Backend
+from shoal.node.api.backend import EngineApiBackend
 from shoal.node.builder.builder import ImageBuilder
 from shoal.node.errors import Unavailable
 from shoal.node.images.content import EmptyImageContentStore
 from shoal.node.images.images import Images
-from shoal.node.images.transfers import ImageTransfers
-from shoal.node.model.facts import NodeDetails, NodeFacts, SwarmFacts
+from shoal.node.images.transfers import ImageTransferManager
+from shoal.node.model.facts import StaticNodeInfo, SwarmMembershipInfo, SwarmNodeWithStatus
 from shoal.node.model.member import NodeSpec
-from shoal.node.model.output import LogSpec, Output
+from shoal.node.model.output import DockerLogsOptions, Output
 from shoal.node.model.service import TaskRecord
-from shoal.node.services.service_logs import ServiceLogs
+from shoal.node.services.service_logs import ServiceLogMerger
 from shoal.node.services.services import Services
 from shoal.node.services.shared_files import SecretOrConfigBackend
 from shoal.node.services.task_list import Tasks
@@ -32,8 +32,8 @@ from tests.node.api.memory_volumes import MemoryVolumes
 class MemorySystem:
     """See node/api/backend.py: System."""
 
-    def node_facts(self) -> NodeFacts:
-        return NodeFacts(
+    def node_info(self) -> StaticNodeInfo:
+        return StaticNodeInfo(
             id="8a3c3e6c-memory",
             name="memory",
             cpus=2,
@@ -52,10 +52,10 @@ class MemorySwarm:
     def __init__(self, node: Node) -> None:
         self._node = node
 
-    def swarm_facts(self) -> SwarmFacts:
+    def state_for_docker_info(self) -> SwarmMembershipInfo:
         return self._node.swarm
 
-    async def confirm_quorum(self) -> None:
+    async def confirm_quorum_by_probing(self) -> None:
         """It is the only manager."""
 
     def require_manager(self) -> StoreCache:
@@ -64,7 +64,7 @@ class MemorySwarm:
         store = InMemoryEtcd(self._node.clock.now).new_client("memory")
         return StoreCache("swarm's", store, self._node.clock, Random(1))
 
-    def nodes(self) -> Sequence[NodeDetails]:
+    def nodes(self) -> Sequence[SwarmNodeWithStatus]:
         if not self._node.swarm.manager:
             raise Unavailable(
                 'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect '
@@ -74,17 +74,17 @@ class MemorySwarm:
 
     async def remove_node(self, identity: str, *, force: bool) -> None:
         seen = self._seen(identity)
-        node_changes.check_removal(seen, force=force)
+        node_changes.check_node_removable(seen, force=force)
         self._node.nodes.remove(seen)
 
     async def update_node(self, identity: str, version: int, spec: NodeSpec) -> None:
         seen = self._seen(identity)
-        node_changes.check_update(self._node.nodes, seen, version, spec)
+        node_changes.check_node_update(self._node.nodes, seen, version, spec)
         fields = {"role": spec.role, "availability": spec.availability, "labels": spec.labels}
         after = structs.replace(seen, record=structs.replace(seen.record, **fields), version=version + 1)
         self._node.nodes[self._node.nodes.index(seen)] = after
 
-    def _seen(self, identity: str) -> NodeDetails:
+    def _seen(self, identity: str) -> SwarmNodeWithStatus:
         return next(seen for seen in self.nodes() if seen.record.id == identity)
 
 
@@ -95,21 +95,21 @@ class MemoryFormation:
         raise Unavailable("This node is not part of a swarm")
 
 
-async def _no_log(_task: TaskRecord, _spec: LogSpec) -> AsyncGenerator[Output, None]:
+async def _no_log(_task: TaskRecord, _spec: DockerLogsOptions) -> AsyncGenerator[Output, None]:
     """There are no tasks."""
     return
     yield
 
 
-def memory_backend(node: Node) -> Backend:
+def memory_backend(node: Node) -> EngineApiBackend:
     """All parts over one state."""
     networks, volumes, content = MemoryNetworks(node), MemoryVolumes(node), EmptyImageContentStore()
     own = StoreCache("node's own", InMemoryEtcd(node.clock.now).new_client("own"), node.clock, Random(1))
     images = Images(own, content, node.events)
-    transfers = ImageTransfers(images, content)
+    transfers = ImageTransferManager(images, content)
     containers, programs = MemoryContainers(node, networks, images, volumes), MemoryPrograms(node)
     swarm = MemorySwarm(node)
-    return Backend(
+    return EngineApiBackend(
         networks=networks,
         container_networks=networks,
         containers=containers,
@@ -126,7 +126,7 @@ def memory_backend(node: Node) -> Backend:
             swarm.require_manager, lambda term, _scope: networks.find(term), node.clock, Random(1)
         ),
         tasks=Tasks(swarm.require_manager),
-        service_logs=ServiceLogs(swarm.require_manager, _no_log),
+        service_logs=ServiceLogMerger(swarm.require_manager, _no_log),
         secrets=SecretOrConfigBackend(swarm.require_manager, "secret", node.clock, Random(1)),
         configs=SecretOrConfigBackend(swarm.require_manager, "config", node.clock, Random(1)),
         events=node.events,

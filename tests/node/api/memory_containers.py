@@ -16,20 +16,20 @@ from shoal.node.images.images import Images
 from shoal.node.model.container import (
     ContainerExit,
     ContainerRecord,
+    ContainerResourceUsage,
     ContainerSpec,
+    DockerTopRow,
     ExecRecord,
     ExecSpec,
-    ProcessRow,
     RestartPolicy,
-    Usage,
     WaitCondition,
 )
-from shoal.node.model.ids import local_id
+from shoal.node.model.ids import random_local_object_id
 from shoal.node.model.network import EndpointRecord, EndpointSpec
-from shoal.node.model.output import STDOUT, AttachSpec, LogSpec, Output
-from shoal.node.model.times import parse_rfc3339, rfc3339
+from shoal.node.model.output import STDOUT, DockerAttachOptions, DockerLogsOptions, Output
+from shoal.node.model.times import format_rfc3339, parse_rfc3339
 from shoal.node.networks.validate_endpoint import check_endpoints
-from shoal.node.programs.archive import SimulatedFiles
+from shoal.node.programs.archive import InMemoryContainerFileSystem
 from tests.node.api.memory import Life, MemoryNetworks, Node, find_container
 from tests.node.api.memory_programs import COMMANDS, Console, Program, Reader
 from tests.node.api.memory_volumes import MemoryVolumes
@@ -74,9 +74,9 @@ class MemoryContainers:
         networks = {} if mode.startswith("container:") else {mode: EndpointSpec(), **specs}
         mounts = self._volumes.mounts(requested_mounts(spec, self.find))
         container = ContainerRecord(
-            id=local_id(self._node.rng),
+            id=random_local_object_id(self._node.rng),
             name=name,
-            created=rfc3339(self._node.clock.wall()),
+            created=format_rfc3339(self._node.clock.wall()),
             spec=spec,
             image_id=image.id,
             arguments=arguments,
@@ -118,7 +118,7 @@ class MemoryContainers:
                 raise NotFound(f"failed to set up container networking: {error}") from None
             life.endpoints[network.name] = self._networks.endpoint(network, container, spec)
         life.program = Program(container.arguments, life.console)
-        now = rfc3339(self._node.clock.wall())
+        now = format_rfc3339(self._node.clock.wall())
         running = self._node.change(container, status="running", pid=4242, started=now, exit_code=0, error="")
         self._node.emit(running, "start")
         life.started.set()
@@ -129,7 +129,7 @@ class MemoryContainers:
         life.program = None
         life.endpoints.clear()
         life.started.clear()
-        now = rfc3339(self._node.clock.wall())
+        now = format_rfc3339(self._node.clock.wall())
         self._node.change(container, status="exited", exit_code=code, pid=0, finished=now)
         self._node.emit(container, "die", exitCode=str(code))
         life.console.end()
@@ -257,16 +257,16 @@ class MemoryPrograms:
             future.add_done_callback(lambda done: life.waiting.pop(done, None))
         return future
 
-    async def find_after_restart(self, term: str) -> ContainerRecord:
+    async def find_container_after_restart(self, term: str) -> ContainerRecord:
         return self._find(term)[0]
 
-    def attach(self, term: str, spec: AttachSpec) -> MemoryTerminal:
+    def attach(self, term: str, spec: DockerAttachOptions) -> MemoryTerminal:
         container, life = self._find(term)
         self._node.emit(container, "attach")
         past = list(life.console.log) if spec.logs else []
         return MemoryTerminal(life.console.read(past, live=spec.stream), life, None)
 
-    def open_log_reader(self, term: str, spec: LogSpec) -> Reader:
+    def open_log_reader(self, term: str, spec: DockerLogsOptions) -> Reader:
         _, life = self._find(term)
         wanted = [
             output
@@ -284,25 +284,25 @@ class MemoryPrograms:
             raise Conflict(f"container {container.id} is not running")
         life.program.size = (height, width)
 
-    async def list_processes(self, term: str) -> Sequence[ProcessRow]:
+    async def list_processes(self, term: str) -> Sequence[DockerTopRow]:
         container, life = self._find(term)
         if life.program is None:
             raise Conflict(f"container {container.id} is not running")
         command = " ".join(container.arguments)
-        return [ProcessRow(user="root", pid=4242, parent=1, started_s=0.0, command=command)]
+        return [DockerTopRow(user="root", pid=4242, parent=1, started_s=0.0, command=command)]
 
-    def container_file_system(self, term: str) -> SimulatedFiles:
+    def container_file_system(self, term: str) -> InMemoryContainerFileSystem:
         return self._find(term)[1].files
 
-    def emit_file_event(self, term: str, action: str) -> None:
+    def emit_file_access_event(self, term: str, action: str) -> None:
         self._node.emit(self._find(term)[0], action)
 
     def health_status(self, container: ContainerRecord) -> None:
         """No program here is checked."""
 
-    async def resource_usage(self, term: str) -> Usage | None:
+    async def resource_usage(self, term: str) -> ContainerResourceUsage | None:
         _, life = self._find(term)
-        return None if life.program is None else Usage(1, ())
+        return None if life.program is None else ContainerResourceUsage(1, ())
 
 
 class MemoryExecs:
@@ -324,7 +324,7 @@ class MemoryExecs:
         container = find_container(self._node, term)
         if self._node.life(container).program is None:
             raise Conflict(f"container {container.id} is not running")
-        record = ExecRecord(id=local_id(self._node.rng), container=container.id, spec=spec)
+        record = ExecRecord(id=random_local_object_id(self._node.rng), container=container.id, spec=spec)
         self._node.execs[record.id] = record
         self._node.emit(container, f"exec_create: {' '.join(spec.command)}", execID=record.id)
         return record.id

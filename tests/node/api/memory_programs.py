@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 
 from shoal.node.interfaces import Clock
 from shoal.node.model.output import STDERR, STDOUT, Output
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 
 BACKLOG_MAX = 1000
 
@@ -55,7 +55,7 @@ class Console:
     def write(self, stream: int, data: bytes) -> None:
         if self._tty:
             stream, data = STDOUT, data.replace(b"\n", b"\r\n")
-        output = Output(STDERR if stream == STDERR else STDOUT, data, rfc3339(self._clock.wall()))
+        output = Output(STDERR if stream == STDERR else STDOUT, data, format_rfc3339(self._clock.wall()))
         self.log.append(output)
         for reader in list(self._readers):
             reader.hear(output)

@@ -11,9 +11,9 @@ from shoal.node.containers.mounts import MountRequest
 from shoal.node.containers.volume_records import containers_using_volume, new_volume
 from shoal.node.errors import Conflict, NotFound
 from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import local_id
+from shoal.node.model.ids import random_local_object_id
 from shoal.node.model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 from tests.node.api.memory import Node
 
 
@@ -41,9 +41,9 @@ class MemoryVolumes:
         return self._create(spec)
 
     def _create(self, spec: VolumeSpec) -> VolumeRecord:
-        name = spec.name or local_id(self._node.rng)
+        name = spec.name or random_local_object_id(self._node.rng)
         if name not in self._node.volumes or spec.driver not in ("", VOLUME_DRIVER):
-            now = rfc3339(self._node.clock.wall())
+            now = format_rfc3339(self._node.clock.wall())
             self._node.volumes[name] = new_volume(spec, name, now, Path("/nowhere/volumes"))
             self._emit("create", name)
         return self._node.volumes[name]

@@ -12,7 +12,7 @@ from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.api.app import EngineApiApp
 from shoal.node.config import NodeConfig
-from shoal.node.dependencies import Dependencies
+from shoal.node.dependencies import NodeIoDependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.simulator.transport import Transport
@@ -71,7 +71,7 @@ async def agent_app(directory: Path) -> AsyncIterator[EngineApiApp]:
     transport, own = Transport(clock, random.Random(1)), InMemoryEtcd(clock.now)
     address = "10.99.0.1"
     config = NodeConfig(name="node-1", directory=directory, underlay_address=address, seed=1)
-    deps = Dependencies(
+    deps = NodeIoDependencies(
         clock=clock,
         underlay=transport.underlay_for_node(address),
         control=transport.control_interface_for(address),

@@ -11,7 +11,7 @@ import pytest
 from shoal.node.api import routes
 from shoal.node.api.container_socket import CONTROLLING, OPEN, route_name
 from shoal.node.config import NodeConfig
-from shoal.node.containers.host_paths import host_path_of
+from shoal.node.containers.host_paths import mount_source_on_emulated_host
 from shoal.node.containers.runtimes import Runtimes
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerSpec
@@ -52,7 +52,10 @@ def test_the_tables_name_only_routes_that_exist():
 )
 def test_a_path_is_the_hosts_however_it_is_spelled(source, meaning):
     config = NodeConfig(name="node-1", directory=Path("/state/demo/node-1"))
-    assert host_path_of(MountPoint(type="bind", source=source, destination="/x"), config) == meaning
+    assert (
+        mount_source_on_emulated_host(MountPoint(type="bind", source=source, destination="/x"), config)
+        == meaning
+    )
 
 
 async def test_a_simulation_does_not_pass_the_machines_socket_for_the_hosts():

@@ -9,8 +9,8 @@ import pytest
 
 from shoal.node.api.session import (
     DETACH_DEFAULT,
+    AttachSessionOptions,
     DetachKeyScanner,
-    SessionOptions,
     parse_detach_keys,
     run_attach_session,
 )
@@ -81,7 +81,7 @@ class Talk:
 
     def __init__(self, *, tty: bool = False, stdin: bool = True, streams: tuple[int, ...] = BOTH) -> None:
         self.wire, self.screen = Wire(), Screen()
-        options = SessionOptions(tty=tty, stdin=stdin, streams=streams, detach_keys=DETACH_DEFAULT)
+        options = AttachSessionOptions(tty=tty, stdin=stdin, streams=streams, detach_keys=DETACH_DEFAULT)
         self.task = asyncio.ensure_future(run_attach_session(self.wire, self.screen, options))
 
     async def ends(self) -> None:

@@ -10,7 +10,7 @@ from shoal.node.api.timestamps import human_duration, parse_timestamp
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState, Status
 from shoal.node.model.output import STDERR, STDOUT, Output
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 
 NOW = 1_767_225_600.0
 
@@ -54,11 +54,13 @@ def test_durations(seconds: float, text: str) -> None:
     ],
 )
 def test_status_texts(status: Status, text: str) -> None:
-    state = ContainerState(status=status, exit_code=1, started=rfc3339(NOW - 125), finished=rfc3339(NOW - 3))
+    state = ContainerState(
+        status=status, exit_code=1, started=format_rfc3339(NOW - 125), finished=format_rfc3339(NOW - 3)
+    )
     record = ContainerRecord(
         id="a" * 64,
         name="c1",
-        created=rfc3339(NOW),
+        created=format_rfc3339(NOW),
         spec=ContainerSpec(image="alpine"),
         image_id="",
         arguments=(),

@@ -21,7 +21,7 @@ from shoal.node.chaos.kinds import (
     Partition,
     Plane,
 )
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec
 from shoal.simulator.world import World
@@ -39,7 +39,7 @@ async def neighbours(world: World) -> dict[str, str]:
 
 async def seconds(world: World, name: str, target: str) -> float:
     """How long a ping from a container of node-1 takes."""
-    socket = sandbox(world, "node-1", name).echo_socket()
+    socket = sandbox(world, "node-1", name).open_ping_socket()
     begun = world.clock.now()
     socket.send(target, 1, b"probe")
     await socket.receive()
@@ -55,7 +55,7 @@ def test_a_container_is_cut_off_from_everybody_also_on_its_own_host() -> None:
         assert not await reaches(world, "node-1", "db", at["web"])
         assert await reaches(world, "node-1", "web", at["cache"])
         counters = world.running_agent("node-1").counters
-        assert counters.drops["local", Drop.CONTAINER_FAULT] > 0
+        assert counters.drops["local", DropReason.CONTAINER_FAULT] > 0
         assert counters.unaccounted_frame_count() == 0
         heal(world, "node-1")
         await settle(world, 3.0)  # ARP asks again
@@ -257,7 +257,7 @@ def test_corruption_teaches_no_bridge_the_address_of_a_remote_container() -> Non
         await settle(world, 1.0)
         assert await reaches(world, "node-1", "web", remote[0])
         fault(world, "node-1", Corrupt(1.0), HERE, containers=("web",), direction=Direction.OUTGOING)
-        socket = sandbox(world, "node-1", "web").echo_socket()
+        socket = sandbox(world, "node-1", "web").open_ping_socket()
         for number in range(2000):
             socket.send(remote[0], number, b"")
             await world.clock.sleep(0.001)

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shoal.node.chaos.connections import TrackingState
+from shoal.node.chaos.connections import PacketConntrackState
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
 from shoal.node.chaos.impairments import CombinedFaultEffect
 from shoal.node.chaos.kinds import (
@@ -32,7 +32,7 @@ from shoal.node.chaos.kinds import (
 from shoal.node.chaos.table import FaultTable
 from shoal.node.errors import InvalidParameter
 from shoal.node.wire import arp, ethernet, vlan
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 
 MANY = 20_000
 
@@ -81,8 +81,12 @@ def test_what_is_longer_than_the_mtu_vanishes_and_nothing_else() -> None:
 def test_a_partition_of_established_flows_lets_new_ones_through_and_the_other_way_round() -> None:
     for flows, cut in ((Flows.ESTABLISHED, True), (Flows.NEW, False)):
         faults = table(Partition(flows=flows))
-        assert (faults.apply_to_traffic(datagram(tracked=TrackingState(0)), 0.0).mode is Mode.DROP) is cut
-        assert (faults.apply_to_traffic(datagram(tracked=TrackingState(1)), 0.0).mode is Mode.DROP) is not cut
+        assert (
+            faults.apply_to_traffic(datagram(tracked=PacketConntrackState(0)), 0.0).mode is Mode.DROP
+        ) is cut
+        assert (
+            faults.apply_to_traffic(datagram(tracked=PacketConntrackState(1)), 0.0).mode is Mode.DROP
+        ) is not cut
 
 
 def test_a_fault_of_one_network_leaves_the_others_alone() -> None:
@@ -200,5 +204,5 @@ def test_a_corrupted_arp_packet_is_refused_whichever_bit_is_hit(tag: bytes) -> N
     for bit in range(8 * len(frame)):
         corrupted = CombinedFaultEffect(flipped_bit=bit).apply_corruption(frame)
         assert corrupted.startswith(header)
-        with pytest.raises(Malformed):
+        with pytest.raises(MalformedPacket):
             arp.parse(corrupted[len(header) :])

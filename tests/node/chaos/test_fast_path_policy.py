@@ -9,7 +9,7 @@ from dataclasses import replace
 from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathPolicy, LinkLossRates
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.kinds import Delay, Loss, Partition, Plane
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.network import NetworkSpec
 from shoal.simulator.loop import VirtualClock
@@ -177,10 +177,10 @@ def test_only_plain_loss_that_nobody_records_is_left_to_the_kernel() -> None:
             assert not heard[-1].lossy
             faults.end_faults([other.id], now)
 
-        policy.count_losses(1, 100, 9)
+        policy.record_kernel_packet_losses(1, 100, 9)
         faults.end_faults([loss.id], now)
-        policy.count_losses(1, 10, 1)  # the kernel's last counts come after the end
+        policy.record_kernel_packet_losses(1, 10, 1)  # the kernel's last counts come after the end
         assert (faults.fault_counts(now)[0].matched, faults.fault_counts(now)[0].hits) == (110, 10)
-        assert agent.counters.total_dropped(Drop.UNDERLAY_FAULT) == 10
+        assert agent.counters.total_dropped(DropReason.UNDERLAY_FAULT) == 10
 
     play(scenario, nodes=3)

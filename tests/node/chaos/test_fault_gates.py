@@ -6,7 +6,7 @@ import pytest
 
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Delay, Loss, Mode, Partition, Plane
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.container import ContainerSpec
 from shoal.node.stack.sandbox import Sandbox
 from shoal.simulator.world import World
@@ -26,7 +26,7 @@ def test_a_silent_name_server_is_asked_in_vain_and_addresses_still_work() -> Non
         asked = await lookup(world)
         assert asked.code == 1
         assert "connection timed out; no servers could be reached" in asked.text
-        assert world.running_agent("node-1").counters.total_dropped(Drop.QUESTION_LOST) > 0
+        assert world.running_agent("node-1").counters.total_dropped(DropReason.QUESTION_LOST) > 0
         assert await reaches(world, "node-1", "web-1", there)
         assert (await lookup(world, "node-2", "web-1")).code == 0, "the other node's are asked as ever"
         heal(world, "node-1")
@@ -67,7 +67,7 @@ def test_a_slow_name_server_answers_late_and_a_lossy_one_sometimes() -> None:
         for _ in range(200):
             server.send(query)
         await settle(world, 0.1)
-        lost = world.running_agent("node-1").counters.total_dropped(Drop.QUESTION_LOST)
+        lost = world.running_agent("node-1").counters.total_dropped(DropReason.QUESTION_LOST)
         assert 100 < lost < 190, "a question or its answer: three of four"
 
     play(scenario, nodes=2)
@@ -104,7 +104,7 @@ def test_published_ports_lead_nowhere_for_the_lan_the_host_and_its_containers(mo
             assert [await fetch(caller, LAN_1, 8080) for caller in callers] == ["welcome"] * 3
             fault(world, "node-1", Partition(mode), Plane.PORTS)
             assert [await fetch(caller, LAN_1, 8080) for caller in callers] == [seen] * 3
-            assert world.running_agent("node-1").counters.total_dropped(Drop.PORT_CLOSED) >= 3
+            assert world.running_agent("node-1").counters.total_dropped(DropReason.PORT_CLOSED) >= 3
             assert await fetch(callers[2], "172.17.0.2") == "welcome", "the container itself is as ever"
             heal(world, "node-1")
             assert [await fetch(caller, LAN_1, 8080) for caller in callers] == ["welcome"] * 3

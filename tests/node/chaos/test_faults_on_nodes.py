@@ -19,7 +19,7 @@ from shoal.node.chaos.kinds import (
     Plane,
     StalledWatch,
 )
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Unavailable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.network import NetworkSpec
@@ -219,7 +219,7 @@ def test_what_was_corrupted_is_found_out_by_its_checksum_and_tcp_repairs_it() ->
                 got += part
             stream.close()
         assert got == content
-        assert world.running_agent("node-1").counters.total_dropped(Drop.MALFORMED_PACKET) > 0
+        assert world.running_agent("node-1").counters.total_dropped(DropReason.MALFORMED_PACKET) > 0
 
     play(scenario, nodes=2)
 

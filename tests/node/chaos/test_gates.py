@@ -22,9 +22,9 @@ from shoal.node.chaos.kinds import (
     Plane,
     Reorder,
 )
-from shoal.node.chaos.outside import FaultyExternalPorts, FaultyTelemetry
+from shoal.node.chaos.outside import FaultyPortPublisher, FaultyTelemetry
 from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import HostPort, NullPortPublisher, ProgramConnection, RealPort
+from shoal.node.interfaces import HostPort, NullPortPublisher, ProgramConnection, RealMachinePortHandle
 from shoal.simulator.loop import VirtualClock, run
 
 
@@ -34,7 +34,9 @@ class Street(NullPortPublisher):
     def __init__(self) -> None:
         self.connect: Callable[[], Awaitable[ProgramConnection]] | None = None
 
-    def open_real_port(self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]) -> RealPort:
+    def open_real_port(
+        self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
+    ) -> RealMachinePortHandle:
         self.connect = connect
         return self
 
@@ -72,7 +74,7 @@ async def opened(
     async def connect() -> ProgramConnection:
         return talk
 
-    FaultyExternalPorts(street, table, clock).open_real_port(
+    FaultyPortPublisher(street, table, clock).open_real_port(
         HostPort("web", protocol, "0.0.0.0", 8080), connect
     )
     assert street.connect is not None

@@ -15,7 +15,7 @@ from shoal.node.chaos.senders import MARK, FrameSenderTracker, split_sender_trai
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
 from shoal.simulator.world import World
 from tests.node.networks.test_ipvlan import ipvlan_paths
@@ -173,7 +173,7 @@ async def swarm(world: World) -> list[Path]:
 def fault(world: World, step: type[FaultStep], **fields: object) -> Iterator[None]:
     made = step(at=0.0, lasts=600.0, id="f", **fields)
     nodes = list(world.hosts)
-    for node, injection in injections(made, nodes, dict.fromkeys(made.containers, nodes)):
+    for node, injection in fault_injection_requests(made, nodes, dict.fromkeys(made.containers, nodes)):
         world.running_agent(node).faults.inject_fault(injection, world.clock.now())
     yield
     for node in nodes:

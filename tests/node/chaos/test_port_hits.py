@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.kinds import Partition, Plane
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.drivers.firewall import Firewall
 from shoal.node.drivers.machine import LAN_INTERFACE
 from shoal.node.wire.super_frame import SuperFrame
@@ -24,7 +24,7 @@ def test_hits_and_drops_agree(monkeypatch) -> None:
         stack.receive_frame(LAN_INTERFACE, frame.with_data(lan.mac + frame[6:]), now)
         assert (
             agent.faults.list_active_faults(now)[0].hits
-            == agent.counters.total_dropped(Drop.PORT_CLOSED)
+            == agent.counters.total_dropped(DropReason.PORT_CLOSED)
             == 10
         )
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
-from shoal.kvstore.follow import follow_prefix
+from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
+from shoal.kvstore.follow import list_and_watch_prefix
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Put, Store, Transaction
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
@@ -84,7 +84,7 @@ def test_when_answers_are_lost_a_change_is_made_and_its_outcome_unknown() -> Non
     async def scenario() -> None:
         bench = Bench()
         bench.cut(Direction.INCOMING)
-        with pytest.raises(OutcomeUnknown):
+        with pytest.raises(WriteOutcomeUnknown):
             await put(bench.store, "a")
         with pytest.raises(StoreUnavailable):
             await bench.store.get("a")
@@ -153,7 +153,7 @@ def test_a_follower_misses_nothing_across_a_cut_that_heals_by_itself() -> None:
         seen: list[str] = []
 
         async def follower() -> None:
-            async for events in follow_prefix(
+            async for events in list_and_watch_prefix(
                 bench.store, "", sleep=bench.clock.sleep, random=random.Random(1), on_state=lambda *_: None
             ):
                 seen.append(repr(events))

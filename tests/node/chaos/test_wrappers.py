@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from shoal.node.chaos.control import CallDropped, FaultyControlChannel
+from shoal.node.chaos.control import FaultyControlChannel, RpcDroppedByFault
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Mode, Partition, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
-from shoal.node.interfaces import Channel, Unreachable
+from shoal.node.interfaces import Channel, NodeUnreachable
 from shoal.simulator.loop import VirtualClock, run
 from shoal.simulator.transport import Transport
 
@@ -81,10 +81,10 @@ class Node:
 class Names:
     """What the nodes know of each other."""
 
-    def node_at(self, underlay_address: str) -> str:
+    def node_at_underlay_address(self, underlay_address: str) -> str:
         return NAMES.get(underlay_address, "")
 
-    def network_of(self, channel: Channel, vni: int) -> str:
+    def network_name_for_vni(self, channel: Channel, vni: int) -> str:
         return f"net-{vni}"
 
 
@@ -177,7 +177,7 @@ async def test_a_dropped_call_takes_its_time_and_a_rejected_one_none(nodes: dict
     for mode, expected_s in ((Mode.DROP, TIMEOUT_S), (Mode.REJECT, 0.0)):
         here.cut("node-2", mode=mode, duration_s=1.0)
         began = here.clock.now()
-        with pytest.raises(Unreachable, match="node-2 cannot be reached"):
+        with pytest.raises(NodeUnreachable, match="node-2 cannot be reached"):
             await here.probe("node-2")
         assert here.clock.now() - began == pytest.approx(expected_s)
         await here.clock.sleep(1)
@@ -189,7 +189,7 @@ async def test_a_dropped_call_takes_its_time_and_a_rejected_one_none(nodes: dict
 async def test_a_call_whose_answer_is_lost_has_had_its_effect(nodes: dict[str, Node]) -> None:
     here, there = nodes["node-1"], nodes["node-2"]
     here.cut("node-2", direction=Direction.INCOMING)
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await here.control.announce_revision(
             "10.99.0.2:2377", sender="node-1", revision=7, timeout_s=TIMEOUT_S
         )
@@ -200,12 +200,12 @@ async def test_a_call_whose_answer_is_lost_has_had_its_effect(nodes: dict[str, N
 async def test_a_node_judges_the_calls_of_others_too(nodes: dict[str, Node]) -> None:
     here, there = nodes["node-1"], nodes["node-2"]
     there.cut("node-1", direction=Direction.INCOMING)
-    with pytest.raises(CallDropped):
+    with pytest.raises(RpcDroppedByFault):
         await here.probe("node-2")
     assert there.probes == []
     there.table.end_faults([seen.fault.id for seen in there.table.list_active_faults(0.0)], there.clock.now())
     there.cut("node-1", direction=Direction.OUTGOING, mode=Mode.REJECT)
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await here.control.announce_revision(
             "10.99.0.2:2377", sender="node-1", revision=7, timeout_s=TIMEOUT_S
         )
@@ -277,6 +277,6 @@ async def test_a_call_that_is_late_takes_longer_or_too_long(nodes: dict[str, Nod
     assert here.clock.now() - before == pytest.approx(0.2, abs=0.01)
     inject_on(here, Delay(0.6))
     before = here.clock.now()
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await here.probe("node-2")
     assert here.clock.now() - before == pytest.approx(TIMEOUT_S)

@@ -9,7 +9,7 @@ import tarfile
 import pytest
 
 from shoal.node.api.http import Request, Response, StreamingResponse
-from shoal.node.model.output import LogSpec
+from shoal.node.model.output import DockerLogsOptions
 from shoal.node.state import keys
 from shoal.simulator.world import World
 from tests.node.containers.test_limits import refused
@@ -136,9 +136,9 @@ def test_what_containers_have_written_outlives_their_node(is_killed: bool) -> No
             agent = await world.start("node-1")
             assert await ask(world, "GET", "/containers/c1/changes") == changes
             assert agent.programs.container_file_system("c1").read("/root/a") == b"kept\n"
-            assert [output.data async for output in agent.programs.open_log_reader("c1", LogSpec())] == [
-                b"said\n"
-            ]
+            assert [
+                output.data async for output in agent.programs.open_log_reader("c1", DockerLogsOptions())
+            ] == [b"said\n"]
         kept = (await agent.own.store.list(keys.DISKS)).items
         assert {item.key.split("/")[3] for item in kept} == {agent.container_records.find("c1").id}
 

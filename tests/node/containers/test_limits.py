@@ -9,7 +9,7 @@ import pytest
 
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.output import LogSpec
+from shoal.node.model.output import DockerLogsOptions
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
 from shoal.node.runtime.runtime import ProgramSpec
 from shoal.simulator.world import World
@@ -175,7 +175,7 @@ def test_log_drivers() -> None:
         numbers = "; ".join(f"echo {number}" for number in range(1, 101))
         await running(world, "short", Cmd=["sh", "-c", numbers], HostConfig=short)
         await world.clock.sleep(1)
-        logs = world.running_agent("node-1").programs.open_log_reader("short", LogSpec())
+        logs = world.running_agent("node-1").programs.open_log_reader("short", DockerLogsOptions())
         assert [output.data async for output in logs] == [b"%d\n" % n for n in range(82, 101)], "as JSON"
         for name, options, reason in (
             ("much", {"max-size": "much"}, "invalid size: 'much'"),
@@ -259,7 +259,7 @@ def test_a_program_runs_as_its_user_in_its_directory() -> None:
         assert (await said("listed", "ps", user="nobody"))[1:] == ["    1 nobody    0:00 ps"]
         await running(world, "steady", User="1000", Cmd=["sleep", "60"])
         assert [row.user for row in await agent.programs.list_processes("steady")] == ["1000"]
-        logs = agent.programs.open_log_reader("named", LogSpec())
+        logs = agent.programs.open_log_reader("named", DockerLogsOptions())
         assert [output.data async for output in logs] == [b"nobody\n"]
         body = {"Image": "alpine", "Cmd": ["id"], "User": "nobodyhere"}
         await ask(world, "POST", "/containers/create?name=no", body)

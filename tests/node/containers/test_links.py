@@ -7,11 +7,11 @@ import json
 
 import pytest
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from shoal.simulator.world import World
 from tests.node.agent.test_settings import play_with
 from tests.node.programs.containers import sandbox_of
@@ -35,7 +35,7 @@ async def create(
 async def output(world: World, name: str) -> str:
     """Start a container, and wait for all that it says."""
     agent = world.running_agent("node-1")
-    terminal = agent.programs.attach(name, AttachSpec(stream=True, stdout=True, stderr=True))
+    terminal = agent.programs.attach(name, DockerAttachOptions(stream=True, stdout=True, stderr=True))
     await agent.containers.start(name)
     return "".join([said.data.decode() async for said in terminal])
 
@@ -106,7 +106,7 @@ def test_without_icc_exactly_the_linked_ones_exposed_ports_are_open() -> None:
         assert said == ["open", "closed", "closed", "1"]
         await create(world, "stranger", "nc", "-z", "-w", "1", "172.17.0.2", "80")
         assert "nc: timed out" in await output(world, "stranger")
-        assert agent.counters.drops["bridge", Drop.PORT_ISOLATED] > 0
+        assert agent.counters.drops["bridge", DropReason.PORT_ISOLATED] > 0
         shown = json.loads((await world.request("node-1", "GET", "/networks/bridge")).body)
         assert shown["Options"]["com.docker.network.bridge.enable_icc"] == "false"
 

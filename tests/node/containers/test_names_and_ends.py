@@ -11,7 +11,7 @@ from shoal.node.containers.execs import EXECS_MAX
 from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound
 from shoal.node.model.container import ContainerExit, ContainerSpec, ExecSpec, RestartPolicy
 from shoal.node.model.network import NetworkSpec
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import play, run, start
 
@@ -19,7 +19,7 @@ from tests.shoal.simulator.play import play, run, start
 async def said(world: World, name: str) -> str:
     """Start a container, and wait for all that it says."""
     agent = world.running_agent("node-1")
-    terminal = agent.programs.attach(name, AttachSpec(stream=True, stdout=True, stderr=True))
+    terminal = agent.programs.attach(name, DockerAttachOptions(stream=True, stdout=True, stderr=True))
     await agent.containers.start(name)
     return "".join([output.data.decode() async for output in terminal])
 

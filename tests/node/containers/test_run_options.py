@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
-from shoal.node.model.output import LogSpec
+from shoal.node.model.output import DockerLogsOptions
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import play, run
 
@@ -92,7 +92,7 @@ async def read(world: World, name: str) -> list[str]:
     ended = agent.programs.wait_for_exit(name, "next-exit")
     await agent.containers.start(name)
     await ended
-    said = b"".join([o.data async for o in agent.programs.open_log_reader(name, LogSpec())])
+    said = b"".join([o.data async for o in agent.programs.open_log_reader(name, DockerLogsOptions())])
     return said.decode().splitlines()
 
 

@@ -10,7 +10,7 @@ from shoal.node.containers.defaults import validate_container_options
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerSpec, RestartPolicy
 from shoal.node.model.network import EndpointSpec, NetworkRecord, Subnet
-from shoal.node.networks.validate_endpoint import check_endpoint, check_endpoints, validate_endpoint
+from shoal.node.networks.validate_endpoint import check_endpoint, check_endpoints, find_endpoint_problems
 
 MAC = "02:42:0a:00:00:05"
 
@@ -145,7 +145,7 @@ def test_what_goes_together_passes(spec: ContainerSpec) -> None:
 def test_endpoint_settings(
     where: NetworkRecord | None, name: str, spec: EndpointSpec, problems: list[str]
 ) -> None:
-    assert validate_endpoint(where, name, spec) == problems
+    assert find_endpoint_problems(where, name, spec) == problems
 
 
 def test_connect_tells_the_problem_on_the_next_line() -> None:

@@ -7,9 +7,9 @@ import asyncio
 import pytest
 
 from shoal.kvstore.errors import HistoryCompacted
-from shoal.kvstore.memory import InMemoryEtcd, MemoryStore
-from shoal.node.containers.writable_layers import RETRY_S, SEGMENT_LINES_MAX, WritableLayers
-from shoal.node.model.output import STDOUT, LogSpec
+from shoal.kvstore.memory import InMemoryEtcd, InMemoryEtcdClient
+from shoal.node.containers.writable_layers import RETRY_S, SEGMENT_LINES_MAX, WritableLayerStore
+from shoal.node.model.output import STDOUT, DockerLogsOptions
 from shoal.node.programs.files import FILES_BYTES_MAX, InMemoryFileSystem
 from shoal.node.runtime.console import Console
 from shoal.node.state import keys
@@ -20,21 +20,23 @@ from tests.shoal.simulator.play import play
 SOON_S = 1.0
 
 
-def new_store() -> MemoryStore:
+def new_store() -> InMemoryEtcdClient:
     return InMemoryEtcd(asyncio.get_running_loop().time).new_client("node-1")
 
 
-async def disk(world: World, store: MemoryStore, tasks: TaskScope) -> tuple[Console, InMemoryFileSystem]:
+async def disk(
+    world: World, store: InMemoryEtcdClient, tasks: TaskScope
+) -> tuple[Console, InMemoryFileSystem]:
     """What a node has of the container "c1" that starts from a store."""
-    layers = WritableLayers(store, world.clock, tasks)
+    layers = WritableLayerStore(store, world.clock, tasks)
     await layers.restore_from_store(["c1"])
     console, files = Console(world.clock), InMemoryFileSystem({})
-    layers.restore_and_track("c1", console, files)
+    layers.restore_layer_and_autosave("c1", console, files)
     return console, files
 
 
 async def said(console: Console) -> list[bytes]:
-    return [output.data async for output in console.read(LogSpec(), running=False)]
+    return [output.data async for output in console.read(DockerLogsOptions(), running=False)]
 
 
 def failed(name: str, error: BaseException) -> None:

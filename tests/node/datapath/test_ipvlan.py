@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from shoal.node.datapath.ipvlan import LEARNED_MAX, IpvlanDemultiplexer, IpvlanFlag
+from shoal.node.datapath.ipvlan import LEARNED_MAX, IpvlanDemultiplexer, IpvlanIsolationMode
 from shoal.node.wire import arp, ethernet
 
 MAC, OWN = bytes.fromhex("020000000001"), bytes((10, 0, 0, 1))
@@ -14,7 +14,7 @@ MAC, OWN = bytes.fromhex("020000000001"), bytes((10, 0, 0, 1))
 
 def parent(*, is_l3: bool = False) -> IpvlanDemultiplexer[str]:
     return IpvlanDemultiplexer(
-        "host", MAC, is_l3, IpvlanFlag.BRIDGE, False, lambda address: address[0] == 127, {OWN: "ann"}
+        "host", MAC, is_l3, IpvlanIsolationMode.BRIDGE, False, lambda address: address[0] == 127, {OWN: "ann"}
     )
 
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.macvlan import MacvlanPortRole, drop_reason
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.vtep import Vtep
@@ -77,7 +77,10 @@ def test_what_arrives_goes_to_its_vlan_alone() -> None:
     assert host.delivered == [("c1", BROADCAST)] * 2, "a tag with a priority only"
     host.arrive(tagged(20, BROADCAST))
     host.arrive(tagged(10, BROADCAST)[:17])
-    assert host.counters.drops == {("lan", Drop.UNKNOWN_VLAN): 1, ("lan", Drop.MALFORMED_FRAME): 1}
+    assert host.counters.drops == {
+        ("lan", DropReason.UNKNOWN_VLAN): 1,
+        ("lan", DropReason.MALFORMED_FRAME): 1,
+    }
     assert host.lawful()
 
 
@@ -85,7 +88,7 @@ def test_a_vlan_that_has_gone_is_unknown_and_may_come_again() -> None:
     host = Host()
     host.switchboard.remove_segment(host.ten)
     host.arrive(tagged(10, BROADCAST))
-    assert host.counters.drops == {("lan", Drop.UNKNOWN_VLAN): 1}
+    assert host.counters.drops == {("lan", DropReason.UNKNOWN_VLAN): 1}
     host.cable("lan.10", Vtep(1, flood=True, learning=True, vlan_number=10))
     with pytest.raises(AssertionError, match="10 is in use"):
         host.cable("again", Vtep(1, flood=True, learning=True, vlan_number=10))
@@ -116,16 +119,16 @@ def test_who_hears_whom(source: MacvlanPortRole, target: MacvlanPortRole) -> Non
     if source is target is MacvlanPortRole.BRIDGE:
         assert (alone, reflected) == (None, None)
     elif MacvlanPortRole.PRIVATE in (source, target) and MacvlanPortRole.PARENT not in (source, target):
-        assert (alone, reflected) == (Drop.PORT_ISOLATED, Drop.PORT_ISOLATED)
+        assert (alone, reflected) == (DropReason.PORT_ISOLATED, DropReason.PORT_ISOLATED)
     else:
         with_host = MacvlanPortRole.PARENT in (source, target)
-        assert (alone, reflected) == (Drop.MACVLAN_PARENT if with_host else Drop.HAIRPIN, None)
+        assert (alone, reflected) == (DropReason.MACVLAN_PARENT if with_host else DropReason.HAIRPIN, None)
 
 
 def test_what_a_private_one_says_to_all_comes_back_to_nobody() -> None:
     assert (
         drop_reason(MacvlanPortRole.PRIVATE, MacvlanPortRole.PARENT, hairpin=True, to_all=True)
-        is Drop.MACVLAN_PARENT
+        is DropReason.MACVLAN_PARENT
     )
     assert drop_reason(MacvlanPortRole.PARENT, MacvlanPortRole.PRIVATE, hairpin=True, to_all=True) is None
 
@@ -142,7 +145,7 @@ def test_a_host_and_its_containers_do_not_hear_each_other() -> None:
     host.switchboard.transmit(child, ethernet.emit(BROADCAST_MAC, mac(2), 0x88B5, b""), 0.0)
     assert [name for name, _ in host.delivered] == ["c3"], "siblings do"
     assert len(host.sent) == 2, "and so do the other hosts"
-    assert host.counters.drops == {("lan", Drop.MACVLAN_PARENT): 2 + 2 + 1}
+    assert host.counters.drops == {("lan", DropReason.MACVLAN_PARENT): 2 + 2 + 1}
     host.delivered.clear()
     host.arrive(ethernet.emit(BROADCAST_MAC, mac(9), 0x88B5, b""))
     assert sorted(name for name, _ in host.delivered) == ["c1", "c2", "c3"], "from outside: all"

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.drops import DropReason
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
@@ -26,18 +26,18 @@ class Node:
         self.port = Port("one/eth0", ONE, lambda *_: None)
         self.board.plug(segment, self.port)
         self.board.plug(
-            segment, Port("two/eth0", TWO, lambda *_: self.counters.record_drop(Drop.NO_LISTENER))
+            segment, Port("two/eth0", TWO, lambda *_: self.counters.record_drop(DropReason.NO_LISTENER))
         )
 
     def _send(self, *_: object) -> bool:
-        self.counters.record_drop(Drop.UNDERLAY_FAULT)
+        self.counters.record_drop(DropReason.UNDERLAY_FAULT)
         return True
 
     def transmit(self, destination: bytes) -> None:
         self.board.transmit(self.port, destination + ONE + b"\x08\0hello", 1.0)
 
 
-def told(hops: list[Hop]) -> list[tuple[str, str, Drop | None, bool]]:
+def told(hops: list[ObservedFrameHop]) -> list[tuple[str, str, DropReason | None, bool]]:
     return [
         (
             hop.forwarding_stage,
@@ -50,9 +50,9 @@ def told(hops: list[Hop]) -> list[tuple[str, str, Drop | None, bool]]:
 
 
 def test_several_hear_the_same_until_each_has_enough() -> None:
-    node, one, two = Node(), list[Hop](), list[Hop]()
-    end_one = node.board.observers.add(lambda *moved: one.append(Hop(*moved)))
-    end_two = node.board.observers.add(lambda *moved: two.append(Hop(*moved)))
+    node, one, two = Node(), list[ObservedFrameHop](), list[ObservedFrameHop]()
+    end_one = node.board.observers.add(lambda *moved: one.append(ObservedFrameHop(*moved)))
+    end_two = node.board.observers.add(lambda *moved: two.append(ObservedFrameHop(*moved)))
     node.transmit(TWO)
     assert told(one) == told(two) != []
     end_one()
@@ -63,31 +63,31 @@ def test_several_hear_the_same_until_each_has_enough() -> None:
 
 
 def test_a_stack_that_drops_what_it_was_given_is_heard_with_the_frame() -> None:
-    node, hops = Node(), list[Hop]()
-    node.board.observers.add(lambda *moved: hops.append(Hop(*moved)))
+    node, hops = Node(), list[ObservedFrameHop]()
+    node.board.observers.add(lambda *moved: hops.append(ObservedFrameHop(*moved)))
     node.transmit(TWO)
     assert told(hops) == [
         ("transmit", "one/eth0", None, True),
         ("deliver", "two/eth0", None, False),
-        ("drop", "two/eth0", Drop.NO_LISTENER, False),
+        ("drop", "two/eth0", DropReason.NO_LISTENER, False),
     ]
     assert hops[2].frame == hops[0].frame
     node.counters.record_drop(
-        Drop.NO_ROUTE
+        DropReason.NO_ROUTE
     )  # nobody has a frame in hand: a program's packet that was never one
     assert len(hops) == 3
 
 
 def test_what_a_fault_swallows_is_heard_in_the_tunnel_on_both_sides() -> None:
-    node, hops = Node(), list[Hop]()
-    node.board.observers.add(lambda *moved: hops.append(Hop(*moved)))
+    node, hops = Node(), list[ObservedFrameHop]()
+    node.board.observers.add(lambda *moved: hops.append(ObservedFrameHop(*moved)))
     node.transmit(FAR)
     assert told(hops)[1:] == [
         ("encapsulate", "127.0.0.3", None, True),
-        ("drop", "127.0.0.3", Drop.UNDERLAY_FAULT, True),
+        ("drop", "127.0.0.3", DropReason.UNDERLAY_FAULT, True),
     ]
     node.board.observers.report_incoming_fault_drop(
         Channel.DATA, "app", "127.0.0.4", bytes(8) + hops[0].frame, 2.0
     )
-    assert told(hops)[3:] == [("drop", "127.0.0.4", Drop.UNDERLAY_FAULT, False)]
+    assert told(hops)[3:] == [("drop", "127.0.0.4", DropReason.UNDERLAY_FAULT, False)]
     assert hops[3].frame == hops[0].frame

@@ -12,7 +12,7 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.model.address import parse_ipv4, parse_mac
-from shoal.node.stack.stack import Stack
+from shoal.node.stack.stack import IpStack
 from shoal.node.stack.translation.translator import NatTable
 from shoal.node.wire import icmp, ipv4
 from tests.support.super_frames import ONE, TWO, flat, on_a_wire, whole
@@ -78,7 +78,7 @@ def test_switchboards_treat_it_as_its_segments(case: str, frames: int) -> None:
 def through_a_router(frames: list[bytes], mtu: int, *, knows_neighbor: bool = True):
     """Return what a router with a published port sends on, what it sends back, and its drops."""
     counters, on, back = Counters(), list[bytes](), list[bytes]()
-    stack = Stack(random.Random(1), counters)
+    stack = IpStack(random.Random(1), counters)
     stack.forwarding = True
     stack.rules.translator = NatTable(lambda *_: (parse_ipv4("10.0.2.9"), 8080), lambda _: False)
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from shoal.node.datapath.address_table import AGEING_S, LEARNED_MAX
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import EXPLANATIONS, SWITCHBOARD_DROPS, Drop
+from shoal.node.datapath.drops import EXPLANATIONS, SWITCHBOARD_DROPS, DropReason
 from shoal.node.datapath.macvlan import MacvlanPortRole
 from shoal.node.datapath.segment import Bridge, Port, Segment
 from shoal.node.datapath.switchboard import WORK_MAX, Switchboard
@@ -96,13 +96,13 @@ def test_what_nobody_knows_is_dropped_under_its_name() -> None:
     node.vtep.static[mac(9)] = "127.0.0.3"
     node.switchboard.transmit(one, frame(9, 1), 0.0)
     assert node.counters.drops == {
-        ("app", Drop.NO_FORWARDING_ENTRY): 1,
-        ("app", Drop.HAIRPIN): 1,
-        ("app", Drop.MALFORMED_FRAME): 1,
-        ("app", Drop.FRAME_TOO_BIG): 1,
-        ("", Drop.UNKNOWN_VNI): 1,
-        ("", Drop.MALFORMED_VXLAN): 1,
-        ("app", Drop.UNDERLAY_REFUSED): 1,
+        ("app", DropReason.NO_FORWARDING_ENTRY): 1,
+        ("app", DropReason.HAIRPIN): 1,
+        ("app", DropReason.MALFORMED_FRAME): 1,
+        ("app", DropReason.FRAME_TOO_BIG): 1,
+        ("", DropReason.UNKNOWN_VNI): 1,
+        ("", DropReason.MALFORMED_VXLAN): 1,
+        ("app", DropReason.UNDERLAY_REFUSED): 1,
     }
     assert node.lawful()
 
@@ -127,7 +127,7 @@ def test_arp_for_nobody_has_a_name_of_its_own() -> None:
     one = node.plug(1)
     asked = arp.request(mac(1), parse_ipv4("10.0.1.1"), parse_ipv4("10.0.1.99"))
     node.switchboard.transmit(one, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, asked.emit()), 0.0)
-    assert node.counters.drops == {("app", Drop.NO_SUCH_NEIGHBOR): 1}
+    assert node.counters.drops == {("app", DropReason.NO_SUCH_NEIGHBOR): 1}
 
 
 def test_a_flooding_segment_reaches_all_and_learns_where_they_are() -> None:
@@ -168,7 +168,7 @@ def test_isolated_ports_send_ip_only_to_those_that_are_not() -> None:
     to_all = ethernet.emit(BROADCAST_MAC, mac(2), ethernet.TYPE_IPV4, b"hello")
     node.switchboard.transmit(two, to_all, 0.0)
     assert [name for name, _ in node.delivered] == ["c3", "c3"]
-    assert node.counters.drops == {("app", Drop.PORT_ISOLATED): 2}, "the broadcast's copy for c1 too"
+    assert node.counters.drops == {("app", DropReason.PORT_ISOLATED): 2}, "the broadcast's copy for c1 too"
     assert node.lawful()
 
 
@@ -229,7 +229,7 @@ def test_the_work_list_is_bounded() -> None:
 
     node.switchboard.plug(node.segment, Port("storm", mac(2), storm))
     node.switchboard.transmit(one, frame(2, 1), 0.0)
-    assert node.counters.total_dropped(Drop.WORK_LIST_FULL) == 10
+    assert node.counters.total_dropped(DropReason.WORK_LIST_FULL) == 10
     assert node.lawful()
 
 
@@ -268,7 +268,7 @@ def test_the_flow_hash_is_the_same_both_ways(one: bytes, other: bytes, sport: in
 
 
 def test_every_drop_is_explained() -> None:
-    assert set(EXPLANATIONS) == set(Drop)
+    assert set(EXPLANATIONS) == set(DropReason)
 
 
 actions = st.one_of(

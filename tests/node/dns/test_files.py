@@ -11,12 +11,12 @@ import pytest
 from shoal.node.dns.files import (
     DnsSettings,
     ResolverMode,
+    build_resolv_conf,
     host_mode_hosts_file,
     host_names_for_link,
     hostname_file,
     hosts_file,
     parse_extra_host,
-    resolver_file,
 )
 from shoal.node.errors import InvalidParameter
 
@@ -89,7 +89,7 @@ def test_wrong_added_hosts_get_the_engines_words(text: str, error: str) -> None:
 
 
 def test_on_a_user_network_the_own_server_stands_before_the_hosts() -> None:
-    made = resolver_file("nameserver 127.0.0.53\n", ResolverMode.INTERNAL, DnsSettings())
+    made = build_resolv_conf("nameserver 127.0.0.53\n", ResolverMode.INTERNAL, DnsSettings())
 
     assert made.text == HEADER + (
         "nameserver 127.0.0.11\n"
@@ -105,7 +105,7 @@ def test_on_a_user_network_the_own_server_stands_before_the_hosts() -> None:
 
 def test_a_user_network_with_a_search_domain_and_options_of_the_host() -> None:
     host_file = "; a comment\nsearch a.example b.example\noptions edns0\noptions trust-ad\nsortlist 1.2.3.4\n"
-    made = resolver_file(host_file, ResolverMode.INTERNAL, DnsSettings())
+    made = build_resolv_conf(host_file, ResolverMode.INTERNAL, DnsSettings())
 
     assert made.text == HEADER + (
         "nameserver 127.0.0.11\n"
@@ -122,7 +122,9 @@ def test_a_user_network_with_a_search_domain_and_options_of_the_host() -> None:
 
 def test_everything_overridden_on_a_user_network() -> None:
     settings = DnsSettings(("1.1.1.1", "127.0.0.53"), ("corp", "."), ("ndots:2", "rotate"))
-    made = resolver_file("nameserver 10.0.0.1\nsearch x\noptions edns0\n", ResolverMode.INTERNAL, settings)
+    made = build_resolv_conf(
+        "nameserver 10.0.0.1\nsearch x\noptions edns0\n", ResolverMode.INTERNAL, settings
+    )
 
     assert made.text == HEADER + (
         "nameserver 127.0.0.11\n"
@@ -138,7 +140,7 @@ def test_everything_overridden_on_a_user_network() -> None:
 
 
 def test_an_impossible_ndots_is_replaced() -> None:
-    made = resolver_file(
+    made = build_resolv_conf(
         "nameserver 10.0.0.1\noptions ndots:-1 edns0\n", ResolverMode.INTERNAL, DnsSettings()
     )
 
@@ -149,7 +151,7 @@ def test_an_impossible_ndots_is_replaced() -> None:
 def test_on_the_default_bridge_servers_of_the_hosts_loopback_are_left_out() -> None:
     host_file = "nameserver 127.0.0.53\nnameserver 10.0.0.1\nnameserver fe80::1\nsearch x\n"
 
-    assert resolver_file(host_file, ResolverMode.LEGACY, DnsSettings()).text == HEADER + (
+    assert build_resolv_conf(host_file, ResolverMode.LEGACY, DnsSettings()).text == HEADER + (
         "nameserver 10.0.0.1\n"
         "search x\n"
         "\n"
@@ -159,7 +161,7 @@ def test_on_the_default_bridge_servers_of_the_hosts_loopback_are_left_out() -> N
 
 
 def test_on_the_default_bridge_well_known_servers_help_out() -> None:
-    assert resolver_file("nameserver 127.0.0.53\n", ResolverMode.LEGACY, DnsSettings()).text == HEADER + (
+    assert build_resolv_conf("nameserver 127.0.0.53\n", ResolverMode.LEGACY, DnsSettings()).text == HEADER + (
         "nameserver 8.8.8.8\n"
         "nameserver 8.8.4.4\n"
         "\n"
@@ -170,7 +172,9 @@ def test_on_the_default_bridge_well_known_servers_help_out() -> None:
 
 
 def test_on_the_default_bridge_the_users_servers_are_taken_as_they_are() -> None:
-    made = resolver_file("nameserver 10.0.0.1\n", ResolverMode.LEGACY, DnsSettings(servers=("127.0.0.1",)))
+    made = build_resolv_conf(
+        "nameserver 10.0.0.1\n", ResolverMode.LEGACY, DnsSettings(servers=("127.0.0.1",))
+    )
 
     assert made.text.startswith(HEADER + "nameserver 127.0.0.1\n\n")
     assert "# Overrides: [nameservers]\n" in made.text
@@ -179,7 +183,7 @@ def test_on_the_default_bridge_the_users_servers_are_taken_as_they_are() -> None
 def test_on_the_host_the_hosts_servers_stay() -> None:
     host_file = "nameserver 127.0.0.53\nnameserver 300.1.2.3\nnameserver\n"
 
-    assert resolver_file(host_file, ResolverMode.HOST, DnsSettings()).text == HEADER + (
+    assert build_resolv_conf(host_file, ResolverMode.HOST, DnsSettings()).text == HEADER + (
         "nameserver 127.0.0.53\n"
         "\n"
         "# Based on host file: '/etc/resolv.conf'\n"
@@ -190,4 +194,4 @@ def test_on_the_host_the_hosts_servers_stay() -> None:
 
 def test_a_server_that_is_no_address_is_refused() -> None:
     with pytest.raises(InvalidParameter, match="bad nameserver address"):
-        resolver_file("", ResolverMode.INTERNAL, DnsSettings(servers=("dns.example",)))
+        build_resolv_conf("", ResolverMode.INTERNAL, DnsSettings(servers=("dns.example",)))

@@ -11,7 +11,7 @@ import pytest
 from shoal.node.chaos.table import FaultTable
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.grpc.control import GrpcControlTransport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import Bench, Shown, serving
 from tests.support.waiting import TIMEOUT_S
@@ -21,7 +21,7 @@ from tests.support.waiting import TIMEOUT_S
 async def bench() -> AsyncIterator[Bench]:
     host = some_address()
     port = free_port(host, socket.SOCK_STREAM)
-    control, faults, shown = GrpcControl(SystemClock()), FaultTable(random.Random(1)), Shown()
+    control, faults, shown = GrpcControlTransport(SystemClock()), FaultTable(random.Random(1)), Shown()
     address = f"{host}:{port}"
     async with (
         serving(host, port, control, faults, shown) as server,

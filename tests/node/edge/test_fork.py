@@ -21,8 +21,8 @@ import asyncio, os, sys
 
 import shoal.node.edge.grpc.client, shoal.node.edge.process, shoal.node.edge.telemetry.event_log
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.grpc.control import GrpcControl
-from shoal.node.interfaces import Unreachable
+from shoal.node.edge.grpc.control import GrpcControlTransport
+from shoal.node.interfaces import NodeUnreachable
 from tests.contract.test_control import Answers
 from tests.support.rpc_nodes import serving
 from tests.support.waiting import TIMEOUT_S
@@ -32,14 +32,14 @@ here, there, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
 
 
 async def meet(mine, other):
-    control, answers = GrpcControl(SystemClock()), Answers()
+    control, answers = GrpcControlTransport(SystemClock()), Answers()
     control.serve_control_calls(answers)
     async with asyncio.timeout(TIMEOUT_S), serving(mine, port, control) as server:
         reached = False
         while not (reached and answers.probes):
             try:
                 reached = await control.measure_round_trip(f"{other}:{port}", sender=mine, timeout_s=1.0) > 0
-            except Unreachable:
+            except NodeUnreachable:
                 await asyncio.sleep(0.01)
         await server.stop(5.0)  # the other one's probe may still be under way
     await control.close()

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from tests.support.addresses import some_address
 from tests.support.waiting import TIMEOUT_S, wait_until
 
@@ -58,13 +58,13 @@ def place(tmp_path: Path, needs_root: None, request: pytest.FixtureRequest) -> I
         process.communicate(timeout=TIMEOUT_S)
 
 
-def refusal(place: Place) -> EngineError:
+def refusal(place: Place) -> EngineApiError:
     """What a user is told once nothing can be kept any more."""
     place.fill()
     for number in range(NETWORKS_MAX):
         try:
             place.engine.request_json("POST", "/networks/create", {"Name": f"n{number}"})
-        except EngineError as error:
+        except EngineApiError as error:
             return error
     raise AssertionError("the disk is full, and everything is kept")
 

@@ -10,7 +10,7 @@ from shoal.node.errors import InvalidParameter
 from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CaptureFilter
 from shoal.scenario.schema.fault_steps import PartitionStep
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.values import Seconds
 from shoal.simulator.world import World
 from tests.node.forming.test_forming import ask, init, joining, refusal, token
@@ -28,7 +28,7 @@ async def form(world: World, **options: object) -> None:
 def close(world: World, **scope: object) -> None:
     """`shoal chaos partition`."""
     step = PartitionStep(at=Seconds(0), lasts=Seconds(600), **scope)
-    for node, injection in injections(step, list(world.hosts), {}):
+    for node, injection in fault_injection_requests(step, list(world.hosts), {}):
         world.running_agent(node).faults.inject_fault(injection, world.clock.now())
 
 

@@ -77,7 +77,7 @@ def test_a_node_that_leaves_stays_down_and_comes_back_as_another_one() -> None:
         await start(world, "node-2", "web", "app")
         await ask(world, "node-2", "POST", "/swarm/leave")
         left = world.running_agent("node-2")
-        assert left.swarm.swarm_facts().state == "inactive"
+        assert left.swarm.state_for_docker_info().state == "inactive"
         assert left.containers.find("web").state.status == "running"
         assert {network.name for network in left.controller.list()} == {
             "bridge",
@@ -159,10 +159,10 @@ def test_who_finds_nobody_goes_on_in_the_background() -> None:
         await world.kill_node("node-1")
         status, said = await refusal(world, "node-2", "POST", "/swarm/join", joining(worker))
         assert (status, said.startswith("Timeout was reached before node joined.")) == (503, True)
-        assert world.running_agent("node-2").swarm.swarm_facts().state == "pending"
+        assert world.running_agent("node-2").swarm.state_for_docker_info().state == "pending"
         await world.start("node-1")
         await settle(world, 10.0)
-        assert world.running_agent("node-2").swarm.swarm_facts().state == "active"
+        assert world.running_agent("node-2").swarm.state_for_docker_info().state == "active"
         assert await nodes(world) == [("node-1", "ready", "leader"), ("node-2", "ready", "")]
 
     play(scenario, nodes=2, swarm=False)

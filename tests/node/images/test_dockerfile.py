@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 
 from shoal.node.builder.dockerfile import VERBS, parse
 from shoal.node.builder.stages import split_into_stages
-from shoal.node.builder.words import expand
+from shoal.node.builder.words import expand_variables_and_quotes
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.ignore import PathPatterns, parse_dockerignore
-from shoal.node.model.reference import parse_reference
+from shoal.node.model.reference import parse_image_reference
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_lines_are_joined_also_in_files_from_windows() -> None:
     ],
 )
 def test_variables(word: str, value: str) -> None:
-    assert expand(word, {"A": "a.b/c", "EMPTY": ""}) == value
+    assert expand_variables_and_quotes(word, {"A": "a.b/c", "EMPTY": ""}) == value
 
 
 @given(
@@ -72,7 +72,7 @@ def test_no_text_meets_a_bug(pieces: list[str]) -> None:
     with contextlib.suppress(InvalidParameter):
         split_into_stages(parse("FROM a " + "".join(pieces)), {}, "amd64")
     with contextlib.suppress(InvalidParameter):
-        expand("".join(pieces), {"a": "1"})
+        expand_variables_and_quotes("".join(pieces), {"a": "1"})
 
 
 def test_the_last_line_of_dockerignore_that_fits_decides() -> None:
@@ -109,11 +109,11 @@ def test_patterns_of_paths(pattern: str, matched: str, other: str) -> None:
     ],
 )
 def test_names(text: str, registry: str, path: str, shown: str) -> None:
-    name = parse_reference(text)
+    name = parse_image_reference(text)
     assert (name.registry, name.path, str(name)) == (registry, path, shown)
 
 
 @pytest.mark.parametrize("text", ["", "Nginx", "a/../b", "a:", "user@evil.com/a", "a@sha256:1", "a" * 300])
 def test_bad_names(text: str) -> None:
     with pytest.raises(InvalidParameter, match="invalid reference format"):
-        parse_reference(text)
+        parse_image_reference(text)

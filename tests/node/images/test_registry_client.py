@@ -18,11 +18,11 @@ from yarl import URL
 from shoal.node.edge.images import registry as client
 from shoal.node.edge.images import retries, web
 from shoal.node.edge.images.content import DiskImageStorage
-from shoal.node.edge.images.proxies import BadProxy, proxy_for
+from shoal.node.edge.images.proxies import InvalidProxySetting, proxy_for
 from shoal.node.errors import Failed, Unavailable
-from shoal.node.images.content import ANONYMOUS, TemporaryFailure
+from shoal.node.images.content import ANONYMOUS, TemporaryRegistryFailure
 from shoal.node.model.image import Platform
-from shoal.node.model.reference import parse_reference
+from shoal.node.model.reference import parse_image_reference
 from tests.node.images.making import image
 from tests.node.images.registries import FaultyRegistry
 from tests.support.session import need_command
@@ -48,7 +48,7 @@ def connect(tmp_path, monkeypatch):
             SimpleNamespace(layer_store=tmp_path, directory=tmp_path, **config),
             SimpleNamespace(trees=SimpleNamespace()),
         )
-        async with content.connect_to_registry(parse_reference(name), ANONYMOUS) as registry:
+        async with content.connect_to_registry(parse_image_reference(name), ANONYMOUS) as registry:
             registry.told = []
 
             async def notify(text):
@@ -75,7 +75,7 @@ def failing(times, status, **headers):
 async def test_a_request_is_made_five_times(connect, status):
     with failing(9, status) as server:
         async with connect(f"{server.address}/a") as registry:
-            with pytest.raises(TemporaryFailure, match=f"answers {status}"):
+            with pytest.raises(TemporaryRegistryFailure, match=f"answers {status}"):
                 await registry.fetch_manifest("1")
             await registry.fetch_manifest("1")
     assert len(registry.told) == 8
@@ -89,10 +89,10 @@ async def test_retry_after_is_obeyed_up_to_a_minute_in_all(monkeypatch):
         slept.append(seconds)
 
     async def limited():
-        raise TemporaryFailure("limit", 25)
+        raise TemporaryRegistryFailure("limit", 25)
 
     monkeypatch.setattr(retries, "asyncio", SimpleNamespace(sleep=sleep))
-    with pytest.raises(TemporaryFailure, match="try again in 25 s"):
+    with pytest.raises(TemporaryRegistryFailure, match="try again in 25 s"):
         await retries.call_with_retries(limited, retries.discard_progress_message)
     assert slept == [25, 25]
 
@@ -102,7 +102,7 @@ async def test_a_long_retry_after_fails_at_once(connect, as_date):
     after = email.utils.formatdate(time.time() + 21_900, usegmt=True) if as_date else "21600"
     with failing(1, 429, Retry_After=after) as server:
         async with connect(f"{server.address}/a") as registry:
-            with pytest.raises(TemporaryFailure, match=r"try again in 21\d\d\d s"):
+            with pytest.raises(TemporaryRegistryFailure, match=r"try again in 21\d\d\d s"):
                 await registry.fetch_manifest("1")
 
 
@@ -135,7 +135,7 @@ async def test_a_silent_registry_is_given_up_and_not_asked_again(connect, monkey
     monkeypatch.setattr(client, "ANSWER_S", 0.05)
     with (
         FaultyRegistry(image([b""]), lambda asked: asked.path != "/v2/" and asked.rfile.read(1)) as server,
-        pytest.raises(TemporaryFailure, match=r"has not answered for 0\.05 s"),
+        pytest.raises(TemporaryRegistryFailure, match=r"has not answered for 0\.05 s"),
     ):
         async with connect(f"{server.address}/a") as registry:
             await registry.fetch_manifest("1")
@@ -229,7 +229,7 @@ def https(certificates):
 async def test_only_an_insecure_registry_may_have_any_certificate(connect, https, monkeypatch):
     async with connect(f"{https.address}/a") as registry:
         await registry.fetch_distribution_info()
-    monkeypatch.setattr("shoal.node.model.reference.Reference.is_local", False)
+    monkeypatch.setattr("shoal.node.model.reference.ImageReference.is_local", False)
     async with connect(f"{https.address}/a", insecure_registries=[https.address]) as registry:
         await registry.fetch_distribution_info()
     with pytest.raises(Unavailable, match="its certificate is not trusted"):
@@ -245,7 +245,10 @@ async def test_a_ca_needs_no_key_usage(https, certificates, monkeypatch):
     monkeypatch.setattr(ssl, "create_default_context", as_in_python_3_13)
     monkeypatch.setattr(web, "_tls_context_with_system_cas", web._tls_context_with_system_cas.__wrapped__)
     monkeypatch.setenv("SHOAL_SSL_CERT_FILE", str(certificates / "ca.pem"))
-    async with web.new_session([url := f"https://{https.address}"]) as session, session.get(url) as response:
+    async with (
+        web.new_http_session([url := f"https://{https.address}"]) as session,
+        session.get(url) as response,
+    ):
         assert json.loads(await response.read())["schemaVersion"] == 2
 
 
@@ -276,7 +279,7 @@ def test_proxy_variables_are_read_as_go_reads_them(monkeypatch, no_proxy, direct
 
 def test_a_proxy_that_cannot_be_used_is_named(monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", "socks5://ada:pw@proxy.test")
-    with pytest.raises(BadProxy, match=r"^HTTP_PROXY must be HOST:PORT"):
+    with pytest.raises(InvalidProxySetting, match=r"^HTTP_PROXY must be HOST:PORT"):
         proxy_for(URL("http://a.test"))
 
 

@@ -11,7 +11,7 @@ from shoal.kvstore.store import Delete, Transaction
 from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.chaos.faults import IpProtocol
 from shoal.node.chaos.kinds import Corrupt, MtuLimit, Partition, Plane, StalledWatch
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.interfaces import Channel
 from shoal.node.model.address import parse_ipv4
@@ -58,7 +58,7 @@ def tap(world: World) -> list[bytes]:
     return seen
 
 
-def dropped(world: World, node: str, drop: Drop) -> int:
+def dropped(world: World, node: str, drop: DropReason) -> int:
     return world.running_agent(node).counters.total_dropped(drop)
 
 
@@ -103,7 +103,10 @@ def test_a_host_that_is_alone_accepts_no_clear_frame() -> None:
         delivered = agent.counters.delivered
         for one in (datagram[:100], super_frame.parse(datagram, 1000, ethernet_at=8)):
             agent.switchboard.receive(Channel.DATA, "127.0.0.9", one, world.clock.now())
-        assert (dropped(world, "node-1", Drop.NOT_ENCRYPTED), agent.counters.delivered) == (4, delivered)
+        assert (dropped(world, "node-1", DropReason.NOT_ENCRYPTED), agent.counters.delivered) == (
+            4,
+            delivered,
+        )
 
     play(scenario, nodes=1)
 
@@ -116,7 +119,7 @@ def test_without_keys_nothing_is_sent_and_nobody_joins_until_the_leader_makes_ne
         await settle(world)
         seen = tap(world)
         assert not await reaches(world, "node-2", "web-b", here)
-        assert (seen, dropped(world, "node-2", Drop.NO_KEY)) == ([], 1)
+        assert (seen, dropped(world, "node-2", DropReason.NO_KEY)) == ([], 1)
         with pytest.raises(Failed, match="cannot join secure network: encryption keys not present"):
             await start(world, "node-2", "web-c", "safe")
         heal(world, "node-1")
@@ -150,7 +153,7 @@ def test_one_turn_behind_is_harmless_and_two_are_fatal_until_the_host_catches_up
             assert tag(world, "node-1") - tag(world, "node-2") == behind
             assert await reaches(world, "node-1", "web-a", there) is works
             assert await reaches(world, "node-2", "web-b", here) is works
-        assert [dropped(world, node, Drop.ESP_UNKNOWN_KEY) for node in world.hosts] == [1, 1]
+        assert [dropped(world, node, DropReason.ESP_UNKNOWN_KEY) for node in world.hosts] == [1, 1]
         heal(world, "node-2")
         await settle(world)
         assert await reaches(world, "node-1", "web-a", there)
@@ -245,7 +248,7 @@ def test_faults_see_the_true_size_and_a_flipped_bit_never_arrives() -> None:
             heal(world, "node-2")
         fault(world, "node-1", Corrupt(1.0), Plane.DATA)
         assert not await reaches(world, "node-1", "web-a", there)
-        assert dropped(world, "node-2", Drop.ESP_DAMAGED) == 1
+        assert dropped(world, "node-2", DropReason.ESP_DAMAGED) == 1
 
     play(scenario)
 

@@ -17,7 +17,7 @@ from shoal.node.model.network import EndpointRecord, NetworkRecord, Subnet
 from shoal.node.stack.sockets import BOTH
 from shoal.node.state import keys
 from shoal.node.state.codec import UndecodableRecord, encode
-from shoal.node.state.ipam import DefaultPools
+from shoal.node.state.ipam import DefaultSubnetPools
 from shoal.node.state.network_index import NetworkIndex
 from shoal.node.state.records import decode_stored_value
 from shoal.simulator import loop
@@ -136,7 +136,7 @@ def test_a_configured_pool_replaces_the_derived_one_and_avoids_the_lan():
     def config(base, size):
         return NodeConfig(name="a", directory=Path(), default_address_pools=(AddressPool(base, size),))
 
-    pools = DefaultPools.from_config(config("fd00:5ea::/48", 112)).with_ipv6_pool("any")
+    pools = DefaultSubnetPools.from_config(config("fd00:5ea::/48", 112)).with_ipv6_pool("any")
     assert str(pools.choose_free_subnet("local", 6, NetworkIndex())) == "fd00:5ea:0:1::/112"
     assert str(pools.choose_free_subnet("local", 4, NetworkIndex())) == "172.17.0.0/16"
     with pytest.raises(ConfigError, match="choose between /48 and /126"):

@@ -10,7 +10,7 @@ import pytest
 
 from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.config import ConfigError, load
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed
 from shoal.node.model.address import parse_ip
 from shoal.node.model.container import ContainerSpec
@@ -73,7 +73,7 @@ async def ipvlan_paths(world: World) -> list[tuple[str, str, str, str, int, str]
 
 
 async def ttl_of_reply(world: World, node: str, name: str, target: str) -> int:
-    socket = standing(world, node, name).sandbox.echo_socket()
+    socket = standing(world, node, name).sandbox.open_ping_socket()
     socket.send(target, 1, b"probe")
     async with asyncio.timeout(1.0):
         return (await socket.receive()).ttl
@@ -92,7 +92,7 @@ def test_in_l2_containers_have_the_mac_of_their_host_and_reach_all_but_it(parent
             assert await reaches(world, node, name, target)
         assert await reaches(world, "node-1", "ann", "192.168.65.3") is (parent == "eth0")
         assert not await reaches(world, "node-1", "ann", "192.168.65.2")
-        assert Drop.IPVLAN_PARENT in drops(world, "node-1")
+        assert DropReason.IPVLAN_PARENT in drops(world, "node-1")
         await start(world, "node-1", "host", "host")
         assert not await reaches(world, "node-1", "host", ann)
         assert await reaches(world, "node-1", "host", "192.168.65.3"), "the host keeps its own traffic"
@@ -136,7 +136,7 @@ def test_in_l3_the_host_routes_between_subnets_and_other_hosts_need_a_route(mode
         assert not await reaches(world, "node-1", "amy", ben), "node-2 has no route back"
         assert not await reaches(world, "node-1", "ann", "192.168.65.2")
         assert not await reaches(world, "node-1", "ann", "224.0.0.1")
-        assert {Drop.IPVLAN_PARENT, Drop.IPVLAN_L3} <= drops(world, "node-1")
+        assert {DropReason.IPVLAN_PARENT, DropReason.IPVLAN_L3} <= drops(world, "node-1")
         assert "default dev eth0" in (await run(world, "node-1", "routed", "ip", "route")).text
         assert "NOARP" in (await run(world, "node-1", "routed", "ip", "link")).text
         await start(world, "node-1", "quiet", "routed")
@@ -275,7 +275,11 @@ def test_ipv6_reaches_siblings_and_other_hosts(kind: str, has_ipv4: bool) -> Non
                 await start(world, node, name, "six")
                 shown = await ask(world, "GET", f"/containers/{name}/json", node=node)
                 found[name] = shown["NetworkSettings"]["Networks"]["six"]["GlobalIPv6Address"]
-        assert not drops(world, "node-1") & {Drop.IPVLAN_PARENT, Drop.IPVLAN_L3, Drop.MACVLAN_PARENT}
+        assert not drops(world, "node-1") & {
+            DropReason.IPVLAN_PARENT,
+            DropReason.IPVLAN_L3,
+            DropReason.MACVLAN_PARENT,
+        }
         for name in ("amy-1", "ann-2", "amy-2"):
             assert await reaches(world, "node-1", "ann-1", found[name]), name
         ann, amy = (standing(world, "node-1", name).sandbox.stack for name in ("ann-1", "amy-1"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.model.status import SegmentTables
@@ -28,7 +28,7 @@ def tables(world: World, node: str, segment: str) -> SegmentTables:
     return world.running_agent(node).status.forwarding_tables(segment)[0]
 
 
-def drops(world: World, node: str) -> set[Drop]:
+def drops(world: World, node: str) -> set[DropReason]:
     return {drop for _, drop in world.running_agent(node).counters.drops}
 
 
@@ -44,11 +44,11 @@ def test_containers_are_on_the_lan_of_the_hosts_and_never_hear_their_own() -> No
         assert await reaches(world, "node-1", "sibling", a), "bridge mode: siblings talk directly"
         assert await reaches(world, "node-1", "ann", "192.168.65.3"), "another host"
         assert not await reaches(world, "node-1", "ann", "192.168.65.2"), "its own host"
-        assert Drop.MACVLAN_PARENT in drops(world, "node-1")
+        assert DropReason.MACVLAN_PARENT in drops(world, "node-1")
         for node, sees in (("node-1", False), ("node-2", True), ("node-3", True)):
             await start(world, node, "host", "host")
             assert await reaches(world, node, "host", a) is sees, node
-        assert Drop.MACVLAN_PARENT not in drops(world, "node-3"), "it has none of its own"
+        assert DropReason.MACVLAN_PARENT not in drops(world, "node-3"), "it has none of its own"
         mac = mac_of(world, "node-1", "ann", "lan")
         rows = {row.mac: row for row in tables(world, "node-3", "lan").forwarding}
         assert rows[mac].vtep == world.hosts["node-1"].config.underlay_address, "seen on the LAN"
@@ -63,10 +63,10 @@ def test_the_own_host_gets_nothing_even_from_one_who_knows_the_hardware_address(
         await macvlan(world, "node-1", "lan", subnet="192.168.65.0/24", block="192.168.65.64/27")
         a = await start(world, "node-1", "ann", "lan")
         host = world.running_agent("node-1").host
-        before = world.running_agent("node-1").counters.total_dropped(Drop.MACVLAN_PARENT)
+        before = world.running_agent("node-1").counters.total_dropped(DropReason.MACVLAN_PARENT)
         await start(world, "node-1", "host", "host")
         assert not await reaches(world, "node-1", "host", a)
-        assert world.running_agent("node-1").counters.total_dropped(Drop.MACVLAN_PARENT) > before
+        assert world.running_agent("node-1").counters.total_dropped(DropReason.MACVLAN_PARENT) > before
         child = standing(world, "node-1", "ann").sandbox.stack.interfaces["eth0"]
         port = world.running_agent("node-1").machine.lan_port
         heard = host.stack.interfaces["eth0"].received.packets
@@ -91,7 +91,7 @@ def test_vlans_are_apart_from_each_other_and_from_the_lan() -> None:
         assert not await reaches(world, "node-1", "ann", c), "VLAN 20"
         assert not await reaches(world, "node-1", "ann", d), "the LAN without a tag"
         assert not await reaches(world, "node-2", "cid", d)
-        assert Drop.UNKNOWN_VLAN in drops(world, "node-3"), "which has no interface in VLAN 10"
+        assert DropReason.UNKNOWN_VLAN in drops(world, "node-3"), "which has no interface in VLAN 10"
         assert mac_of(world, "node-1", "ann", "ten") in {
             row.mac for row in tables(world, "node-2", "lan.10").forwarding
         }
@@ -138,7 +138,7 @@ def test_siblings_talk_as_their_mode_says(mode: str, hairpin: bool, talk: bool, 
         assert await reaches(world, "node-1", "ben", a) is talk
         assert await reaches(world, "node-1", "ann", c), "other hosts are reached in any mode"
         if not talk:
-            assert drops(world, "node-1") & {Drop.PORT_ISOLATED, Drop.HAIRPIN}
+            assert drops(world, "node-1") & {DropReason.PORT_ISOLATED, DropReason.HAIRPIN}
 
     play(scenario, nodes=2, lan_hairpin=hairpin)
 

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Sequence
 
 import pytest
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, PublishedPort, Subnet
@@ -106,7 +106,7 @@ def test_a_published_port_is_reached_from_everywhere_and_shows_who_calls() -> No
                     assert await ask(sandbox(world, "node-1", name), address, 8080) == "172.17.0.1"
             assert await ask(sandbox(world, "node-1", "apart"), "172.17.0.2", 80) == "nothing", "kept apart"
             drops = world.running_agent("node-1").counters.drops
-            assert any(drop is Drop.ISOLATED_NETWORKS for _, drop in drops), "and the drop says why"
+            assert any(drop is DropReason.ISOLATED_NETWORKS for _, drop in drops), "and the drop says why"
             assert await ask(host_2, LAN_1, 80) == "refused"
 
     play(scenario, nodes=2)

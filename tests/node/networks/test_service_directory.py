@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from shoal.kvstore.store import Batch, Event, KeyValue
-from shoal.node.dns.zones import Zones
+from shoal.kvstore.store import KeyChangeEvent, KeyValue, WatchEventBatch
+from shoal.node.dns.zones import DnsZoneRegistry
 from shoal.node.model.network import EndpointRecord, NetworkRecord, Subnet
 from shoal.node.model.service import ServiceRecord, TaskRecord, TaskState, TaskStatus, TaskStatusRecord
 from shoal.node.model.service_spec import NetworkAttachment, ServicePort, ServiceSpec, TaskSpec
-from shoal.node.networks.service_directory import ServiceDirectory
+from shoal.node.networks.service_directory import ServiceDiscoveryUpdater
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.view import View
@@ -24,10 +24,10 @@ class Swarm:
     """A view without a store, which has a network "app" and the ingress network."""
 
     view: View = field(default_factory=View)
-    zones: Zones = field(default_factory=Zones)
+    zones: DnsZoneRegistry = field(default_factory=DnsZoneRegistry)
 
     def __post_init__(self) -> None:
-        self.directory = ServiceDirectory(self, self.zones)  # type: ignore[arg-type]
+        self.directory = ServiceDiscoveryUpdater(self, self.zones)  # type: ignore[arg-type]
         for name in ("app", "ingress"):
             network = NetworkRecord(
                 id=name,
@@ -45,7 +45,7 @@ class Swarm:
     def write(self, key: str, record: Any) -> None:
         revision = self.view.revision + 1
         item = None if record is None else KeyValue(key, encode(record), revision, revision)
-        self.view.apply_update(Batch(revision, (Event(key, item),)))
+        self.view.apply_update(WatchEventBatch(revision, (KeyChangeEvent(key, item),)))
         assert not self.view.undecodable
 
     def service(self, address: str = "10.0.1.2/24") -> None:

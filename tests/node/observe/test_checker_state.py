@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.edge.grpc.messages import checker_state_message, parse_checker_state
+from shoal.node.edge.grpc.messages import checker_state_to_protobuf, parse_checker_state
 from shoal.node.model.container import ContainerSpec
 from shoal.node.state import keys
 from shoal.simulator.world import World
@@ -25,7 +25,7 @@ def test_checker_state_holds_names_endpoints_ports_and_the_nodes_own_records() -
         await agent.containers.start(identity)
         assert await reaches(world, "node-1", "web", there)
         await settle(world, 1.0)
-        taken = await agent.checker_state.read_with_records()
+        taken = await agent.checker_state.read_state_and_store_records()
         (names,) = [names for names in taken.zones.values() if "web" in names]
         assert (names["web"], names["other"]) == ((here,), (there,))
         assert identity in taken.running
@@ -37,7 +37,7 @@ def test_checker_state_holds_names_endpoints_ports_and_the_nodes_own_records() -
         shown = [item.key for item in taken.records]
         assert keys.CONTAINERS + identity in shown
         assert keys.IDENTITY not in shown, "it holds the node's private key"
-        assert parse_checker_state(checker_state_message(taken)) == taken
+        assert parse_checker_state(checker_state_to_protobuf(taken)) == taken
 
         agent.counters.transmitted += 3
         assert agent.checker_state.read().unaccounted == 3, "frames that vanished without a name"

@@ -8,7 +8,7 @@ from shoal.node.edge.clock import SystemClock
 from shoal.node.model.metrics import LATENCY_BOUNDS_S
 from shoal.node.model.status import DropCount
 from shoal.node.observe.latency import LatencyRecorder
-from shoal.node.observe.metrics import QUIET_LOOKS, DropGrowthDetector
+from shoal.node.observe.metrics import QUIET_LOOKS, DropCountIncreaseDetector
 from shoal.simulator.loop import run
 from shoal.simulator.world import World
 from tests.support.snapshots import snapshot
@@ -19,13 +19,13 @@ def dropped(count: int) -> dict[str, object]:
 
 
 def test_drops_are_reported_when_they_grow_again_and_not_as_long_as_they_do() -> None:
-    comparison = DropGrowthDetector(snapshot())
+    comparison = DropCountIncreaseDetector(snapshot())
     for count in range(3, 20):  # of the first, whoever counts it tells
-        assert list(comparison.detect_growth(snapshot(**dropped(count)))) == []
+        assert list(comparison.detect_increases(snapshot(**dropped(count)))) == []
     for _ in range(QUIET_LOOKS):
-        assert list(comparison.detect_growth(snapshot(**dropped(19)))) == []
+        assert list(comparison.detect_increases(snapshot(**dropped(19)))) == []
     grows = ("drop.grows", {"drop": "no_route", "network": "app", "count": 20})
-    assert list(comparison.detect_growth(snapshot(**dropped(20)))) == [grows]
+    assert list(comparison.detect_increases(snapshot(**dropped(20)))) == [grows]
 
 
 def test_durations_are_counted_by_class_also_those_of_failures() -> None:

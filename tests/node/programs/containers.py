@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from shoal.node.model.output import LogSpec
+from shoal.node.model.output import DockerLogsOptions
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpStream
 from shoal.simulator.world import World
@@ -21,7 +21,7 @@ def sandbox_of(world: World, node: str, name: str) -> Sandbox:
 
 async def log_of(world: World, node: str, name: str) -> str:
     """`docker logs`"""
-    outputs = world.running_agent(node).programs.open_log_reader(name, LogSpec())
+    outputs = world.running_agent(node).programs.open_log_reader(name, DockerLogsOptions())
     return b"".join([output.data async for output in outputs]).decode()
 
 

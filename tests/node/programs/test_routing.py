@@ -7,7 +7,7 @@ import pytest
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from tests.node.programs.containers import sandbox_of
 from tests.shoal.simulator.play import play, start
 
@@ -23,7 +23,7 @@ async def shell(world, network, command, user="", host_config=ADMIN):
         image="alpine", command=words, network_mode=network, user=user, host_config=host_config
     )
     identity, _ = await agent.containers.create("", spec)
-    terminal = agent.programs.attach(identity, AttachSpec(stream=True, stdout=True, stderr=True))
+    terminal = agent.programs.attach(identity, DockerAttachOptions(stream=True, stdout=True, stderr=True))
     await agent.containers.start(identity)
     return "".join([output.data.decode() async for output in terminal])
 

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.model.container import ContainerSpec
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from shoal.node.programs.options import REAL_ONES, UnsupportedUsage
 from shoal.node.programs.shell.grammar import parse_script
 from shoal.node.programs.shell.words import ShellSyntaxError
@@ -168,7 +168,7 @@ async def typed(world: World, *lines: bytes) -> str:
     agent = world.running_agent("node-1")
     spec = ContainerSpec(image="alpine", command=("sh",), network_mode="none", tty=True, open_stdin=True)
     await agent.containers.create("one", spec)
-    terminal = agent.programs.attach("one", AttachSpec(stream=True, stdin=True))
+    terminal = agent.programs.attach("one", DockerAttachOptions(stream=True, stdin=True))
     await agent.containers.start("one")
     for keys in lines:
         assert agent.container_records.find("one").state.status == "running"
@@ -203,7 +203,9 @@ def test_a_terminal_has_a_prompt_and_the_end_of_a_programs_input_is_not_the_shel
         assert shown.startswith("/ # cd /tmp\r\n/tmp # cat\r\n")
         assert shown.count("heard\r\n") == 2
         assert shown.endswith("if true\r\n> then pwd; fi\r\n/tmp\r\n")
-        terminal = world.running_agent("node-1").programs.attach("one", AttachSpec(stream=True, stdin=True))
+        terminal = world.running_agent("node-1").programs.attach(
+            "one", DockerAttachOptions(stream=True, stdin=True)
+        )
         await terminal.write(b"\x04")
         await settle(world, 0.1)
         assert world.running_agent("node-1").container_records.find("one").state.status == "exited"

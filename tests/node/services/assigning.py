@@ -11,7 +11,7 @@ import msgspec
 from shoal.kvstore.store import Delete, Put, Transaction
 from shoal.node.model.service import LeaderRecord, TaskRecord, TaskStatus
 from shoal.node.model.service_spec import TaskContainerSpec, TaskSpec
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.simulator.world import World
@@ -42,7 +42,7 @@ async def write(world: World, task: TaskRecord, **changes: Any) -> TaskRecord:
 
 async def assign(world: World, node: str, spec: TaskContainerSpec = SLEEPS, **fields: Any) -> TaskRecord:
     """Give a node a new task of the service "web"."""
-    now = rfc3339(world.clock.wall())
+    now = format_rfc3339(world.clock.wall())
     template = fields.pop("template", TaskSpec())
     record = world.running_agent(node).membership
     assert record is not None

@@ -9,7 +9,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Transaction
+from shoal.kvstore.store import Delete, KeyChangeEvent, KeyValue, Put, Transaction, WatchEventBatch
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.model.service import (
     RANK,
@@ -27,11 +27,11 @@ from shoal.node.model.service_spec import (
     TaskContainerSpec,
     TaskSpec,
 )
-from shoal.node.model.times import rfc3339
-from shoal.node.services.orchestrator.context import DecisionContext
+from shoal.node.model.times import format_rfc3339
+from shoal.node.services.orchestrator.context import OrchestratorPassInputs
 from shoal.node.services.orchestrator.decide import Decision, decide
-from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, NodeAndTaskTimestamps
-from shoal.node.services.orchestrator.task_facts import creation_order
+from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, NodeDownAndTaskStartTimes
+from shoal.node.services.orchestrator.task_facts import creation_time_sort_key
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.view import View
@@ -47,17 +47,20 @@ class Records:
     def __init__(self) -> None:
         self.view = View()
         self.now = BEGIN
-        self.observations = NodeAndTaskTimestamps()
+        self.observations = NodeDownAndTaskStartTimes()
 
     def put_node(self, name: str, *, alive: bool = True, **fields: Any) -> None:
         """Write a node's record, and whether it is alive."""
         identity = name.replace("node-", "n")
         address = f"192.168.65.{1 + int(identity[1:])}"
         common = {"id": identity, "name": name, "lan_address": address}
-        node = NodeRecord(role="worker", created=rfc3339(BEGIN), **common, **fields)  # type: ignore[arg-type]
+        node = NodeRecord(role="worker", created=format_rfc3339(BEGIN), **common, **fields)  # type: ignore[arg-type]
         self.commit(Put(keys.NODES + name, encode(node)))
         member = Member(
-            underlay_address=address, control_address=f"{address}:2377", started=rfc3339(self.now), **common
+            underlay_address=address,
+            control_address=f"{address}:2377",
+            started=format_rfc3339(self.now),
+            **common,
         )
         key = keys.MEMBERS + name
         self.commit(Put(key, encode(member)) if alive else Delete(key))
@@ -68,7 +71,7 @@ class Records:
 
     def say(self, task: TaskRecord, state: TaskState, **fields: Any) -> None:
         """Write what a node says of a task."""
-        status = TaskStatus(state=state, since=rfc3339(self.now), **fields)
+        status = TaskStatus(state=state, since=format_rfc3339(self.now), **fields)
         record = TaskStatusRecord(task=task.id, status=status)
         self.commit(Put(keys.TASK_STATUS + task.id, encode(record)))
 
@@ -80,7 +83,7 @@ class Records:
         """All tasks of a service, by slot, the oldest first."""
         tasks = self.view.services.tasks_of_service(service).values()
         return sorted(
-            tasks, key=lambda task: (task.slot, "" if task.slot else task.node, creation_order(task))
+            tasks, key=lambda task: (task.slot, "" if task.slot else task.node, creation_time_sort_key(task))
         )
 
     def show(self, service: str = "web") -> list[str]:
@@ -99,12 +102,14 @@ class Records:
         """Write what a transaction would write."""
         revision = self.view.revision + 1
         events = [
-            Event(each.key, KeyValue(each.key, each.value, revision, revision))
+            KeyChangeEvent(each.key, KeyValue(each.key, each.value, revision, revision))
             if isinstance(each, Put)
-            else Event(each.key, None)
+            else KeyChangeEvent(each.key, None)
             for each in operations
         ]
-        self.observations.record_changes(self.view.apply_update(Batch(revision, tuple(events))), self.now)
+        self.observations.record_changes(
+            self.view.apply_update(WatchEventBatch(revision, tuple(events))), self.now
+        )
 
 
 class Orchestra(Records):
@@ -132,7 +137,7 @@ class Orchestra(Records):
         fields.setdefault("task_template", template())
         fields.setdefault("mode", ServiceMode(replicated=Replicated(replicas)))
         spec = ServiceSpec(name=name, **fields)
-        now = rfc3339(self.now)
+        now = format_rfc3339(self.now)
         self.put_service(ServiceRecord(id=name, created=now, updated=now, spec=spec))
         self.settle()
 
@@ -195,8 +200,8 @@ class Orchestra(Records):
 
     def _decided(self) -> Decision:
         services = self.view.services
-        gone = (self.observations.nodes_down_for(after_s, self.now) for after_s in GONE_AFTER_S)
-        context = DecisionContext(
+        gone = (self.observations.nodes_down_for_at_least(after_s, self.now) for after_s in GONE_AFTER_S)
+        context = OrchestratorPassInputs(
             self.now, self._rng, *gone, lambda task: self.observations.ran_for(task, self.now)
         )
         decision = decide(self.view, {*services.by_id, *services.services_with_tasks()}, context)

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from shoal.node.model.service_spec import (
-    OnEachNode,
+    GlobalServiceMode,
     Placement,
     Replicated,
     Reservations,
@@ -15,7 +15,7 @@ from shoal.node.model.service_spec import (
     ServiceMode,
     TaskSpec,
 )
-from shoal.node.services.orchestrator.observations import NodeAndTaskTimestamps
+from shoal.node.services.orchestrator.observations import NodeDownAndTaskStartTimes
 from tests.node.services.orchestra import Orchestra, template
 from tests.node.services.test_updates import config
 
@@ -57,7 +57,7 @@ def disturb(swarm: Orchestra, rng: random.Random) -> None:
         case 6:
             swarm.put_node(node, labels=labels)
         case 7:
-            swarm.observations = NodeAndTaskTimestamps()  # another manager leads, which has just started
+            swarm.observations = NodeDownAndTaskStartTimes()  # another manager leads, which has just started
             swarm.observations.resync_with_view(swarm.view, swarm.now)
         case _ if tasks:
             task = rng.choice(tasks)
@@ -71,7 +71,7 @@ def test_the_swarm_always_comes_to_what_is_wanted(seed: int) -> None:
     swarm = Orchestra(NODES)
     swarm.stop_s = rng.choice([0.0, 3.0, 20.0])
     swarm.create("web", 4, task_template=random_template(rng))
-    swarm.create("all", mode=ServiceMode(global_=OnEachNode()), task_template=random_template(rng))
+    swarm.create("all", mode=ServiceMode(global_=GlobalServiceMode()), task_template=random_template(rng))
     for _ in range(STEPS):
         disturb(swarm, rng)
         swarm.wait(rng.choice([0.0, 0.1, 1.0, 7.0, 20.0]))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.model.service_spec import (
-    OnEachNode,
+    GlobalServiceMode,
     Placement,
     ReplicatedJob,
     Reservations,
@@ -16,8 +16,8 @@ from shoal.node.model.service_spec import (
 )
 from tests.node.services.orchestra import Orchestra, template
 
-EVERYWHERE = ServiceMode(global_=OnEachNode())
-JOB_EVERYWHERE = ServiceMode(global_job=OnEachNode())
+EVERYWHERE = ServiceMode(global_=GlobalServiceMode())
+JOB_EVERYWHERE = ServiceMode(global_job=GlobalServiceMode())
 
 
 def test_a_global_service_has_one_task_on_each_node_also_on_new_ones() -> None:

@@ -7,7 +7,7 @@ import pytest
 from shoal.kvstore.store import Put
 from shoal.node.model.service_spec import TaskRestartPolicy
 from shoal.node.model.swarm import Orchestration, SwarmRecord, SwarmSpec
-from shoal.node.model.times import NANOSECONDS, rfc3339
+from shoal.node.model.times import NANOSECONDS, format_rfc3339
 from shoal.node.services.orchestrator import plan
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
@@ -98,7 +98,7 @@ def test_the_records_of_a_slot_have_a_limit_also_if_it_may_fail_a_million_times(
 def test_the_swarm_says_how_many_records_a_slot_keeps(limit: int, kept: int) -> None:
     swarm = Orchestra()
     spec = SwarmSpec(orchestration=Orchestration(task_history_retention_limit=limit))
-    now = rfc3339(swarm.now)
+    now = format_rfc3339(swarm.now)
     swarm.commit(
         Put(keys.SWARM, encode(SwarmRecord(id="s", created=now, updated=now, authority="", spec=spec)))
     )

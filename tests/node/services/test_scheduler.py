@@ -13,7 +13,7 @@ from shoal.node.model.service_spec import (
     Resources,
     ServiceEndpointSpec,
     ServicePort,
-    SpreadOver,
+    SpreadByLabelPreference,
 )
 from tests.node.services.orchestra import Orchestra, template
 
@@ -77,7 +77,7 @@ def test_tasks_are_spread_over_zones_first() -> None:
     swarm = Orchestra(nodes=3)
     for node, zone in (("node-1", "a"), ("node-2", "a"), ("node-3", "b")):
         swarm.put_node(node, labels={"zone": zone})
-    preference = PlacementPreference(spread=SpreadOver(spread_descriptor="node.labels.zone"))
+    preference = PlacementPreference(spread=SpreadByLabelPreference(spread_descriptor="node.labels.zone"))
     swarm.create("web", 6, task_template=template(placement=Placement(preferences=(preference,))))
     assert sorted(line[-2:] for line in swarm.running()) == ["n1", "n1", "n2", "n3", "n3", "n3"]
 

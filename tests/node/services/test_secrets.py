@@ -11,7 +11,7 @@ import pytest
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.model.container import ExecSpec
 from shoal.node.model.service import SecretRecord
-from shoal.node.model.times import rfc3339
+from shoal.node.model.times import format_rfc3339
 from shoal.node.services import sealing
 from shoal.node.services.task_controller import NO_ACCESS
 from shoal.node.state import keys
@@ -139,7 +139,7 @@ def test_a_secret_can_be_sent_again_but_not_changed() -> None:
 
 def test_a_task_says_that_nobody_can_read_its_secret() -> None:
     async def scenario(world: World) -> None:
-        now = rfc3339(world.clock.wall())
+        now = format_rfc3339(world.clock.wall())
         lost = SecretRecord(id="lost", name="pw", created=now, updated=now, sealed=b"sealed by who is gone")
         put = Put(keys.SECRETS + lost.id, encode(lost))
         await world.running_agent("node-1").swarm_cache.commit_change(lambda view: Transaction((), (put,)))
@@ -153,10 +153,10 @@ def test_a_task_says_that_nobody_can_read_its_secret() -> None:
 
 def test_sealed_data_opens_only_with_the_right_key() -> None:
     rng = random.Random(1)
-    sealed, key = sealing.seal(PASSWORD, rng)
+    sealed, key = sealing.encrypt_with_new_key(PASSWORD, rng)
     mine, others = rng.randbytes(32), rng.randbytes(32)
-    for_me = sealing.seal_key(key, sealing.public_key_of(mine), rng)
-    assert sealing.unseal(sealed, sealing.unseal_key(for_me, mine)) == PASSWORD
+    for_me = sealing.encrypt_key_for_node(key, sealing.public_key_of(mine), rng)
+    assert sealing.decrypt_with_key(sealed, sealing.decrypt_key_for_node(for_me, mine)) == PASSWORD
     for broken, private in ((for_me, others), (for_me[:-1] + b"x", mine), (b"", mine)):
-        with pytest.raises(sealing.UnsealError):
-            sealing.unseal_key(broken, private)
+        with pytest.raises(sealing.DecryptionError):
+            sealing.decrypt_key_for_node(broken, private)

@@ -187,7 +187,7 @@ def test_a_task_is_in_the_networks_of_its_service() -> None:
         )
         await becomes(world, task, "running")
         view = cache(world).view
-        own = [one for one in view.endpoints_on("node-2").values() if one.task]
+        own = [one for one in view.endpoints_on_node("node-2").values() if one.task]
         assert [(view.networks[one.network].name, one.task, one.interface) for one in own] == [
             ("ingress", "t1", "eth0"),
             ("back", "t1", "eth2"),

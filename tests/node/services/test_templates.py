@@ -6,7 +6,7 @@ from base64 import b64encode
 
 import pytest
 
-from shoal.node.services.templates import EXAMPLE, expand, expand_secret_or_config
+from shoal.node.services.templates import EXAMPLE, expand_secret_or_config, expand_template
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused, service_body
 from tests.node.services.test_service_logs import ALL, lines, read
@@ -94,13 +94,13 @@ LABELLED = {**EXAMPLE, "Service": {**EXAMPLE["Service"], "Labels": {"b": "2", "a
 
 @pytest.mark.parametrize(("text", "expanded"), EXPANDED)
 def test_the_language_is_gos(text, expanded) -> None:
-    assert expand(text, EXAMPLE) == expanded
+    assert expand_template(text, EXAMPLE) == expanded
 
 
 @pytest.mark.parametrize(("text", "message"), ERRORS)
 def test_errors_have_gos_words(text, message) -> None:
     with pytest.raises(ValueError, match=r"^template: expansion:") as raised:
-        expand(text, EXAMPLE)
+        expand_template(text, EXAMPLE)
     assert str(raised.value).replace('executing "expansion" ', "") == f"template: expansion:{message}"
 
 
@@ -123,7 +123,7 @@ def test_errors_have_gos_words(text, message) -> None:
     ],
 )
 def test_the_values_and_functions_of_swarm(text, expanded) -> None:
-    assert expand(text, LABELLED) == expanded
+    assert expand_template(text, LABELLED) == expanded
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_the_values_and_functions_of_swarm(text, expanded) -> None:
 )
 def test_a_template_cannot_stall_a_node(text, message) -> None:
     with pytest.raises(ValueError, match=message):
-        expand(text, EXAMPLE)
+        expand_template(text, EXAMPLE)
 
 
 def test_bytes_that_are_not_utf8_stay() -> None:

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from shoal.node.api.parse_service import service_spec
+from shoal.node.api.parse_service import parse_service_spec
 from shoal.node.errors import NodeError
 from shoal.node.services.normal_form import normalize_service_spec
-from shoal.node.services.templates import EXAMPLE, expand
+from shoal.node.services.templates import EXAMPLE, expand_template
 from shoal.node.services.validate_service import is_valid_image_reference, validate_service
 from tests.node.services.asking import published, service_body
 
@@ -20,7 +20,7 @@ ONE, TWO = ({"SecretID": each, "SecretName": each, "File": FILE} for each in ("o
 def said(spec: dict[str, Any]) -> str:
     """What the engine says to a spec."""
     with pytest.raises(NodeError) as refused:
-        validate_service(normalize_service_spec(service_spec(spec)))
+        validate_service(normalize_service_spec(parse_service_spec(spec)))
     return str(refused.value).removeprefix("rpc error: code = InvalidArgument desc = ")
 
 
@@ -106,4 +106,4 @@ def test_names_of_images(image: str, is_one: bool) -> None:
     ],
 )
 def test_templates(text: str, expanded: str) -> None:
-    assert expand(text, EXAMPLE) == expanded
+    assert expand_template(text, EXAMPLE) == expanded

@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 from scapy.layers.l2 import Ether
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4, parse_mac
-from shoal.node.stack.echo import EchoBinding, EchoError, EchoReply, EchoRequest
+from shoal.node.stack.echo import EchoError, EchoReply, EchoRequest, PingSocketBinding
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import Answer, UdpServer
-from shoal.node.stack.stack import Stack
+from shoal.node.stack.stack import IpStack
 from shoal.node.stack.udptable import Address, UdpBinding
 
 
@@ -25,11 +25,11 @@ class Cable:
     frames: list[bytes] = field(default_factory=list)
     """Everything that was ever sent, for looking at."""
     cut: bool = False
-    _ends: list[tuple[Stack, str]] = field(default_factory=list)
-    _queue: deque[tuple[tuple[Stack, str], bytes]] = field(default_factory=deque)
+    _ends: list[tuple[IpStack, str]] = field(default_factory=list)
+    _queue: deque[tuple[tuple[IpStack, str], bytes]] = field(default_factory=deque)
     _is_moving: bool = False
 
-    def plug(self, stack: Stack, name: str, mac: str, cidr: str, mtu: int = 1500) -> None:
+    def plug(self, stack: IpStack, name: str, mac: str, cidr: str, mtu: int = 1500) -> None:
         """Give a stack an interface on this cable."""
         end = (stack, name)
 
@@ -66,14 +66,14 @@ class Host:
 
     def __init__(self, seed: int = 1) -> None:
         self.counters = Counters()
-        self.stack = Stack(random.Random(seed), self.counters)
-        self.echo: EchoBinding = self.stack.echo.register_ping_socket(lambda: None)
+        self.stack = IpStack(random.Random(seed), self.counters)
+        self.echo: PingSocketBinding = self.stack.echo.register_ping_socket(lambda: None)
 
     def drops(self) -> dict[str, int]:
         """Every drop so far, by name."""
         return {name.value: count for (_, name), count in self.counters.drops.items()}
 
-    def dropped(self, name: Drop) -> int:
+    def dropped(self, name: DropReason) -> int:
         return self.counters.total_dropped(name)
 
     def ping(

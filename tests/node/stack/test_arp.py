@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from scapy.layers.l2 import ARP, Ether
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4
 from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.inspect import inspect
-from shoal.node.stack.neighbors import AnnouncementSchedule
+from shoal.node.stack.neighbors import GratuitousArpSchedule
 from tests.node.stack.cable import MAC_A, MAC_B, Cable, Host, pair
 
 
@@ -114,7 +114,7 @@ def test_an_announcement_moves_an_address_at_once() -> None:
     cable.plug(newcomer.stack, "eth0", "02:42:0a:00:01:ff", "10.0.1.4/24")
 
     newcomer.stack.resolution.neighbors.schedule_gratuitous_arps(
-        "eth0", parse_ipv4("10.0.1.4"), AnnouncementSchedule(1), 1.0
+        "eth0", parse_ipv4("10.0.1.4"), GratuitousArpSchedule(1), 1.0
     )
     newcomer.stack.run_due_timers(1.0)
 
@@ -128,13 +128,13 @@ def test_an_announcement_is_repeated_while_the_address_is_here() -> None:
     heard: list[float] = []
     a.stack.interfaces["eth0"].transmit = lambda frame, now: heard.append(now)
     a.stack.resolution.neighbors.schedule_gratuitous_arps(
-        "eth0", parse_ipv4("10.0.1.3"), AnnouncementSchedule(3, 0.5), 1.0
+        "eth0", parse_ipv4("10.0.1.3"), GratuitousArpSchedule(3, 0.5), 1.0
     )
     while (at := a.stack.wake_at) is not None:
         a.stack.run_due_timers(at)
     assert heard == [1.0, 1.5, 2.0]
     a.stack.resolution.neighbors.schedule_gratuitous_arps(
-        "eth0", parse_ipv4("10.0.1.3"), AnnouncementSchedule(2), 3.0
+        "eth0", parse_ipv4("10.0.1.3"), GratuitousArpSchedule(2), 3.0
     )
     a.stack.run_due_timers(3.0)
     a.stack.remove_interface("eth0")
@@ -204,9 +204,9 @@ def test_too_many_waiting_packets_are_dropped_by_name(alone: tuple[Host, Cable])
     for _ in range(105):
         host.ping("10.0.1.99")
 
-    assert host.dropped(Drop.NEIGHBOR_QUEUE_FULL) == 4
+    assert host.dropped(DropReason.NEIGHBOR_QUEUE_FULL) == 4
     host.let_time_pass(3.0)
-    assert host.dropped(Drop.NEIGHBOR_UNREACHABLE) == 101
+    assert host.dropped(DropReason.NEIGHBOR_UNREACHABLE) == 101
     assert len(host.answers()) == 101
 
 

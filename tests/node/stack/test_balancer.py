@@ -16,15 +16,15 @@ from hypothesis import strategies as st
 from scapy.layers.inet import IP, TCP, UDP
 from scapy.packet import Raw
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4
-from shoal.node.model.failpoint import OPEN, Disruption
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
+from shoal.node.model.failpoint import OPEN, PacketFaultEffect
+from shoal.node.stack.balancing_sandbox import LoadBalancerSandbox
 from shoal.node.stack.echo import EchoReply
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.translation import balancer as balancer_module
-from shoal.node.stack.translation.back_ends import BackEnds
-from shoal.node.stack.translation.balancer import Balancer, NoBackEnd
+from shoal.node.stack.translation.back_ends import BalancerBackendPool
+from shoal.node.stack.translation.balancer import Balancer, NoBackendAvailable
 from shoal.simulator.loop import run
 from tests.node.stack.test_sandbox import Room, soon
 
@@ -37,12 +37,12 @@ class Service(Room):
     def __init__(self, tasks: int = 2) -> None:
         super().__init__()
         self.client = self.sandbox("client")
-        self.balancing = self.sandbox("lb-app", BalancingSandbox)
-        assert isinstance(self.balancing, BalancingSandbox)
+        self.balancing = self.sandbox("lb-app", LoadBalancerSandbox)
+        assert isinstance(self.balancing, LoadBalancerSandbox)
         self.balancing.stack.interfaces["eth0"].add_address(f"{SERVICE}/32")
         self.balancer = self.balancing.balancer
         self.balancer.own = parse_ipv4("10.0.1.4")
-        self.back_ends = self.balancer.virtual[parse_ipv4(SERVICE)] = BackEnds("web")
+        self.back_ends = self.balancer.virtual[parse_ipv4(SERVICE)] = BalancerBackendPool("web")
         self.tasks = [self.sandbox(f"web.{number}") for number in range(1, tasks + 1)]
         for number in range(tasks):
             self.back_ends.add_or_update(self.address(number), takes_new=True)
@@ -121,8 +121,8 @@ def test_without_a_task_connections_and_datagrams_are_refused_and_pings_are_answ
         with pytest.raises(OSError, match="refused") as refused:
             await soon(datagrams.receive())
         assert refused.value.errno == errno.ECONNREFUSED
-        assert service.counters.total_dropped(Drop.NO_BACK_END) == 2
-        ping = service.client.echo_socket()
+        assert service.counters.total_dropped(DropReason.NO_BACK_END) == 2
+        ping = service.client.open_ping_socket()
         ping.send(SERVICE, 1, b"")
         assert isinstance(await soon(ping.receive()), EchoReply)
 
@@ -165,8 +165,8 @@ def test_a_closed_port_of_a_task_is_told_to_the_client() -> None:
 CLIENT, OWN = "10.0.1.3", parse_ipv4("10.0.1.4")
 
 
-def table(*tasks: str) -> tuple[Balancer, BackEnds]:
-    balancer, back_ends = Balancer(), BackEnds("web")
+def table(*tasks: str) -> tuple[Balancer, BalancerBackendPool]:
+    balancer, back_ends = Balancer(), BalancerBackendPool("web")
     balancer.own = OWN
     balancer.virtual[parse_ipv4(SERVICE)] = back_ends
     for task in tasks:
@@ -175,17 +175,17 @@ def table(*tasks: str) -> tuple[Balancer, BackEnds]:
 
 
 def test_a_fault_keeps_tasks_that_stop_until_it_ends() -> None:
-    faults = [Disruption(lost=True)]
-    back_ends = BackEnds("web", lambda: faults[0])
+    faults = [PacketFaultEffect(lost=True)]
+    back_ends = BalancerBackendPool("web", lambda: faults[0])
     one, two, three = (parse_ipv4(f"10.0.1.{number}") for number in (5, 6, 7))
     for task in (one, two, three):
         back_ends.add_or_update(task, takes_new=True)
     back_ends.add_or_update(two, takes_new=False)
     back_ends.remove(three)
     assert [back_ends.choose_next_task() for _ in range(3)] == [one, two, three]
-    assert back_ends.list_address_states() == [(one, True), (two, True), (three, True)]
+    assert back_ends.list_backend_states() == [(one, True), (two, True), (three, True)]
     faults[0] = OPEN
-    assert back_ends.list_address_states() == [(one, True), (two, False)]
+    assert back_ends.list_backend_states() == [(one, True), (two, False)]
     assert [back_ends.choose_next_task() for _ in range(3)] == [one, one, one]
 
 
@@ -293,7 +293,7 @@ def test_junk_is_translated_or_left_alone(data: bytes, rng: random.Random) -> No
 def test_no_task_takes_new_conversations() -> None:
     balancer, back_ends = table("10.0.1.5")
     back_ends.add_or_update(parse_ipv4("10.0.1.5"), takes_new=False)
-    with pytest.raises(NoBackEnd):
+    with pytest.raises(NoBackendAvailable):
         balancer.translate_packet(packet(TCP(sport=1, dport=80)), 0.0)
 
 
@@ -302,12 +302,12 @@ def test_a_packet_shorter_than_its_header_is_a_counted_drop(packet: bytes) -> No
     async def scenario(service: Service) -> None:
         frame = bytes.fromhex("02420a000104 02420a000103 0800") + packet
         service.balancing.frame_receiver_for("eth0")(frame, service.clock.now())
-        assert service.counters.drops == {("", Drop.MALFORMED_PACKET): 1}
+        assert service.counters.drops == {("", DropReason.MALFORMED_PACKET): 1}
 
     with_service(scenario)
 
 
-def offloaded() -> tuple[Balancer, BackEnds]:
+def offloaded() -> tuple[Balancer, BalancerBackendPool]:
     """A balancer with one connection, which has sent enough packets at time 0."""
     balancer, back_ends = table("10.0.1.5")
     balancer.offloads_changed = lambda: None

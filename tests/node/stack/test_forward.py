@@ -10,7 +10,7 @@ from scapy.layers.inet import ICMP, IP
 from scapy.layers.l2 import ARP, Ether
 from scapy.packet import Raw
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.errors import MessageTooLong
 from shoal.node.stack.forward import ForwardedPacket
@@ -84,7 +84,7 @@ def test_nobody_there_host_unreachable_from_the_router() -> None:
     (error,) = world.a.answers()
     assert isinstance(error, EchoError)
     assert (error.source, error.kind, error.code) == ("10.0.1.1", 3, 1)
-    assert world.router.dropped(Drop.NEIGHBOR_UNREACHABLE) == 1
+    assert world.router.dropped(DropReason.NEIGHBOR_UNREACHABLE) == 1
 
 
 def test_a_narrow_link_is_told_of_and_remembered_for_ten_minutes() -> None:
@@ -117,9 +117,9 @@ def test_the_hosts_rules_see_where_a_packet_comes_from_and_goes_to() -> None:
     world = World()
     seen: list[tuple[str, str, bytes]] = []
 
-    def isolate(forwarded: ForwardedPacket) -> Drop | None:
+    def isolate(forwarded: ForwardedPacket) -> DropReason | None:
         seen.append((forwarded.in_interface, forwarded.out_interface, forwarded.packet.destination))
-        return Drop.ISOLATED_NETWORKS
+        return DropReason.ISOLATED_NETWORKS
 
     world.router.stack.rules.judge = isolate
     assert world.a.ping("10.0.2.3") == []

@@ -17,7 +17,7 @@ from shoal.node.stack.fragments import (
     PACKETS_MAX,
     REASSEMBLY_S,
     DiscardedFragments,
-    Reassembly,
+    FragmentReassembler,
     split,
 )
 from shoal.node.wire import icmp, ipv4
@@ -53,7 +53,7 @@ def test_what_was_cut_up_comes_together_in_any_order(
         assert pieces == [packet]
         return
     order.shuffle(pieces)
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     results = [reassembly.add_fragment(ipv4.parse(one.emit()), 0.0) for one in pieces]
     assert results[:-1] == [None] * (len(pieces) - 1)
     assert results[-1] == packet
@@ -62,7 +62,7 @@ def test_what_was_cut_up_comes_together_in_any_order(
 
 def test_fragments_of_fragments_come_together_too() -> None:
     twice = [small for large in split(WHOLE, 1500) for small in split(large, 600)]
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     assert [reassembly.add_fragment(one, 0.0) for one in twice][-1] == WHOLE
 
 
@@ -80,14 +80,14 @@ def test_scapy_puts_our_fragments_together_and_we_scapys() -> None:
     assert bytes(defragment(ours)[0].payload) == WHOLE.payload  # type: ignore[no-untyped-call]
 
     packet = IP(src="10.0.1.4", dst="10.0.1.3", id=9) / ICMP() / bytes(4000)
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     results = [reassembly.add_fragment(ipv4.parse(bytes(one)), 0.0) for one in fragment(packet, 1480)]  # type: ignore[no-untyped-call]
     assert isinstance(results[-1], Packet)
     assert results[-1].payload == bytes(packet[ICMP])
 
 
 def test_a_copy_of_a_fragment_changes_nothing() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     reassembly.add_fragment(piece(0, 1480), 0.0)
     assert reassembly.add_fragment(piece(0, 1480), 0.0) == DiscardedFragments(1)
     assert reassembly.add_fragment(piece(1480, 3000, more=False), 0.0) == replace(WHOLE)
@@ -106,26 +106,26 @@ def test_a_copy_of_a_fragment_changes_nothing() -> None:
     ],
 )
 def test_a_fragment_that_cannot_belong_gives_the_whole_packet_up(liar: Packet) -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     reassembly.add_fragment(piece(0, 1480), 0.0)
     assert reassembly.add_fragment(liar, 0.0) == DiscardedFragments(2)
     assert reassembly.wake_at is None
 
 
 def test_two_different_ends_give_the_packet_up() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     reassembly.add_fragment(piece(1480, 3000, more=False), 0.0)
     assert reassembly.add_fragment(piece(1480, 2960, more=False), 0.0) == DiscardedFragments(2)
 
 
 def test_a_fragment_behind_the_end_gives_the_packet_up() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     reassembly.add_fragment(piece(1480, 2000, more=False), 0.0)
     assert reassembly.add_fragment(piece(2000, 2960), 0.0) == DiscardedFragments(2)
 
 
 def test_what_stays_incomplete_expires_after_thirty_seconds() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     reassembly.add_fragment(piece(0, 1480), 5.0)
     reassembly.add_fragment(piece(1480, 2960, identification=8), 6.0)
 
@@ -137,14 +137,14 @@ def test_what_stays_incomplete_expires_after_thirty_seconds() -> None:
 
 
 def test_memory_is_bounded_however_many_packets_are_begun() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     results = [reassembly.add_fragment(piece(0, 1480, identification=n), 0.0) for n in range(PACKETS_MAX + 3)]
     assert results.count(None) == PACKETS_MAX
     assert results[-1] == DiscardedFragments(1)
 
 
 def test_memory_is_bounded_however_large_the_packets_are() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     large = replace(WHOLE, payload=bytes(60_000), more_fragments=True)
     taken = sum(reassembly.add_fragment(replace(large, identification=n), 0.0) is None for n in range(200))
     assert taken == HELD_MAX_BYTES // (60_000 + 256)
@@ -153,7 +153,7 @@ def test_memory_is_bounded_however_large_the_packets_are() -> None:
 
 
 def test_memory_is_bounded_however_small_the_fragments_are() -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     results = [
         reassembly.add_fragment(
             replace(WHOLE, payload=bytes(8), fragment_offset=8 * n, more_fragments=True), 0.0
@@ -169,7 +169,7 @@ def test_memory_is_bounded_however_small_the_fragments_are() -> None:
 def test_junk_never_raises_and_every_fragment_is_accounted_for(
     pieces: list[tuple[int, int, bool, int]],
 ) -> None:
-    reassembly = Reassembly()
+    reassembly = FragmentReassembler()
     taken = whole = given_up = 0
     for begin, length, more, identification in pieces:
         one = replace(
@@ -212,6 +212,6 @@ def test_the_sender_is_told_when_a_packet_stayed_incomplete() -> None:
 def test_each_family_has_its_own_largest_packet(address_bytes: int, options: bytes, largest: int) -> None:
     for size in (largest, largest + 1):
         packet = Packet(bytes(address_bytes), bytes(address_bytes), 17, bytes(size), options=options)
-        reassembly = Reassembly()
+        reassembly = FragmentReassembler()
         last = [reassembly.add_fragment(one, 0.0) for one in split(packet, 1500)][-1]
         assert isinstance(last, Packet) == (size == largest)

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.wire import icmp, ipv4
@@ -40,7 +40,7 @@ async def ours(kernel: KernelPeer) -> AsyncIterator[tuple[Sandbox, Counters]]:
 @pytest.mark.parametrize("size", [0, 56, 1472, 3000, 60_000])
 async def test_the_kernel_answers_our_pings(answers: None, ours: tuple[Sandbox, Counters], size: int) -> None:
     sandbox, counters = ours
-    ping = sandbox.echo_socket()
+    ping = sandbox.open_ping_socket()
     payload = bytes(n & 0xFF for n in range(size))
     async with asyncio.timeout(TIMEOUT_S):
         for sequence in (1, 2, 3):
@@ -135,7 +135,7 @@ async def test_an_announcement_moves_our_address_in_the_kernels_table(
     other_mac = "02:42:0a:63:00:ff"
     kernel.run("ip", "neigh", "add", OURS, "lladdr", other_mac, "nud", "stale", "dev", "tap0")
     sandbox.announce_addresses("eth0")
-    ping = sandbox.echo_socket()
+    ping = sandbox.open_ping_socket()
     ping.send(KERNEL, 1, b"")
     async with asyncio.timeout(TIMEOUT_S):
         await ping.receive()
@@ -152,7 +152,7 @@ async def test_the_kernel_as_router_tells_where_packets_end(
     kernel.run("ip", "link", "set", "far0", "mtu", "1400", "up")
     kernel.run("ip", "link", "set", "far1", "up")
     sandbox.set_default_route(KERNEL, "eth0")
-    ping = sandbox.echo_socket()
+    ping = sandbox.open_ping_socket()
 
     async def error(destination: str, size: int = 8, *, ttl: int = 64) -> tuple[int, int, int | None]:
         ping.send(destination, 1, bytes(size), ttl=ttl, dont_fragment=True)
@@ -189,4 +189,4 @@ async def test_the_kernel_believes_our_router(kernel: KernelPeer, ours: tuple[Sa
         assert await error("10.99.2.9", 8) == (icmp.UNREACHABLE, icmp.NET_UNREACHABLE, 0)
         assert await error("10.99.1.9", 1472) == (icmp.UNREACHABLE, icmp.FRAGMENTATION_NEEDED, 1400)
     assert "mtu 1400" in kernel.run("ip", "route", "get", "10.99.1.9")
-    assert counters.total_dropped(Drop.NEEDS_FRAGMENTATION) == 1
+    assert counters.total_dropped(DropReason.NEEDS_FRAGMENTATION) == 1

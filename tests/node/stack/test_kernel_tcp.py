@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpStream
 from tests.node.stack.kernel_peer import KERNEL, OURS, KernelPeer, Trouble, kernel_peer
@@ -126,11 +126,12 @@ async def test_a_bad_link_loses_nothing(kernel: KernelPeer, begin, trouble: str)
     assert heard == there
     assert received == back
     assert {drop for _, drop in counters.drops} <= {
-        Drop.MALFORMED_PACKET,
-        Drop.NOT_FOR_ME,
-        Drop.UNKNOWN_PROTOCOL,
-        Drop.MARTIAN,
-        Drop.NO_LISTENER,  # a last segment was sent twice, and its second answer finds the connection closed
+        DropReason.MALFORMED_PACKET,
+        DropReason.NOT_FOR_ME,
+        DropReason.UNKNOWN_PROTOCOL,
+        DropReason.MARTIAN,
+        # a last segment was sent twice, and its second answer finds the connection closed
+        DropReason.NO_LISTENER,
     }
 
 
@@ -237,6 +238,6 @@ async def test_a_full_backlog_takes_no_more(kernel: KernelPeer, ours) -> None:  
         await third  # the kernel's second SYN comes after a second
         accepted += [await listener.accept(), await listener.accept()]
     assert [stream.remote for stream in accepted] == [caller.getsockname() for caller in callers]
-    assert counters.drops == {("", Drop.BACKLOG_FULL): 1}
+    assert counters.drops == {("", DropReason.BACKLOG_FULL): 1}
     for caller in callers:
         caller.close()

@@ -11,9 +11,9 @@ from shoal.node.stack.neighbors import (
     WAITING_MAX,
     WAITING_PER_NEIGHBOR_MAX,
     ArpRequest,
+    NeighborResolutionFailure,
     NeighborState,
     NeighborTable,
-    ResolutionFailed,
 )
 
 ADDRESS = bytes([10, 0, 1, 4])
@@ -51,10 +51,10 @@ def test_nobody_answers_three_requests_one_second_apart() -> None:
     table.queue_packet("eth0", ADDRESS, b"packet", 10.0)  # the caller sends the first request
 
     assert table.wake_at == 11.0
-    assert table.take_due_actions(10.9) == []
-    assert table.take_due_actions(11.0) == [ArpRequest("eth0", ADDRESS, None)]
-    assert table.take_due_actions(12.0) == [ArpRequest("eth0", ADDRESS, None)]
-    assert table.take_due_actions(13.0) == [ResolutionFailed("eth0", ADDRESS, (b"packet",))]
+    assert table.process_expired_timers(10.9) == []
+    assert table.process_expired_timers(11.0) == [ArpRequest("eth0", ADDRESS, None)]
+    assert table.process_expired_timers(12.0) == [ArpRequest("eth0", ADDRESS, None)]
+    assert table.process_expired_timers(13.0) == [NeighborResolutionFailure("eth0", ADDRESS, (b"packet",))]
     assert table.wake_at is None
     assert state(table, 13.0) is NeighborState.FAILED
 
@@ -63,7 +63,7 @@ def test_a_failed_neighbour_is_asked_again_by_the_next_packet() -> None:
     table = NeighborTable()
     table.queue_packet("eth0", ADDRESS, b"packet", 0.0)
     for now in (1.0, 2.0, 3.0):
-        table.take_due_actions(now)
+        table.process_expired_timers(now)
 
     assert table.queue_packet("eth0", ADDRESS, b"later", 20.0) == (True, 0)
     assert table.wake_at == 21.0
@@ -75,12 +75,14 @@ def test_a_neighbour_that_is_used_after_30_seconds_has_to_show_that_it_lives() -
     assert state(table, 29.9) is NeighborState.REACHABLE
     assert state(table, 30.0) is NeighborState.STALE
     assert table.wake_at == 1.0  # of the request that was answered in time
-    assert table.take_due_actions(30.0) == []
+    assert table.process_expired_timers(30.0) == []
     assert table.wake_at is None  # nobody is waiting for a neighbour that is not used
 
     assert table.find_mac_address("eth0", ADDRESS, 40.0) == MAC  # still good enough to send to
     assert state(table, 40.0) is NeighborState.DELAY
-    assert table.take_due_actions(45.0) == [ArpRequest("eth0", ADDRESS, MAC)]  # asked alone, not by broadcast
+    assert table.process_expired_timers(45.0) == [
+        ArpRequest("eth0", ADDRESS, MAC)
+    ]  # asked alone, not by broadcast
     assert state(table, 45.0) is NeighborState.PROBE
 
     table.update_if_known("eth0", ADDRESS, MAC, 45.1, is_reply=True)
@@ -91,10 +93,10 @@ def test_a_neighbour_that_is_gone_fails_after_three_probes() -> None:
     table = resolved()
     table.find_mac_address("eth0", ADDRESS, 40.0)
 
-    assert [table.take_due_actions(now) for now in (45.0, 46.0, 47.0)] == [
+    assert [table.process_expired_timers(now) for now in (45.0, 46.0, 47.0)] == [
         [ArpRequest("eth0", ADDRESS, MAC)]
     ] * 3
-    assert table.take_due_actions(48.0) == [ResolutionFailed("eth0", ADDRESS, ())]
+    assert table.process_expired_timers(48.0) == [NeighborResolutionFailure("eth0", ADDRESS, ())]
     assert table.find_mac_address("eth0", ADDRESS, 48.0) is None
 
 
@@ -185,11 +187,11 @@ def test_whatever_happens_time_always_settles_the_table(
             case "learn":
                 table.cache_mac_address("eth0", address, MAC, now)
             case "due":
-                table.take_due_actions(now)
+                table.process_expired_timers(now)
             case _:
                 table.update_if_known("eth0", address, MAC, now, is_reply=step == "reply")
     for _ in range(20):
         if table.wake_at is not None:
-            table.take_due_actions(table.wake_at + seconds)
+            table.process_expired_timers(table.wake_at + seconds)
     assert table.wake_at is None
     assert all(row.state not in ("INCOMPLETE", "DELAY", "PROBE") for row in table.list_neighbors(now))

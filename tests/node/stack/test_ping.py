@@ -9,7 +9,7 @@ from scapy.layers.inet import ICMP, IP
 from scapy.layers.l2 import ARP, Ether
 from scapy.packet import Raw
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.stack.echo import EchoReply
 from shoal.node.stack.errors import MessageTooLong
 from tests.node.stack.cable import MAC_A, MAC_B, Cable, Host, pair
@@ -171,7 +171,7 @@ def test_a_protocol_that_the_stack_does_not_speak_is_refused() -> None:
 
     (error,) = echoes(cable)
     assert (error[ICMP].type, error[ICMP].code) == (3, 2)
-    assert a.dropped(Drop.UNKNOWN_PROTOCOL) == 1
+    assert a.dropped(DropReason.UNKNOWN_PROTOCOL) == 1
 
 
 def test_padding_behind_a_packet_is_ignored() -> None:

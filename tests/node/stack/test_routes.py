@@ -10,12 +10,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.stack.inspect import RouteView, inspect
+from shoal.node.stack.inspect import RouteSnapshot, inspect
 from shoal.node.stack.routes import Route, RouteTable
 from tests.node.stack.cable import Cable, Host, pair
 
 
-def shown(host: Host) -> list[RouteView]:
+def shown(host: Host) -> list[RouteSnapshot]:
     return list(inspect(host.stack, 0.0).routes)
 
 
@@ -25,9 +25,9 @@ def test_an_address_brings_the_route_to_its_network() -> None:
     a.stack.routes.add("10.0.9.0/24", "10.0.1.2", "eth0")
 
     assert shown(a) == [
-        RouteView("default", "10.0.1.1", "eth0", "boot", "global", ""),
-        RouteView("10.0.1.0/24", "", "eth0", "kernel", "link", "10.0.1.3"),
-        RouteView("10.0.9.0/24", "10.0.1.2", "eth0", "boot", "global", ""),
+        RouteSnapshot("default", "10.0.1.1", "eth0", "boot", "global", ""),
+        RouteSnapshot("10.0.1.0/24", "", "eth0", "kernel", "link", "10.0.1.3"),
+        RouteSnapshot("10.0.9.0/24", "10.0.1.2", "eth0", "boot", "global", ""),
     ]
 
 
@@ -97,7 +97,7 @@ def test_the_source_is_the_address_nearest_to_the_next_hop() -> None:
     host.stack.routes.add("default", "192.168.7.1", "eth0")
 
     def source(destination: str) -> str:
-        return format_ipv4(host.stack.output.path_to(parse_ipv4(destination)).source)
+        return format_ipv4(host.stack.output.resolve_route_to(parse_ipv4(destination)).source)
 
     assert source("10.0.1.9") == "10.0.1.3"
     assert source("192.168.7.9") == "192.168.7.3"

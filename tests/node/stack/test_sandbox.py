@@ -15,7 +15,7 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.model.address import parse_mac
 from shoal.node.stack.echo import EchoError, EchoReply
-from shoal.node.stack.inspect import AddressView
+from shoal.node.stack.inspect import AddressSnapshot
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import SOCKETS_MAX, UdpSocket
 from shoal.simulator.loop import VirtualClock, run
@@ -62,7 +62,7 @@ async def soon(waiting: Coroutine[Any, Any, Any]) -> Any:
 def test_a_ping_waits_for_its_reply() -> None:
     async def scenario(room: Room) -> None:
         a, _ = room.sandbox("a"), room.sandbox("b")
-        ping = a.echo_socket()
+        ping = a.open_ping_socket()
         ping.send("10.0.1.4", 7, b"payload")
         assert await soon(ping.receive()) == EchoReply("10.0.1.4", 7, 64, b"payload", 0.0)
 
@@ -71,7 +71,7 @@ def test_a_ping_waits_for_its_reply() -> None:
 
 def test_the_stacks_timer_runs_by_itself() -> None:
     async def scenario(room: Room) -> None:
-        ping = room.sandbox("a").echo_socket()
+        ping = room.sandbox("a").open_ping_socket()
         ping.send("10.0.1.99", 1, b"")
         error = await soon(ping.receive())
         assert error == EchoError("10.0.1.3", 3, 1, 1, None, 3.0)
@@ -90,7 +90,7 @@ class HastyClock(VirtualClock):
 def test_a_timer_that_fires_a_moment_early_is_no_harm() -> None:
     async def scenario(room: Room) -> None:
         room.clock = HastyClock(asyncio.get_running_loop())
-        ping = room.sandbox("a").echo_socket()
+        ping = room.sandbox("a").open_ping_socket()
         ping.send("10.0.1.99", 1, b"")
         assert isinstance(await soon(ping.receive()), EchoError)
 
@@ -212,7 +212,7 @@ def test_a_network_lives_until_the_last_who_shares_it_is_closed() -> None:
         second = first.share_namespace("second")
         first.close()
         first.close()
-        ping = second.echo_socket()
+        ping = second.open_ping_socket()
         ping.send("10.0.1.99", 1, b"")
         assert isinstance(await soon(ping.receive()), EchoError)
         ping.send("10.0.1.99", 2, b"")
@@ -227,7 +227,7 @@ def test_a_network_lives_until_the_last_who_shares_it_is_closed() -> None:
 def test_a_closed_socket_says_so() -> None:
     async def scenario(room: Room) -> None:
         a = room.sandbox("a")
-        udp, echo = a.udp_socket(), a.echo_socket()
+        udp, echo = a.udp_socket(), a.open_ping_socket()
         for socket in (udp, echo):
             socket.close()
             socket.close()
@@ -257,7 +257,7 @@ def test_sockets_are_bounded() -> None:
 def test_an_announcement_reaches_the_segment() -> None:
     async def scenario(room: Room) -> None:
         a, b = room.sandbox("a"), room.sandbox("b")
-        ping = a.echo_socket()
+        ping = a.open_ping_socket()
         ping.send("10.0.1.4", 1, b"")
         await soon(ping.receive())
         b.remove_interface("eth0")
@@ -290,7 +290,7 @@ def test_what_ip_shows() -> None:
     async def scenario(room: Room) -> None:
         a, _ = room.sandbox("a"), room.sandbox("b")
         a.stack.interfaces["eth0"].peer_index = 7
-        ping = a.echo_socket()
+        ping = a.open_ping_socket()
         ping.send("10.0.1.4", 1, bytes(56))
         await soon(ping.receive())
 
@@ -303,7 +303,10 @@ def test_what_ip_shows() -> None:
             "00:00:00:00:00:00",
             ("LOOPBACK", "UP", "LOWER_UP"),
         )
-        assert lo.addresses == (AddressView("127.0.0.1/8", "", "host"), AddressView("::1/128", "", "host"))
+        assert lo.addresses == (
+            AddressSnapshot("127.0.0.1/8", "", "host"),
+            AddressSnapshot("::1/128", "", "host"),
+        )
         assert (eth0.index, eth0.name, eth0.mac, eth0.peer_index, eth0.state) == (
             2,
             "eth0",
@@ -311,7 +314,7 @@ def test_what_ip_shows() -> None:
             7,
             "UP",
         )
-        assert eth0.addresses == (AddressView("10.0.1.3/24", "10.0.1.255", "global"),)
+        assert eth0.addresses == (AddressSnapshot("10.0.1.3/24", "10.0.1.255", "global"),)
         assert (eth0.sent.packets, eth0.received.packets) == (2, 2)
         assert eth0.sent.bytes == 14 + 28 + 14 + 84
 

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4, parse_mac
 from shoal.node.stack.tcp.connection import SYN_RETRIES_MAX, TIME_WAIT_S, Connection
 from shoal.node.stack.tcp.state import State
@@ -288,7 +288,7 @@ def test_nobody_listens() -> None:
     client = link.connect(81)
     link.run(1.0)
     assert client.error == errno.ECONNREFUSED
-    assert link.hosts[1].dropped(Drop.NO_LISTENER) == 1
+    assert link.hosts[1].dropped(DropReason.NO_LISTENER) == 1
 
 
 def test_a_reset_must_hit_the_exact_number() -> None:

@@ -29,7 +29,7 @@ def transfer(seed):
                 seen.append(segment)
                 arrival.receive(receiver, segment, now)
             receiver.run_due_timers(now)
-            if receiver.free_send_bytes and rng.random() < (0.8 if receiver is client else seed % 3 * 0.03):
+            if receiver.send_buffer_space and rng.random() < (0.8 if receiver is client else seed % 3 * 0.03):
                 receiver.write(rng.randbytes(rng.randrange(1, 20_000)), now)
             if not receiver.error and not 40 < step < 90 and (receiver is server or step % 20 == 0):
                 seen.append(receiver.read(rng.randrange(1, 30_000)))

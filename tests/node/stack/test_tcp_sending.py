@@ -5,26 +5,26 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.stack.tcp.congestion import NewReno, RtoEstimator
-from shoal.node.stack.tcp.sending import SendSide
+from shoal.node.stack.tcp.sending import TcpSender
 
 MSS = 1000
 FIRST = 5000
 
 
-def side(written: int, window: int = 100_000) -> SendSide:
+def side(written: int, window: int = 100_000) -> TcpSender:
     """A sender that the other end has offered a window, with something to send."""
-    made = SendSide(FIRST, MSS, RtoEstimator())
+    made = TcpSender(FIRST, MSS, RtoEstimator())
     made.update_window(window)
     made.write(bytes(written))
     return made
 
 
-def sent(sending: SendSide, now: float = 0.0) -> list[int]:
+def sent(sending: TcpSender, now: float = 0.0) -> list[int]:
     """Which segments go out now: their place, in segments."""
     return [(sequence - FIRST) // MSS for sequence, _, _ in sending.segments_to_send(now)]
 
 
-def duplicates(sending: SendSide, number: int, count: int) -> None:
+def duplicates(sending: TcpSender, number: int, count: int) -> None:
     for _ in range(count):
         sending.process_ack(number, 0.1, may_be_duplicate=True)
 

@@ -9,7 +9,7 @@ from scapy.layers.inet import ICMP, IP, UDP
 from scapy.layers.l2 import ARP, Ether
 from scapy.packet import Raw
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4
 from tests.node.stack.cable import MAC_A, MAC_B, Cable, Host, pair
 
@@ -200,7 +200,7 @@ def test_errors_are_limited_for_each_sender() -> None:
         a.stack.receive_frame("eth0", datagram(), 0.0)
 
     assert len(cable.packets()) == 6
-    assert a.dropped(Drop.NO_LISTENER) == 20
+    assert a.dropped(DropReason.NO_LISTENER) == 20
 
 
 def test_an_error_comes_from_the_address_that_was_asked() -> None:

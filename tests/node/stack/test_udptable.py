@@ -13,7 +13,7 @@ from shoal.node.stack.udptable import (
     INBOX_MAX_BYTES,
     INBOX_MAX_DATAGRAMS,
     UdpBinding,
-    UdpTable,
+    UdpSocketTable,
 )
 
 OWN = bytes([10, 0, 1, 3])
@@ -21,14 +21,14 @@ OTHER_OWN = bytes([10, 0, 2, 3])
 FAR = (bytes([10, 0, 1, 9]), 5000)
 
 
-def bound(table: UdpTable, address: bytes, number: int) -> UdpBinding:
+def bound(table: UdpSocketTable, address: bytes, number: int) -> UdpBinding:
     binding = UdpBinding(lambda: None)
     table.bind(binding, (address, number))
     return binding
 
 
 def test_a_port_is_taken_once_for_each_address() -> None:
-    table = UdpTable(random.Random(1))
+    table = UdpSocketTable(random.Random(1))
     first = bound(table, OWN, 53)
     bound(table, OTHER_OWN, 53)
 
@@ -43,14 +43,14 @@ def test_a_port_is_taken_once_for_each_address() -> None:
 
 
 def test_a_bound_socket_cannot_be_bound_again() -> None:
-    table = UdpTable(random.Random(1))
+    table = UdpSocketTable(random.Random(1))
     with pytest.raises(OSError, match="Invalid argument"):
         table.bind(bound(table, OWN, 53), (OWN, 54))
 
 
 def test_free_ports_come_at_random_from_the_range_of_linux() -> None:
     def numbers(seed: int) -> list[int]:
-        table = UdpTable(random.Random(seed))
+        table = UdpSocketTable(random.Random(seed))
         return [bound(table, ANY, 0).local[1] for _ in range(100)]
 
     assert numbers(1) == numbers(1) != numbers(2)
@@ -60,7 +60,7 @@ def test_free_ports_come_at_random_from_the_range_of_linux() -> None:
 
 
 def test_a_datagram_is_for_whoever_stands_at_its_address() -> None:
-    table = UdpTable(random.Random(1))
+    table = UdpSocketTable(random.Random(1))
     exact = bound(table, OWN, 53)
     other = bound(table, OTHER_OWN, 53)
 

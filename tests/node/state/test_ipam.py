@@ -88,10 +88,14 @@ def test_overlap_and_its_two_surprises() -> None:
     )
     for subnet in refused:
         with pytest.raises(Forbidden, match="Pool overlaps with other one on this address space"):
-            ipam.check_overlap(subnet, index)
-    ipam.check_overlap(given("10.9.0.0/24", range="10.9.0.128/25"), index)  # the same again, another range
-    ipam.check_overlap(given("10.0.4.0/24", range="10.0.4.0/25"), index)  # with a range nobody looks
-    ipam.check_overlap(given("10.1.0.0/16"), index)
+            ipam.check_no_subnet_overlap(subnet, index)
+    ipam.check_no_subnet_overlap(
+        given("10.9.0.0/24", range="10.9.0.128/25"), index
+    )  # the same again, another range
+    ipam.check_no_subnet_overlap(
+        given("10.0.4.0/24", range="10.0.4.0/25"), index
+    )  # with a range nobody looks
+    ipam.check_no_subnet_overlap(given("10.1.0.0/16"), index)
 
 
 def test_two_networks_of_one_subnet_share_its_addresses() -> None:

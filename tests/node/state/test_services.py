@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from shoal.kvstore.follow import Snapshot
-from shoal.kvstore.store import Batch, Event, KeyValue
+from shoal.kvstore.store import KeyChangeEvent, KeyValue, WatchEventBatch
 from shoal.node.model.network import EndpointRecord
 from shoal.node.model.service import ServiceRecord, TaskRecord, TaskStatus, TaskStatusRecord
 from shoal.node.model.service_spec import ServiceSpec, TaskSpec, to_docker_field_name
@@ -58,8 +58,10 @@ def task(node: str = "") -> TaskRecord:
     )
 
 
-def written(key: str, record: object, revision: int) -> Batch:
-    return Batch(revision, (Event(key, KeyValue(key, encode(record), revision, revision)),))
+def written(key: str, record: object, revision: int) -> WatchEventBatch:
+    return WatchEventBatch(
+        revision, (KeyChangeEvent(key, KeyValue(key, encode(record), revision, revision)),)
+    )
 
 
 def test_a_view_knows_the_tasks_of_a_node_and_how_far_they_are() -> None:
@@ -89,5 +91,5 @@ def test_a_view_finds_the_endpoints_of_a_task() -> None:
     view.apply_update(written(keys.endpoint("w1", "e2"), plain, 2))
     assert list(view.services.task_endpoints("t1")) == ["e1"]
     assert not view.services.task_endpoints("")
-    view.apply_update(Batch(3, (Event(keys.endpoint("w1", "e1"), None),)))
+    view.apply_update(WatchEventBatch(3, (KeyChangeEvent(keys.endpoint("w1", "e1"), None),)))
     assert not view.services.task_endpoints("t1")

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from shoal.kvstore.follow import Snapshot
-from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Transaction
+from shoal.kvstore.store import Delete, KeyChangeEvent, KeyValue, Put, Transaction, WatchEventBatch
 from shoal.node.model.network import NetworkRecord
 from shoal.node.model.times import NEVER
 from shoal.node.state import keys
@@ -32,7 +32,9 @@ PLACES = (
 
 def put(view: View, key: str, value: bytes) -> None:
     revision = view.revision + 1
-    view.apply_update(Batch(revision, [Event(key, KeyValue(key, value, revision, revision))]))
+    view.apply_update(
+        WatchEventBatch(revision, [KeyChangeEvent(key, KeyValue(key, value, revision, revision))])
+    )
 
 
 @pytest.mark.parametrize("value", [b"", b"\xff", b'{"id": "\xff"}', b"{}", b"[]", b"null"])

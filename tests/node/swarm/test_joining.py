@@ -7,19 +7,19 @@ import asyncio
 import pytest
 
 from shoal.node.errors import Conflict, InvalidParameter, Unavailable
-from shoal.node.model.join_token import fingerprint, parse
+from shoal.node.model.join_token import ca_certificate_fingerprint, parse
 from shoal.node.model.member import Role
 from shoal.node.swarm.joining import JoinRequest
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import play, settle
 
-AUTHORITY = fingerprint(b"an authority")
+AUTHORITY = ca_certificate_fingerprint(b"an authority")
 NO_TOKEN = "A valid join token is necessary to join this cluster$"
 
 
 def token(world: World, role: Role, by: str = "node-1") -> str:
     """What a node shows."""
-    tokens = world.running_agent(by).swarm.swarm_facts().join_tokens
+    tokens = world.running_agent(by).swarm.state_for_docker_info().join_tokens
     assert tokens is not None
     return tokens.token_for_role(role)
 
@@ -97,7 +97,7 @@ def test_only_managers_show_and_rotate_tokens() -> None:
         await world.running_agent("node-1").swarm.ensure_join_tokens(AUTHORITY)
         await settle(world)
         worker = world.running_agent("node-4").swarm
-        assert worker.swarm_facts().join_tokens is None
+        assert worker.state_for_docker_info().join_tokens is None
         with pytest.raises(Unavailable, match="not a swarm manager"):
             worker.require_manager()
 

@@ -6,7 +6,7 @@ import pytest
 
 from shoal.kvstore.store import Delete, Transaction
 from shoal.node.errors import InvalidParameter, NodeError, Unavailable
-from shoal.node.model.facts import NodeDetails
+from shoal.node.model.facts import SwarmNodeWithStatus
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.simulator.world import World
@@ -17,7 +17,7 @@ WORKER = NodeSpec(role="worker", availability="active", labels={})
 MANAGER = NodeSpec(role="manager", availability="active", labels={})
 
 
-def seen(world: World, name: str, by: str = "node-1") -> NodeDetails:
+def seen(world: World, name: str, by: str = "node-1") -> SwarmNodeWithStatus:
     nodes = world.running_agent(by).swarm.nodes()
     return next(node for node in nodes if node.record.name == name)
 
@@ -82,7 +82,7 @@ def test_a_node_that_lives_is_removed_by_force_and_knows_it() -> None:
         assert [key for key in await swarm_keys(world) if "node-4" in key or address in key] == []
         assert not await reaches(world, "node-1", "web", address)
         removed = world.running_agent("node-4")
-        assert removed.swarm.swarm_facts().state == "error"
+        assert removed.swarm.state_for_docker_info().state == "error"
         with pytest.raises(Unavailable, match="not a swarm manager"):
             removed.swarm.nodes()
         with pytest.raises(NodeError, match="node node-4 does not belong to the swarm"):
@@ -93,7 +93,7 @@ def test_a_node_that_lives_is_removed_by_force_and_knows_it() -> None:
         await world.start("node-4")
         await settle(world)
         assert removed is not world.running_agent("node-4")
-        assert world.running_agent("node-4").swarm.swarm_facts().state == "active"
+        assert world.running_agent("node-4").swarm.state_for_docker_info().state == "active"
 
     play(scenario, nodes=4)
 
@@ -108,7 +108,7 @@ def test_a_node_that_was_away_when_it_was_removed_does_not_come_back_by_itself()
         world.thaw_node("node-4")
         await settle(world, DOWN_S)
         assert [key for key in await swarm_keys(world) if "node-4" in key] == []
-        assert world.running_agent("node-4").swarm.swarm_facts().state == "error"
+        assert world.running_agent("node-4").swarm.state_for_docker_info().state == "error"
 
     play(scenario, nodes=4)
 

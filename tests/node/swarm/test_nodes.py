@@ -11,7 +11,7 @@ import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.kinds import Partition, Plane
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys
 
@@ -35,7 +35,7 @@ def test_a_killed_node_is_forgotten_within_its_lease_and_nothing_else_changes() 
         assert await reaches(world, "node-1", "web-1", addresses[1])
         assert (await run(world, "node-1", "app", "nslookup", "web-2")).code == 0
         # The container still believes its ARP cache; the segment knows better.
-        assert world.running_agent("node-1").counters.total_dropped(Drop.NO_FORWARDING_ENTRY) == 1
+        assert world.running_agent("node-1").counters.total_dropped(DropReason.NO_FORWARDING_ENTRY) == 1
 
     play(scenario)
 
@@ -120,7 +120,7 @@ def test_a_partition_cuts_two_nodes_and_heals_by_itself() -> None:
         world.running_agent("node-1").faults.inject_fault(cut, world.clock.now())
         assert not await reaches(world, "node-1", "web-1", addresses[2])
         assert await reaches(world, "node-1", "web-1", addresses[1])
-        assert world.running_agent("node-1").counters.total_dropped(Drop.UNDERLAY_FAULT) > 0
+        assert world.running_agent("node-1").counters.total_dropped(DropReason.UNDERLAY_FAULT) > 0
         await settle(world, 5.0)
         assert await reaches(world, "node-1", "web-1", addresses[2])
 
@@ -161,9 +161,9 @@ def test_a_frozen_container_still_answers_pings() -> None:
 
 
 def _all():  # type: ignore[no-untyped-def]
-    from shoal.node.model.output import LogSpec
+    from shoal.node.model.output import DockerLogsOptions
 
-    return LogSpec()
+    return DockerLogsOptions()
 
 
 STORY = """

@@ -7,7 +7,7 @@ import pytest
 from shoal.node.chaos.kinds import Mode, Partition, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.fault_steps import PartitionStep
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused, service_body
 from tests.shoal.simulator.breaking import fault
@@ -66,4 +66,4 @@ def test_managers_that_reach_the_store_count_although_their_calls_are_cut(mode) 
 def test_a_partition_of_the_gossip_port_names_the_fault_that_has_its_effect() -> None:
     step = PartitionStep(at=0.0, lasts=1.0, groups=(("node-1",), ("node-2",)), ports=(7946,))
     with pytest.raises(InvalidParameter, match=r"do not gossip on port 7946 .* `watch`"):
-        list(injections(step, ["node-1", "node-2"], {}))
+        list(fault_injection_requests(step, ["node-1", "node-2"], {}))

@@ -37,7 +37,7 @@ def test_vlan(number: int, destination: bytes, source: bytes, payload: bytes) ->
 
 @given(st.sampled_from([1, 2]), macs, addresses, macs, addresses)
 def test_arp(operation: int, mac: bytes, address: bytes, other_mac: bytes, other: bytes) -> None:
-    packet = arp.Arp(operation, mac, address, other_mac, other)
+    packet = arp.ArpPacket(operation, mac, address, other_mac, other)
     read = ARP(packet.emit())
     assert (read.op, read.hwsrc, read.psrc) == (operation, format_mac(mac), format_ipv4(address))
     assert (read.hwdst, read.pdst) == (format_mac(other_mac), format_ipv4(other))

@@ -10,7 +10,7 @@ from socket import inet_aton
 import pytest
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.encryption import Encryption
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
@@ -18,7 +18,7 @@ from shoal.node.datapath.vtep import Vtep
 from shoal.node.interfaces import Channel
 from shoal.node.model.encryption import KeyRing
 from shoal.node.wire import esp, vxlan
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 
 A, B = "192.168.65.2", "192.168.65.3"
 REAL_KEY, REAL_TAG = bytes.fromhex("76f8cf751b5610c4b7e633906ffb7002"), 31448
@@ -48,7 +48,7 @@ def test_padding_fills_a_multiple_of_four_and_every_bit_is_authenticated(size: i
     assert len(packet) == (28 if size < 3 else 32)
     assert association.decrypt_packet(packet) == bytes(size)
     for bit in range(8 * len(packet)):
-        with pytest.raises(Malformed):
+        with pytest.raises(MalformedPacket):
             association.decrypt_packet((int.from_bytes(packet) ^ 1 << bit).to_bytes(len(packet)))
 
 
@@ -102,7 +102,7 @@ def test_malformed_esp_is_always_a_counted_drop(is_observed: bool) -> None:
         board.receive(Channel.DATA, A, _hostile(rng, good, association), 0.0)
         count += 1
     assert (delivered, sum(counters.drops.values()), counters.unaccounted_frame_count()) == ([], count, 0)
-    assert counters.total_dropped(Drop.ESP_DAMAGED)
-    assert counters.total_dropped(Drop.ESP_UNKNOWN_KEY)
+    assert counters.total_dropped(DropReason.ESP_DAMAGED)
+    assert counters.total_dropped(DropReason.ESP_UNKNOWN_KEY)
     board.receive(Channel.DATA, A, good[:4] + b"\1\2\3" + good[7:], 0.0)  # the label decides nothing
     assert delivered == [frame]

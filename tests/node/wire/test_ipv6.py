@@ -10,10 +10,10 @@ from scapy.layers.l2 import Ether
 from scapy.packet import Raw
 
 from shoal.node.datapath.vtep import flow_hash
-from shoal.node.model.address import format_ip, link_local_of, parse_ip, parse_mac
+from shoal.node.model.address import format_ip, link_local_ipv6_from_mac, parse_ip, parse_mac
 from shoal.node.observe import capture_expression
 from shoal.node.wire import discovery, icmp, ip, ipv4, show, super_frame, udp
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 
 A, B = "fd00::2", "fd00::ab:cdef"
 ENDS = parse_ip(A), parse_ip(B)
@@ -25,7 +25,7 @@ HOP_BY_HOP = inet6.IPv6ExtHdrHopByHop(options=[inet6.RouterAlert()])
 
 def test_an_address_has_one_text_and_a_mac_gives_the_link_local_one():
     assert format_ip(parse_ip("FD00:0:0:0:0:0:00AB:CDEF")) == B
-    assert format_ip(link_local_of(parse_mac(MAC))) == "fe80::42:aff:fe00:103"
+    assert format_ip(link_local_ipv6_from_mac(parse_mac(MAC))) == "fe80::42:aff:fe00:103"
 
 
 @pytest.mark.parametrize("options", [Raw(), HOP_BY_HOP])
@@ -53,12 +53,12 @@ def test_a_packet_is_read_and_written_to_the_same_bytes(options, offset):
     ],
 )
 def test_wrong_headers_are_malformed(data):
-    with pytest.raises(Malformed):
+    with pytest.raises(MalformedPacket):
         ip.parse_ipv6(data)
 
 
 def test_udp_needs_a_checksum():
-    with pytest.raises(Malformed, match="no checksum"):
+    with pytest.raises(MalformedPacket, match="no checksum"):
         udp.parse(bytes(HEADER / UDP(chksum=0))[40:], *ENDS)
 
 
@@ -85,8 +85,8 @@ def test_icmpv6_has_the_values_of_icmp(layer, message):
 
 
 def test_neighbour_discovery():
-    asking = discovery.Solicitation(*ENDS, ENDS[1], parse_mac(MAC))
-    answer = discovery.Advertisement(*ENDS, ENDS[0], parse_mac(MAC), is_solicited=True)
+    asking = discovery.NeighborSolicitation(*ENDS, ENDS[1], parse_mac(MAC))
+    answer = discovery.NeighborAdvertisement(*ENDS, ENDS[0], parse_mac(MAC), is_solicited=True)
     for message, layer in (
         (asking, inet6.ICMPv6ND_NS(tgt=B) / inet6.ICMPv6NDOptSrcLLAddr(lladdr=MAC)),
         (answer, inet6.ICMPv6ND_NA(tgt=A, R=0, S=1, O=1) / inet6.ICMPv6NDOptDstLLAddr(lladdr=MAC)),
@@ -105,7 +105,7 @@ def test_a_super_frame_is_cut_into_the_segments_of_a_wire():
     whole = super_frame.parse(segment(0, data), 1000)
     expected = [segment(at, data[at : at + 1000]) for at in (0, 1000, 2000)]
     assert super_frame.cut(whole) == expected
-    packet = ip.parse(super_frame.strip_header(whole, 14))
+    packet = ip.parse(super_frame.strip_outer_header(whole, 14))
     assert (packet.longest_segment_length, [one.emit() for one in packet.split_into_segments()]) == (
         1060,
         [one[14:] for one in expected],

@@ -14,7 +14,7 @@ from scapy.utils import rdpcap
 from shoal.node.model.address import mac_from_ipv4
 from shoal.node.wire import arp, ethernet, icmp, ipv4, show, tcp, udp
 from shoal.node.wire.checksum import checksum
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 from shoal.node.wire.vxlan import header
 from tests.support import vxlan
 
@@ -41,7 +41,7 @@ def test_junk_is_read_or_malformed(data: bytes) -> None:
     for parse in PARSERS:
         try:
             parse(data)
-        except Malformed:
+        except MalformedPacket:
             continue
     assert " ".join(show.describe_layers(data))
 
@@ -87,7 +87,7 @@ def test_every_datagram_of_a_real_swarm_is_read_and_written_alike() -> None:
 def test_a_vni_that_is_none_is_refused() -> None:
     with pytest.raises(ValueError, match="16777216"):
         header(2**24)
-    with pytest.raises(Malformed, match="without a valid network identifier"):
+    with pytest.raises(MalformedPacket, match="without a valid network identifier"):
         vxlan.parse(bytes(30))
 
 
@@ -109,7 +109,7 @@ def test_any_options_are_read_or_malformed(options: bytes) -> None:
     whole = whole[:16] + checksum(pseudo + whole).to_bytes(2, "big") + whole[18:]
     try:
         segment = tcp.parse(whole, source, destination)
-    except Malformed as error:
+    except MalformedPacket as error:
         reason = str(error)
     else:
         reason = "" if segment.payload == b"" else "payload"

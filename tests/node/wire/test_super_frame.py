@@ -9,7 +9,7 @@ import pytest
 from scapy.layers.inet import IPOption_NOP
 
 from shoal.node.wire import ipv4, super_frame, vxlan
-from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.malformed import MalformedPacket
 from shoal.node.wire.super_frame import SuperFrame
 from tests.support.super_frames import HEADERS, MSS, flat, on_a_wire, whole
 
@@ -30,7 +30,7 @@ def test_parts_and_outer_headers_keep_the_segments() -> None:
     frame, wire, header = whole(), on_a_wire(), vxlan.header(7)
     assert flat([frame.slice_segments(0, 3), frame.slice_segments(3, 1), frame.slice_segments(4, 6)]) == wire
     assert super_frame.cut(header + frame) == [header + one for one in wire]
-    packet = ipv4.parse(super_frame.strip_header(frame, 14))
+    packet = ipv4.parse(super_frame.strip_outer_header(frame, 14))
     assert [one.emit() for one in packet.split_into_segments()] == [one[14:] for one in wire]
     assert (packet.segment_count, packet.longest_segment_length) == (10, len(wire[0]) - 14)
 
@@ -52,12 +52,12 @@ def test_parts_and_outer_headers_keep_the_segments() -> None:
 def test_a_false_one_is_refused(at: int, value: int, size: int) -> None:
     data = bytearray(whole())
     data[at] = value
-    with pytest.raises(Malformed):
+    with pytest.raises(MalformedPacket):
         super_frame.parse(bytes(data), size)
 
 
 def test_padding_cannot_make_it_huge() -> None:
-    with pytest.raises(Malformed):
+    with pytest.raises(MalformedPacket):
         super_frame.parse(whole(2000) + bytes(60_000), 1)
 
 
@@ -66,7 +66,7 @@ def test_junk_is_refused_or_tells_the_truth_about_its_segments() -> None:
     for _ in range(3000):
         data = bytearray(good[: rng.choice([len(good), len(good), rng.randrange(1, 90)])])
         data[rng.randrange(min(HEADERS, len(data)))] = rng.randrange(256)
-        with contextlib.suppress(Malformed):
+        with contextlib.suppress(MalformedPacket):
             made = super_frame.parse(bytes(data), rng.choice([500, 2499, 65_535]))
             if isinstance(made, SuperFrame):
                 sizes = [len(one) for one in made.split_into_frames()]

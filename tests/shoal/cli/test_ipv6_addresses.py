@@ -7,7 +7,7 @@ import pytest
 
 from shoal.cli.output import print_table
 from shoal.cli.packet_trace import describe_unanswered_arp, split_destination
-from shoal.cluster.capture.walk import PacketTraceStep, request_hop_names, select_packet_path
+from shoal.cluster.capture.walk import PacketTraceStep, hop_names_on_request_path, select_packet_path
 from shoal.node.model.address import parse_ip
 from shoal.node.model.capture import CapturePoint
 from shoal.node.wire import discovery, ethernet, icmp, ipv4
@@ -35,8 +35,8 @@ def test_a_trace_follows_neighbour_discovery_as_it_follows_arp():
         point = CapturePoint(interface=interface, stage=stage)
         return PacketTraceStep("node-1", at_ns, point, bytes(12) + ethernet.IPV6 + packet)
 
-    asking = discovery.Solicitation(NEAR, discovery.solicited_node_address(FAR), FAR, bytes(6)).emit()
-    answer = discovery.Advertisement(FAR, NEAR, FAR, bytes(6), is_solicited=True).emit()
+    asking = discovery.NeighborSolicitation(NEAR, discovery.solicited_node_address(FAR), FAR, bytes(6)).emit()
+    answer = discovery.NeighborAdvertisement(FAR, NEAR, FAR, bytes(6), is_solicited=True).emit()
     ping = ipv4.Packet(NEAR, FAR, ipv4.PROTOCOL_ICMP, icmp.Echo(True, 1, 1, b"").emit(NEAR, FAR)).emit()
     steps = [
         step(1, "probe eth0", "transmit", asking),
@@ -46,6 +46,6 @@ def test_a_trace_follows_neighbour_discovery_as_it_follows_arp():
         step(3, "web eth0", "deliver", ping),
     ]
     assert select_packet_path(steps, "node-1", "probe", FAR) == steps
-    assert request_hop_names(steps, "probe", FAR) == ["probe", "node-1", "web"]
+    assert hop_names_on_request_path(steps, "probe", FAR) == ["probe", "node-1", "web"]
     assert describe_unanswered_arp(tuple(steps), "fd00::2") == ""
     assert "answers neighbour discovery for fd00::2" in describe_unanswered_arp(tuple(steps[:2]), "fd00::2")

@@ -30,7 +30,7 @@ def test_lines_fit_and_no_word_is_cut(tour: Tour, capsys: pytest.CaptureFixture[
     )
     tour.print_message(words)
     tour.print_title(words)
-    tour.report_check(words, True, "after 3.2 s")
+    tour.report_check_result(words, True, "after 3.2 s")
     tour.print_output(ROW)
     shown = capsys.readouterr().out
     assert all(len(line) <= COLUMNS for line in shown.splitlines()), shown

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.authority import issue_certificate, list_certificates, make_authority
+from shoal.cluster.authority import create_certificate_authority, issue_certificate, list_certificates
 from shoal.cluster.record import ClusterError
-from shoal.node.edge.tls.x509 import Subject
+from shoal.node.edge.tls.x509 import CertificateSubject
 
-NODE = Subject("node-1", "manager", (), ("10.0.0.1",))
+NODE = CertificateSubject("node-1", "manager", (), ("10.0.0.1",))
 
 
 def contents(directory: Path) -> dict[str, bytes]:
@@ -20,11 +20,11 @@ def contents(directory: Path) -> dict[str, bytes]:
 
 
 def test_nothing_is_written_over_unless_asked_for(tmp_path: Path) -> None:
-    make_authority(tmp_path, "classroom", time.time())
+    create_certificate_authority(tmp_path, "classroom", time.time())
     issue_certificate(tmp_path, NODE, time.time())
     before = contents(tmp_path)
     with pytest.raises(ClusterError, match="there is already an authority in"):
-        make_authority(tmp_path, "classroom", time.time())
+        create_certificate_authority(tmp_path, "classroom", time.time())
     with pytest.raises(ClusterError, match="already exists: use --replace to replace the certificate"):
         issue_certificate(tmp_path, NODE, time.time())
     assert contents(tmp_path) == before
@@ -35,7 +35,7 @@ def test_nothing_is_written_over_unless_asked_for(tmp_path: Path) -> None:
 
 def test_all_files_are_their_owners_alone(tmp_path: Path) -> None:
     directory = tmp_path / "certificates"
-    make_authority(directory, "classroom", time.time())
+    create_certificate_authority(directory, "classroom", time.time())
     issue_certificate(directory, NODE, time.time())
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in directory.rglob("*")}
     assert modes == {
@@ -49,7 +49,7 @@ def test_all_files_are_their_owners_alone(tmp_path: Path) -> None:
 
 
 def test_the_key_of_the_authority_stays_where_it_is(tmp_path: Path) -> None:
-    make_authority(tmp_path, "classroom", time.time())
+    create_certificate_authority(tmp_path, "classroom", time.time())
     place = issue_certificate(tmp_path, NODE, time.time())
     assert sorted(path.name for path in place.iterdir()) == ["ca.pem", "cert.pem", "key.pem"]
     assert [issued.shown.name for issued in list_certificates(tmp_path)] == ["classroom", "node-1"]
@@ -57,13 +57,13 @@ def test_the_key_of_the_authority_stays_where_it_is(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["authority", "..", "a/b"])
 def test_a_name_that_leads_elsewhere_is_refused(tmp_path: Path, name: str) -> None:
-    make_authority(tmp_path, "classroom", time.time())
+    create_certificate_authority(tmp_path, "classroom", time.time())
     with pytest.raises(ClusterError, match="cannot name a certificate"):
-        issue_certificate(tmp_path, Subject(name, "manager"), time.time())
+        issue_certificate(tmp_path, CertificateSubject(name, "manager"), time.time())
 
 
 def test_a_spoilt_certificate_is_named(tmp_path: Path) -> None:
-    make_authority(tmp_path, "classroom", time.time())
+    create_certificate_authority(tmp_path, "classroom", time.time())
     spoilt = issue_certificate(tmp_path, NODE, time.time()) / "cert.pem"
     spoilt.write_text("-")
     with pytest.raises(ClusterError, match=f"^{spoilt} cannot be read: this is no certificate"):

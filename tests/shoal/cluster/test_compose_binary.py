@@ -93,7 +93,7 @@ def test_output_that_is_no_project_is_refused(machine, config):
     install("docker-compose", NEW, config)
     with pytest.raises(Unsupported, match=r"docker-compose config prints no project in JSON.*apt install"):
         shoal.play("box.yaml", live=True)
-    assert compose.variable_assignments(Path("compose.yaml")) == []
+    assert compose.project_env_var_assignments(Path("compose.yaml")) == []
 
 
 @pytest.mark.parametrize(

@@ -11,8 +11,8 @@ from shoal.cli.commands.scenario import check
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.compose_files import (
     compose_command,
-    find_files,
-    is_named_after_folder,
+    find_compose_files,
+    is_project_named_after_folder,
     run_command,
 )
 from shoal.scenario.files.load import load, with_relative_folders
@@ -43,15 +43,15 @@ def write(folder: Path, names: str, env: str = "") -> None:
 def test_the_project_is_the_one_that_compose_finds(tmp_path: Path, names: str, env: str, start: str) -> None:
     write(tmp_path, names, env)
     reference = run_command(*compose_command(), "config", "--format", "json", cwd=tmp_path / start)
-    assert read_model(find_files(folder=tmp_path / start)) == json.loads(reference.stdout)
+    assert read_model(find_compose_files(folder=tmp_path / start)) == json.loads(reference.stdout)
 
 
 def test_only_a_default_name_gets_its_override(tmp_path: Path) -> None:
     write(tmp_path, "compose.yaml compose.override.yaml other.yaml")
-    assert find_files([Path("compose.yaml")], tmp_path)[1:] == (tmp_path / "compose.override.yaml",)
-    assert find_files([Path("other.yaml")], tmp_path) == (tmp_path / "other.yaml",)
+    assert find_compose_files([Path("compose.yaml")], tmp_path)[1:] == (tmp_path / "compose.override.yaml",)
+    assert find_compose_files([Path("other.yaml")], tmp_path) == (tmp_path / "other.yaml",)
     with pytest.raises(Unsupported, match=r"there is no Compose file .*typo.yaml"):
-        find_files([Path("typo.yaml")], tmp_path)
+        find_compose_files([Path("typo.yaml")], tmp_path)
 
 
 def test_a_scenario_names_several_files(tmp_path: Path) -> None:
@@ -64,10 +64,10 @@ def test_a_scenario_names_several_files(tmp_path: Path) -> None:
 def test_a_name_comes_from_the_file_a_variable_or_the_folder(tmp_path: Path) -> None:
     write(tmp_path, "a.yml", "# COMPOSE_PROJECT_NAME=shop")
     (tmp_path / "b.yml").write_text("name: shop")
-    assert is_named_after_folder([tmp_path / "a.yml"])
-    assert not is_named_after_folder([tmp_path / "a.yml", tmp_path / "b.yml"])
+    assert is_project_named_after_folder([tmp_path / "a.yml"])
+    assert not is_project_named_after_folder([tmp_path / "a.yml", tmp_path / "b.yml"])
     (tmp_path / ".env").write_text("COMPOSE_PROJECT_NAME=shop")
-    assert not is_named_after_folder([tmp_path / "a.yml"])
+    assert not is_project_named_after_folder([tmp_path / "a.yml"])
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from tests.support.waiting import wait_until
 
 
@@ -47,7 +47,7 @@ def test_requests_share_a_connection_until_the_client_is_closed(node, keeps_aliv
     with closing(EngineClient(node.server_address, keeps_alive=keeps_alive)) as engine:
         assert [engine.request_bytes("GET", f"/{n}") for n in range(3)] == [b"/0", b"/1", b"/2"]
     wait_until(lambda: node.closed == node.accepted == connections)
-    with pytest.raises(EngineError, match="the client is closed"):
+    with pytest.raises(EngineApiError, match="the client is closed"):
         engine.request_bytes("GET", "/")
 
 

@@ -22,9 +22,9 @@ from shoal.node.chaos.table import FaultTable
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
 from tests.support.waiting import TIMEOUT_S
@@ -42,7 +42,7 @@ async def test_a_fault_is_healed_though_its_node_was_not_heard_out(tmp_path: Pat
     cluster = Cluster(
         name="c", directory=tmp_path, block=0, swarm=False, nodes=[NodeEntry(config=config, state="ready")]
     )
-    async with serving(address, port, GrpcControl(clock), faults):
+    async with serving(address, port, GrpcControlTransport(clock), faults):
         hosts = connected(cluster)
         injecting = asyncio.create_task(
             hosts.inject_fault(
@@ -70,7 +70,7 @@ async def with_a_cut(
     monkeypatch.setattr(NodeEntry, "is_alive", True)
     monkeypatch.setattr(node_processes, "freeze", lambda _: True)
     monkeypatch.setattr(node_processes, "resume", lambda _: True)
-    async with serving(address, port, GrpcControl(clock), faults):
+    async with serving(address, port, GrpcControlTransport(clock), faults):
         hosts = connected(Cluster(name="c", directory=folder, block=0, swarm=False, nodes=[entry]))
         monkeypatch.setattr(hosts, "read_node_entry", lambda _: entry)
         await hosts.inject_fault(
@@ -83,7 +83,7 @@ async def with_a_cut(
 @pytest.mark.parametrize(
     ("error", "raised", "text"),
     [
-        (Unreachable("timeout"), Unavailable, "cut stays in force on node-1"),
+        (NodeUnreachable("timeout"), Unavailable, "cut stays in force on node-1"),
         (KeyError("a bug"), KeyError, "a bug"),
     ],
 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from shoal.cluster.log_files import LogFile, rotate
+from shoal.cluster.log_files import NodeLogFollower, rotate_oversized_logs
 from shoal.node.config import NodeConfig
 
 BYTES_MAX = 1000
@@ -14,7 +14,7 @@ BYTES_MAX = 1000
 def test_whoever_goes_on_writing_does_so_in_a_log_that_began_anew(tmp_path: Path) -> None:
     log = tmp_path / "node-1" / "output.log"
     log.parent.mkdir()
-    reader = LogFile(NodeConfig(name="node-1", directory=log.parent, log_file=Path("/dev/stdout")))
+    reader = NodeLogFollower(NodeConfig(name="node-1", directory=log.parent, log_file=Path("/dev/stdout")))
     with log.open("ab") as inherited:
         command = ["sh", "-c", "while read line; do echo $line; echo done >&2; done"]
         writer = subprocess.Popen(
@@ -29,11 +29,11 @@ def test_whoever_goes_on_writing_does_so_in_a_log_that_began_anew(tmp_path: Path
 
     try:
         write("x" * 900)
-        rotate(tmp_path, BYTES_MAX)
+        rotate_oversized_logs(tmp_path, BYTES_MAX)
         assert len(reader.read_new_lines()) == 1
         write("the last words")
         write("y" * 900)
-        rotate(tmp_path, BYTES_MAX)
+        rotate_oversized_logs(tmp_path, BYTES_MAX)
         assert log.read_text() == ""
         older = log.with_name("output.log.1").read_text()
         assert len(older) == BYTES_MAX
@@ -49,6 +49,6 @@ def test_whoever_goes_on_writing_does_so_in_a_log_that_began_anew(tmp_path: Path
 def test_on_a_full_disk_a_log_that_is_too_big_makes_room(tmp_path: Path) -> None:
     (tmp_path / "broker.log").write_bytes(b"x" * 2 * BYTES_MAX)
     (tmp_path / "broker.log.1").symlink_to("/dev/full")
-    rotate(tmp_path, BYTES_MAX)
+    rotate_oversized_logs(tmp_path, BYTES_MAX)
     assert [path.name for path in tmp_path.iterdir()] == ["broker.log"]
     assert (tmp_path / "broker.log").stat().st_size == 0

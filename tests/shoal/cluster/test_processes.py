@@ -13,7 +13,7 @@ from shoal.cluster.processes import (
     ProcessIdentity,
     identify_process,
     is_process_alive,
-    is_stopped,
+    is_stopped_by_signal,
     send_signal,
     wait_for_exit,
 )
@@ -35,7 +35,7 @@ def test_a_process_is_seen_to_pause_and_to_go() -> None:
     assert process is not None
     assert send_signal(process, signal.SIGSTOP)
     os.waitpid(child.pid, os.WUNTRACED)
-    assert is_stopped(process)
+    assert is_stopped_by_signal(process)
     assert wait_for_exit([process], 0.05) == [process]
     assert send_signal(process, signal.SIGKILL)
     child.wait()

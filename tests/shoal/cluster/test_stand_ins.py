@@ -13,11 +13,11 @@ from shoal.cluster.testbed.compose import ComposeProjectRunner
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
+from shoal.node.edge.telemetry.log_output import LogLineWriter
 from shoal.node.errors import Unavailable
-from shoal.node.images.content import RegistryUnreachable, TemporaryFailure
-from shoal.node.images.transfers import ImageTransfers
+from shoal.node.images.content import RegistryUnreachable, TemporaryRegistryFailure
+from shoal.node.images.transfers import ImageTransferManager
 from shoal.node.runtime import catalogue
 from shoal.scenario.worlds.testbed import Outcome, Unsupported
 
@@ -29,22 +29,22 @@ def cluster(tmp_path):
 
 
 def log_of(cluster):
-    output = LogOutput(cluster.nodes[0].config.log_path)
-    return closing(LogTelemetry("node-1", output, SystemClock(), "info", "text"))
+    output = LogLineWriter(cluster.nodes[0].config.log_path)
+    return closing(TelemetryEventLogger("node-1", output, SystemClock(), "info", "text"))
 
 
 async def pull(cluster, error):
     images, content = MagicMock(add=AsyncMock()), MagicMock()
     images.find.return_value.id = catalogue.find_built_in_image("alpine").id
-    content.open_layer_lease.side_effect = error
+    content.open_operation_runner.side_effect = error
     with log_of(cluster) as log:
-        await ImageTransfers(images, content, None, log).pull_quietly("alpine:3.22")
+        await ImageTransferManager(images, content, None, log).pull_quietly("alpine:3.22")
 
 
 @pytest.mark.parametrize(
     ("error", "count"),
     [
-        (TemporaryFailure("answers 429"), 1),
+        (TemporaryRegistryFailure("answers 429"), 1),
         (RegistryUnreachable("it is silent"), 1),
         (Unavailable("no internet"), 0),
     ],
@@ -52,22 +52,22 @@ async def pull(cluster, error):
 async def test_a_built_in_image_that_nobody_chose_makes_a_run_undecided(error, count, cluster):
     with closing(NodeCrashLogScanner(cluster, is_new=True)) as logs:
         await pull(cluster, error)
-        assert [f"not pulled: {error}" in reason for reason in logs.take_crash_verdict(0).undecided] == [
+        assert [f"not pulled: {error}" in reason for reason in logs.verdict_for_new_crashes(0).undecided] == [
             True
         ] * count
 
 
 async def test_a_project_is_refused_while_the_image_of_an_earlier_failure_is_there(cluster):
-    await pull(cluster, TemporaryFailure("answers 429"))
+    await pull(cluster, TemporaryRegistryFailure("answers 429"))
 
     async def check(image_id):
         shown = json.dumps({"Config": {"Image": "docker.io/library/alpine:3.22"}, "Image": image_id})
         docker, project = AsyncMock(), MagicMock()
         docker.send_container_request.return_value, project._testbed.crash_logs = Outcome(200, shown), logs
-        await ComposeProjectRunner._check_image(project, docker, "box", "node-1")
+        await ComposeProjectRunner._reject_substituted_image(project, docker, "box", "node-1")
 
     with closing(NodeCrashLogScanner(cluster, is_new=False)) as logs:
-        assert not logs.take_crash_verdict(0).undecided
+        assert not logs.verdict_for_new_crashes(0).undecided
         await check("sha256:" + "1" * 64)
         with pytest.raises(Unsupported, match="429"):
             await check(catalogue.find_built_in_image("alpine").id)
@@ -77,5 +77,5 @@ def test_a_timeout_in_a_node_makes_a_run_undecided(cluster):
     with closing(NodeCrashLogScanner(cluster, is_new=True)) as logs:
         with log_of(cluster) as log:
             log.emit("node.timed_out", waited_for="the keeper")
-        (reason,) = logs.take_crash_verdict(0).undecided
+        (reason,) = logs.verdict_for_new_crashes(0).undecided
     assert "node-1 has waited too long for the keeper" in reason

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.command import COMMAND_BYTES_MAX, Command
-from shoal.cluster.live.supervisor_commands import UNFINISHED_MAX, CommandServer
+from shoal.cluster.live.supervisor_commands import UNFINISHED_MAX, SupervisorCommandServer
 from shoal.cluster.record import ClusterError
 from tests.support.waiting import TIMEOUT_S
 
@@ -24,7 +24,7 @@ class Desk:
         self.selector = selectors.DefaultSelector()
         self.obeyed: list[Command] = []
         self.starting: set[str] = set()
-        self.commands = CommandServer(
+        self.commands = SupervisorCommandServer(
             self.path, self.selector, self.obey, lambda command: command.node not in self.starting
         )
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.course.load import find
-from shoal.course.students import seed_of
+from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, wrong_answers
 
@@ -21,7 +21,7 @@ def answer(lab: str, student: str, mistake: str = "") -> dict[str, bytes]:
     folder = find(lab)
     wrong = wrong_answers(folder)[mistake] if mistake else None
     return {
-        **solution_files(folder, seed_of(student, folder.name), wrong),
+        **solution_files(folder, derive_student_seed(student, folder.name), wrong),
         "student.yaml": f"student: {student}".encode(),
     }
 

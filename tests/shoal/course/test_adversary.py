@@ -9,7 +9,7 @@ from shoal.cli.main import shoal
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
 from shoal.course.load import LABS, LabFile, built_in_labs, find, load
-from shoal.course.verify import WrongAnswer, solution_files, verify
+from shoal.course.verify import DeliberatelyWrongSolution, solution_files, verify
 from tests.tools.mutants import grades
 
 TEMPLATE = LABS / "template-program"
@@ -22,7 +22,7 @@ ASK = "script: [{do: ask, body: {type: largest}}], rule: judge"
 
 
 def mark_of(lab, run, *changes, rules=""):
-    files = solution_files(find(str(lab)), 0, WrongAnswer(replace=changes, loses=(), says=""))
+    files = solution_files(find(str(lab)), 0, DeliberatelyWrongSolution(replace=changes, loses=(), says=""))
     return grade(GradingJob(LabFile("mine", LAB % run, rules), "", (0,), files, trusts=True)).marks[0]
 
 
@@ -131,7 +131,9 @@ def test_a_mistake_in_a_run_is_told(run, error):
 
 @pytest.mark.long
 def test_an_early_mistake_costs_only_its_own_points():
-    files = solution_files(find("9"), 0, WrongAnswer(replace=(('message["echo"]', "0"),), loses=(), says=""))
+    files = solution_files(
+        find("9"), 0, DeliberatelyWrongSolution(replace=(('message["echo"]', "0"),), loses=(), says="")
+    )
     assert [
         mark.points for mark in grade(GradingJob(load(find("9")), "", (0,), files, trusts=True)).marks
     ] == [

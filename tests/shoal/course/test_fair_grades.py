@@ -5,26 +5,30 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from shoal.course.grade import grade_checks
+from shoal.course.grade import run_lab_checks
 from shoal.course.lab import LabError
 from shoal.course.load import LABS, LabFile, built_in_labs, find, load
-from shoal.course.program_checks import StudentProgramChecker, run_variant_for_attempt
-from shoal.course.student_program import choose_how_to_run, jail_limits
+from shoal.course.program_checks import StudentProgramChecker, config_and_seed_for_repetition
+from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.submissions import write_files
-from shoal.course.verify import WrongAnswer, solution_files, wrong_answers
+from shoal.course.verify import DeliberatelyWrongSolution, solution_files, wrong_answers
 
 
 def mark_in(run, lab_name, changes, tmp_path, seed=0):
     """Grade a changed solution by the conditions of one run."""
     folder = find(lab_name)
-    wrong = wrong_answers(folder).get(str(changes)) or WrongAnswer(replace=changes, loses=(), says="")
+    wrong = wrong_answers(folder).get(str(changes)) or DeliberatelyWrongSolution(
+        replace=changes, loses=(), says=""
+    )
     tmp_path.mkdir(exist_ok=True)
     write_files(solution_files(folder, seed, wrong), tmp_path / "app")
     lab = load(folder).parse_with_seed(seed)
     conditions = tuple(condition for condition in lab.all_check_conditions() if condition.run == run)
     lab = replace(lab, checks=(replace(lab.checks[0], conditions=conditions),))
-    checks = StudentProgramChecker({seed: lab}, choose_how_to_run(tmp_path / "app/main.py"), jail_limits())
-    return next(grade_checks(lab, {}, checks.check_condition))
+    checks = StudentProgramChecker(
+        {seed: lab}, prepare_program_invocation(tmp_path / "app/main.py"), jail_limits()
+    )
+    return next(run_lab_checks(lab, {}, checks.check_condition))
 
 
 MISTAKES = {
@@ -136,7 +140,7 @@ def test_each_lab_checks_progress_after_long_faults_that_its_text_announces(fold
 
 def test_tries_take_the_sizes_in_turn():
     run = load(find("9")).parse_with_seed(0).runs["adversary"]
-    assert [run_variant_for_attempt(run, 0, number)[0].nodes for number in range(1, 5)] == [3, 1, 2, 3]
+    assert [config_and_seed_for_repetition(run, 0, number)[0].nodes for number in range(1, 5)] == [3, 1, 2, 3]
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from shoal.course.load import find, load
-from shoal.course.students import seed_of
+from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from tests.shoal.course.handing_in import GRADE, answer, contents, grade, hand_in
 from tests.support.waiting import TIMEOUT_S
@@ -64,7 +64,7 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
 
 @pytest.mark.exhaustive
 def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -> None:
-    files, own = answer("9", "ada"), load(find("9")).placeholder_values(seed_of("ada", "09-ids"))
+    files, own = answer("9", "ada"), load(find("9")).placeholder_values(derive_student_seed("ada", "09-ids"))
     by_heart = f'"{own["word"]}-{own["number"]}" if isinstance(message["echo"], str) else message["echo"]'
     hand_in(
         tmp_path,

@@ -10,7 +10,7 @@ import pytest
 
 from shoal.course.lab import LabError
 from shoal.course.load import LABS, ORDER, LabFile, built_in_labs, find, load
-from shoal.course.students import seed_of
+from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, verify, wrong_answers
 from tests.support.choice import sampled
@@ -65,7 +65,7 @@ def test_each_program_gets_its_grade(name: str) -> None:
 def test_a_student_types_the_text_and_then_the_solution(
     name: str, option: str, tmp_path: Path, docker_cli: str
 ) -> None:
-    write_files(solution_files(find(name), seed_of("Ada", name)), tmp_path / "right")
+    write_files(solution_files(find(name), derive_student_seed("Ada", name)), tmp_path / "right")
     with terminal(tmp_path) as type_in:
         type_in(f"shoal lab start {name} --as Ada {option}")
         type_in("".join(BLOCK.findall((tmp_path / f"lab-{name}" / "README.md").read_text())))
@@ -76,7 +76,7 @@ def test_a_student_types_the_text_and_then_the_solution(
 
 @pytest.mark.long
 def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cli: str) -> None:
-    near = load(find("5")).placeholder_values(seed_of("Ada", "05-overlay"))["near"]
+    near = load(find("5")).placeholder_values(derive_student_seed("Ada", "05-overlay"))["near"]
     with terminal(tmp_path) as type_in:
         said = type_in("shoal lab start 5 --as Ada; shoal chaos list; shoal chaos heal; shoal logs")
         assert "No fault is active.\nHealed 0 faults." in said

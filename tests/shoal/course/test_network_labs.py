@@ -8,7 +8,7 @@ import pytest
 
 from shoal.course.grading import GradingJob, grade
 from shoal.course.load import find, load
-from shoal.course.students import SCRIPT, seed_of
+from shoal.course.students import SCRIPT, derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.verify import SOLUTION, solution_files, untested_checks, verify
 from tests.shoal.course.test_labs import BLOCK
@@ -53,7 +53,7 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
 def test_a_student_types_the_text_and_solves_the_lab(
     name: str, option: str, tmp_path: Path, docker_cli: str, tshark: str
 ) -> None:
-    seed = seed_of("Ada", name)
+    seed = derive_student_seed("Ada", name)
     write_files(solution_files(find(name), seed), tmp_path / "right")
     with terminal(tmp_path) as type_in:
         type_in(f"shoal lab start {name} --as Ada {option}")

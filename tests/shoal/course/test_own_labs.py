@@ -15,7 +15,7 @@ from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.submissions import write_files
-from shoal.scenario.invariants.partitions import PartitionInvariant
+from shoal.scenario.invariants.partitions import PartitionBlocksFramesInvariant
 from tests.shoal.course.handing_in import grade as grade_class
 from tests.shoal.course.handing_in import hand_in
 
@@ -168,8 +168,7 @@ def test_an_undecided_check_is_undecided_in_each_output(tmp_path: Path) -> None:
 
 
 def test_an_invariant_that_sees_no_frames_gives_no_points() -> None:
-    checks = (
-        f"[{{name: It, points: 1, conditions: [{{why: Wrong., invariants: [{PartitionInvariant.name}]}}]}}]"
-    )
+    invariant = PartitionBlocksFramesInvariant.name
+    checks = f"[{{name: It, points: 1, conditions: [{{why: Wrong., invariants: [{invariant}]}}]}}]"
     lab = LabFile("own", f"title: Own\ncluster: {{nodes: 1}}\nchecks: {checks}")
     assert grade(GradingJob(lab, "ada", (0,), {})).verdict.word == "undecided"

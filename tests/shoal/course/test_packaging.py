@@ -12,7 +12,7 @@ from shoal.course.classroom import ClassGrader
 from shoal.course.exports import find_submissions
 from shoal.course.lab import LabError
 from shoal.course.load import LABS, find, load
-from shoal.course.students import parse_key_value_lines, seed_of
+from shoal.course.students import derive_student_seed, parse_key_value_lines
 from shoal.course.submissions import STARTERS, read_student_work, write_files
 from shoal.course.verify import solution_files, wrong_answers
 from tests.shoal.course.handing_in import answer, grade
@@ -134,7 +134,7 @@ def test_groups_and_anonymous_students_get_the_seed_that_they_began_with(tmp_pat
     assert ([one.platform_id for one in submissions.values()], strays) == (ids, [])
     for one in submissions.values():
         job, refusal = ClassGrader(load(find("1")), tmp_path)._prepare_job(one)
-        assert (job.seeds, job.notes, refusal) == ((seed_of("Ada", "01-pieces"),), (), None)
+        assert (job.seeds, job.notes, refusal) == ((derive_student_seed("Ada", "01-pieces"),), (), None)
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from shoal.course.grade import grade_checks
+from shoal.course.grade import run_lab_checks
 from shoal.course.grading import GradingJob, grade
 from shoal.course.load import LABS, built_in_labs, find, load
 from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.student_program import choose_how_to_run, jail_limits
+from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, verify, wrong_answers
 from tests.support.choice import sampled
@@ -44,8 +44,10 @@ def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> 
     ]
     lab = replace(lab, checks=(replace(check, needs=(), conditions=tuple(conditions)),))
     write_files(solution_files(RAFT, 0, wrong), tmp_path / "app")
-    checks = StudentProgramChecker({0: lab}, choose_how_to_run(tmp_path / "app" / "main.py"), jail_limits())
-    (mark,) = grade_checks(lab, {}, checks.check_condition)
+    checks = StudentProgramChecker(
+        {0: lab}, prepare_program_invocation(tmp_path / "app" / "main.py"), jail_limits()
+    )
+    (mark,) = run_lab_checks(lab, {}, checks.check_condition)
     assert wrong.says in mark.student_feedback()
 
 

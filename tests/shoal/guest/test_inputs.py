@@ -7,7 +7,7 @@ import random
 import pytest
 
 from shoal.guest import dates, inputs
-from shoal.guest.inputs import RunInput
+from shoal.guest.inputs import RunInputHash
 from shoal.scenario.results.guest_run import GuestRun, ReplayId
 from tests.shoal.guest.certificates import certificate
 
@@ -19,7 +19,7 @@ def empty_cache(tmp_path, monkeypatch):
 
 
 def listed(files):
-    return [RunInput("project", name, content) for name, content in files.items()]
+    return [RunInputHash("project", name, content) for name, content in files.items()]
 
 
 def id_of(files):
@@ -35,17 +35,17 @@ def test_the_id_alone_names_one_changed_file_and_never_a_wrong_one(seed):
     files = {f"file-{number}": str(rng.randrange(3)) for number in range(rng.randrange(2, 500))}
     first, second = rng.sample(sorted(files), 2)
     wanted = id_of(files)
-    assert inputs.changed_inputs(listed(files), wanted) == []
-    assert inputs.changed_inputs(listed(files | {first: "other"}), wanted) == [first]
-    assert inputs.changed_inputs(listed(files | {"added": "0"}), wanted) == ["added"]
-    assert inputs.changed_inputs(listed(files | {first: "other", second: "other"}), wanted) == []
+    assert inputs.inputs_changed_since_run(listed(files), wanted) == []
+    assert inputs.inputs_changed_since_run(listed(files | {first: "other"}), wanted) == [first]
+    assert inputs.inputs_changed_since_run(listed(files | {"added": "0"}), wanted) == ["added"]
+    assert inputs.inputs_changed_since_run(listed(files | {first: "other", second: "other"}), wanted) == []
 
 
 def test_all_changes_since_a_run_of_this_user_are_named():
     files = {"kept": "1", "edited": "1", "removed": "1"}
-    inputs.store_inputs(listed(files))
+    inputs.save_run_input_hashes(listed(files))
     now = listed({"kept": "1", "edited": "2", "added": "1"})
-    assert inputs.changed_inputs(now, id_of(files)) == ["edited", "added (new)", "removed (gone)"]
+    assert inputs.inputs_changed_since_run(now, id_of(files)) == ["edited", "added (new)", "removed (gone)"]
 
 
 def test_an_id_of_an_earlier_release_is_compared_by_groups():
@@ -61,9 +61,10 @@ def test_a_certificate_is_valid_in_the_guest_exactly_if_it_is_valid_now(seed):
     begins = now + rng.randrange(-5, 5) * 1000
     ends = begins + rng.randrange(1, 5) * 1000
     broken = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"
-    deadlines = dates.certificate_dates(broken + certificate(begins, ends))
+    deadlines = dates.certificate_validity_dates(broken + certificate(begins, ends))
     chosen = {
-        moment: dates.start_date("project", deadlines, moment) for moment in range(now, now + 12_000, 500)
+        moment: dates.guest_clock_start_date("project", deadlines, moment)
+        for moment in range(now, now + 12_000, 500)
     }
     for moment, date in chosen.items():
         assert (begins <= date <= ends) == (begins <= moment <= ends)
@@ -72,4 +73,10 @@ def test_a_certificate_is_valid_in_the_guest_exactly_if_it_is_valid_now(seed):
 
 def test_other_files_and_a_corrected_clock_give_another_date():
     asked = [("old", 5000), ("old", 9000), ("new", 9000), ("old", 1000), ("old", 2000)]
-    assert [dates.start_date(content, (), now) for content, now in asked] == [5000, 5000, 9000, 1000, 1000]
+    assert [dates.guest_clock_start_date(content, (), now) for content, now in asked] == [
+        5000,
+        5000,
+        9000,
+        1000,
+        1000,
+    ]

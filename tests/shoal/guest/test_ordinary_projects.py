@@ -46,7 +46,8 @@ def test_common_settings_a_new_certificate_and_a_large_process_pass(sh):
         "openssl verify -CAfile /app/cert.pem /app/cert.pem",
         "cat /proc/self/io /proc/diskstats /proc/swaps /proc/sys/kernel/core_pattern",
         "ps aux; vmstat; ionice -c 3 true; test $(stat -f -c %d /) -gt 1000",
-        "python -c 'from shoal.node.edge.fast_path.rules import ForwardingRules as R; exit(R().limit or 0)'",
+        "python -c 'from shoal.node.edge.fast_path.rules import ForwardingRuleManager as R; "
+        "exit(R().limit or 0)'",
         "test $(/app/scatter) = whole",
     )
     assert sh.sim("it.yaml")["guest"]["forced"] == 0

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from shoal.guest import snapshots
-from shoal.guest.shrink import similar_seeds
-from shoal.guest.snapshots import SnapshotCache, SnapshotKey, boot_seed_for, snapshot_capacity
+from shoal.guest.shrink import seeds_likely_to_fail_alike
+from shoal.guest.snapshots import SnapshotCache, SnapshotKey, boot_seed_for, max_snapshots_fitting_in_memory
 from tests.shoal.guest.processes import until
 
 
@@ -30,7 +30,7 @@ class FakeMachine:
 @pytest.fixture
 def cache(monkeypatch):
     monkeypatch.setattr(snapshots, "GuestMachine", FakeMachine)
-    monkeypatch.setattr(snapshots, "snapshot_capacity", lambda _: 2)
+    monkeypatch.setattr(snapshots, "max_snapshots_fitting_in_memory", lambda _: 2)
     yield (made := SnapshotCache())
     made.stop_idle_guests_of(None)
 
@@ -49,7 +49,7 @@ def test_a_snapshot_serves_its_root_until_another_root_replaces_it(cache):
 
 @pytest.mark.parametrize("seed", [0, 3, 15, 40, 10**9, 700001200350019])
 def test_the_seeds_of_a_shrink_candidate_share_the_snapshot_of_the_failure(seed):
-    seeds = similar_seeds(seed)
+    seeds = seeds_likely_to_fail_alike(seed)
     assert (seeds[0], len({*seeds}), {*map(boot_seed_for, seeds)}) == (seed, 6, {boot_seed_for(seed)})
 
 
@@ -74,7 +74,7 @@ def test_an_idle_snapshot_expires(cache, monkeypatch):
 
 
 def test_a_guest_that_does_not_fit_twice_gets_no_snapshot():
-    assert snapshot_capacity(SimpleNamespace(archive_bytes=1 << 50)) == 0
+    assert max_snapshots_fitting_in_memory(SimpleNamespace(archive_bytes=1 << 50)) == 0
 
 
 def test_the_seeds_of_each_root():

@@ -12,7 +12,7 @@ import pytest
 
 from shoal.guest.archives import mounts
 from shoal.guest.kernel import build, source
-from shoal.guest.machine import MEMORY, configured_limit
+from shoal.guest.machine import MEMORY, resource_limit_from_environment
 from shoal.guest.progress import Progress
 from shoal.node.errors import NodeError
 from shoal.scenario.files.load import parse
@@ -22,7 +22,7 @@ from tests.support.session import need_command
 
 def packed(folder):
     archive = io.BytesIO()
-    contents = mounts.GuestMounts([folder]).write(archive.write, [folder / "run-2"])
+    contents = mounts.GuestMountMapper([folder]).write(archive.write, [folder / "run-2"])
     return [file.digest for file in contents.files.values()], archive.getvalue()
 
 
@@ -55,7 +55,9 @@ def test_mounts_that_overlap_here_overlap_in_the_guest(tmp_path):
     (tmp_path / "app/logs").mkdir(parents=True)
     (tmp_path / "link").symlink_to("app/logs")
     paths = [tmp_path / name for name in ("app/logs", "not-yet", "app", "link")]
-    places = [mounts.GuestMounts(paths).guest_path_of(str(path)).removeprefix(mounts.PLACE) for path in paths]
+    places = [
+        mounts.GuestMountMapper(paths).guest_path_of(str(path)).removeprefix(mounts.PLACE) for path in paths
+    ]
     assert places == ["/1/logs", "/0", "/1", "/1/logs"]
 
 
@@ -130,4 +132,4 @@ def test_a_source_that_does_not_serve_gets_the_remedy(built, monkeypatch, tmp_pa
 def test_a_wrong_limit_is_refused(monkeypatch, text):
     monkeypatch.setenv(MEMORY, text)
     with pytest.raises(NodeError, match=f"{MEMORY} must be a whole number"):
-        configured_limit(MEMORY)
+        resource_limit_from_environment(MEMORY)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from shoal.judge import History, Queue, Register, Set, linearizable, read_history
-from shoal.scenario.checks.rules import LATE_S, judge_rule
+from shoal.scenario.checks.rules import LATE_S, check_output_against_rule
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.rules import ScenarioRule
 from shoal.scenario.worlds.transcript import ContainerOutput
@@ -47,7 +47,7 @@ def test_a_clock_that_stands_still():
 def live(*lines):
     lines = [Line(at=at, who=who, what=what) for at, who, what in sorted(lines, key=lambda line: line[0])]
     printed = ContainerOutput(lines=tuple(lines), late_s=(0.0,) * len(lines))
-    return judge_rule(ScenarioRule(model="register"), printed, 9.0, LATE_S)[0].verdict.word
+    return check_output_against_rule(ScenarioRule(model="register"), printed, 9.0, LATE_S)[0].verdict.word
 
 
 def test_on_a_live_cluster_a_client_follows_itself():

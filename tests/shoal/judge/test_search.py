@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from shoal.judge.contradiction import find_contradiction
-from shoal.judge.explanations import finding_from_contradiction
+from shoal.judge.contradiction import find_linearizability_violation
+from shoal.judge.explanations import finding_from_violation
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import IMPOSSIBLE, CasRegister, Counter, Lock, Model, Queue, Set
 from shoal.judge.search import STEPS_MAX, LinearizationSearch
@@ -106,7 +106,7 @@ def test_the_answers_that_are_named_contradict_each_other(name: str) -> None:
     @given(histories(name))
     def check(found: list[Operation]) -> None:
         if not LinearizationSearch(model, found).has_linearization():
-            finding = finding_from_contradiction(find_contradiction(model, found, STEPS_MAX))
+            finding = finding_from_violation(find_linearizability_violation(model, found, STEPS_MAX))
             rest = [one if one in finding.operations else one.unanswered() for one in found]
             assert every_order(model, rest) == set()
             assert finding.sentence

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from shoal.judge import IMPOSSIBLE, CasRegister, Model, Operation, Outcome, linearizability, linearizable
-from shoal.judge.contradiction import find_contradiction
+from shoal.judge.contradiction import find_linearizability_violation
 from shoal.judge.search import STEPS_MAX, LinearizationSearch
 from tests.shoal.judge.test_search import every_order
 
@@ -161,7 +161,7 @@ def test_the_first_impossible_response_costs_about_one_more_search() -> None:
     model = CountedRegister()
     assert [finding.at for finding in linearizable(found, model).findings] == [900.7]
     assert model.calls < 2.5 * len(found)
-    assert find_contradiction(model, found, STEPS_MAX).last.end == 900.7
+    assert find_linearizability_violation(model, found, STEPS_MAX).last.end == 900.7
 
 
 def test_an_unanswered_operation_that_cannot_change_a_state_is_tried_once() -> None:

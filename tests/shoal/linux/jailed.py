@@ -35,7 +35,7 @@ def main() -> None:
     os.umask(0o022)
     try:
         jail.unshare()
-        template = jail.prepare_template(request["place"], paths)
+        template = jail.prepare_mounts_shared_by_jails(request["place"], paths)
     except OSError as error:
         print(error, file=sys.stderr)
         sys.exit(NO_JAIL)

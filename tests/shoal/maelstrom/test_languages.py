@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from shoal.course.submissions import STARTERS
-from shoal.maelstrom.play import _local_environment, play
+from shoal.maelstrom.play import _local_execution_environment, play
 from shoal.maelstrom.programs.choose import ProgramInvocation, choose
-from shoal.maelstrom.programs.launcher import StartError, StartSpec
+from shoal.maelstrom.programs.launcher import ProgramStartSpec, StartError
 from shoal.maelstrom.result import REAL, VIRTUAL
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
@@ -63,7 +63,7 @@ class Observer:
     def on_stdout_line(self, line: bytes) -> None:
         self.messages.append((asyncio.get_running_loop().time(), json.loads(line)["body"]))
 
-    def may_continue(self, moment: str) -> bool:
+    def should_survive_crash_point(self, moment: str) -> bool:
         self.steps.append(moment)
         return len(self.steps) != self.last
 
@@ -81,8 +81,10 @@ def observe(choice: ProgramInvocation, folder: Path, seed: str = "1", last: int 
     """Run a probe for two virtual seconds, in a new folder."""
 
     async def main() -> None:
-        place = _local_environment(choice, None)
-        program = await place.launcher.start(StartSpec(place.command, "n1", folder, seed, **more), observer)
+        place = _local_execution_environment(choice, None)
+        program = await place.launcher.start(
+            ProgramStartSpec(place.command, "n1", folder, seed, **more), observer
+        )
         for body in REQUESTS:
             program.write_stdin(json.dumps({"src": "c1", "dest": "n1", "body": body}).encode() + b"\n")
             await place.clock.sleep(1)

@@ -60,7 +60,7 @@ def test_a_search_lists_what_no_seed_has_reached():
     first = [sdk_line("Sometimes", "once", condition=True), sdk_line("Sometimes", "never")]
     second = [sdk_line("Sometimes", "once"), sdk_line("Unreachable", "panic", hit=False)]
     search = SeedSearch(2, SearchOptions())
-    list(search.track_runs(played(*lines) for lines in (first, second)))
+    list(search.yield_runs_until_limit(played(*lines) for lines in (first, second)))
     assert list(search.summary_lines(str))[1:] == [
         "3 assertions of the Antithesis SDK: 0 broken, 1 not reached",
         '  no seed has reached Sometimes "never" raft.go:7',

@@ -8,17 +8,17 @@ from typing import Any
 import pytest
 
 from shoal.scenario.compose.placement import spread_services
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import parse
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 
 
-def project(place: dict[str, str], **services: dict[str, Any]) -> Project:
+def project(place: dict[str, str], **services: dict[str, Any]) -> DeployableComposeProject:
     joined = {name: {"networks": {"default": None}, **one} for name, one in services.items()}
-    return Project({"name": "shop", "services": joined, "networks": {"default": {}}}, place)
+    return DeployableComposeProject({"name": "shop", "services": joined, "networks": {"default": {}}}, place)
 
 
-def problems(one: Project) -> list[str]:
+def problems(one: DeployableComposeProject) -> list[str]:
     return [text for _, text in one.find_scenario_errors(parse("title: t\nnodes: 3"))]
 
 
@@ -39,8 +39,12 @@ def test_a_host_builds_only_what_it_needs() -> None:
         worker={"image": "shop-web:latest"},
         db={"image": "postgres"},
     )
-    assert [shop.services_to_build_on(f"node-{n}", {}) for n in (1, 2, 3)] == [["web", "base"], ["web"], []]
-    assert shop.services_to_build_on("node-2", {"web": "FROM shop-base AS a\nFROM shop-web"}) == [
+    assert [shop.services_to_build_on_host(f"node-{n}", {}) for n in (1, 2, 3)] == [
+        ["web", "base"],
+        ["web"],
+        [],
+    ]
+    assert shop.services_to_build_on_host("node-2", {"web": "FROM shop-base AS a\nFROM shop-web"}) == [
         "base",
         "web",
     ]
@@ -137,8 +141,10 @@ def test_replicas_are_spread(place, service, hosts) -> None:
     shop = project(place, web={"build": {}, **service})
     assert problems(shop) == []
     assert [one.on for one in shop.containers_of("web").values()] == [f"node-{n}" for n in hosts.split()]
-    assert all(shop.services_to_build_on(f"node-{n}", {}) == ["web"] for n in hosts.split())
-    assert shop.add_networks_and_client(parse("title: t")).networks["play_default"].driver == "overlay"
+    assert all(shop.services_to_build_on_host(f"node-{n}", {}) == ["web"] for n in hosts.split())
+    assert (
+        shop.add_networks_and_client_container(parse("title: t")).networks["play_default"].driver == "overlay"
+    )
 
 
 def test_a_spread_service_has_a_volume_on_each_host_unless_another_service_shares_it() -> None:
@@ -196,10 +202,10 @@ def test_a_service_can_have_a_name_of_one_letter() -> None:
     """)
     assert list(shop.find_scenario_errors(scenario)) == []
     assert list(shop.containers_of("w")) == ["w-1", "w-2"]
-    whole = shop.add_networks_and_client(scenario)
+    whole = shop.add_networks_and_client_container(scenario)
     assert (whole.traffic[0].source, whole.traffic[0].to) == ("w-1", "w")
     assert (whole.judge[0].printed, whole.judge[0].containers) == ("w", ("w-1", "w-2"))
-    assert describe(whole.timeline[0]) == "docker exec w-1 w"
+    assert describe_step(whole.timeline[0]) == "docker exec w-1 w"
 
 
 TIES = [
@@ -218,7 +224,7 @@ def test_a_key_that_means_this_host_is_named_or_kept_together(keys: dict[str, An
     apart = project({"db": "node-2"}, db={"ports": [{"published": "80"}]}, side=keys)
     (said,) = *problems(apart), *apart.multi_host_notes(parse("title: t"))
     assert named in said
-    together = Project(apart.model, spread_services(apart.model, ["node-2", "node-3"]))
+    together = DeployableComposeProject(apart.model, spread_services(apart.model, ["node-2", "node-3"]))
     assert [*problems(together), *together.multi_host_notes(parse("title: t"))] == []
 
 

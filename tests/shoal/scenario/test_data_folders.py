@@ -8,7 +8,7 @@ import shoal
 from shoal.cli import doctor
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import requests
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.play import play as simulate
@@ -62,7 +62,7 @@ def test_it_is_refused(text: str, reason: str) -> None:
 )
 def test_it_is_refused_in_a_project(keys: str, reason: str) -> None:
     scenario = parse(f"title: t\ncompose: compose.yaml\n{keys}")
-    problems = Project.from_compose_model(
+    problems = DeployableComposeProject.from_compose_model(
         {"name": "shop", "services": SERVICES}, scenario
     ).find_scenario_errors(scenario)
     assert reason in str(list(problems))
@@ -70,7 +70,7 @@ def test_it_is_refused_in_a_project(keys: str, reason: str) -> None:
 
 def test_all_who_mount_a_watched_volume_use_its_server() -> None:
     scenario = parse("title: t\ncompose: compose.yaml\ndata: {db: /data}")
-    services = Project.from_compose_model(
+    services = DeployableComposeProject.from_compose_model(
         {"name": "shop", "services": SERVICES}, scenario
     ).compose_file_for_hosts()["services"]
     labels = {name: service.get("labels") for name, service in services.items()}

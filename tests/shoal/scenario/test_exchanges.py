@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from shoal.kvstore.store import (
-    Batch,
     CommitResult,
     Compare,
     Delete,
-    Event,
+    KeyChangeEvent,
     KeyValue,
     Put,
     Transaction,
+    WatchEventBatch,
     absent,
 )
 from shoal.node.state import keys
@@ -66,7 +66,12 @@ def item(key: str, revision: int) -> KeyValue:
         ),
         (
             NodeRequestRecord(
-                "a", SWARM, "watch event", Batch(8, [Event(keys.NODES + "b", None), Event("x", item("x", 8))])
+                "a",
+                SWARM,
+                "watch event",
+                WatchEventBatch(
+                    8, [KeyChangeEvent(keys.NODES + "b", None), KeyChangeEvent("x", item("x", 8))]
+                ),
             ),
             "swarm store: watch event of revision 8: put x; delete nodes/b",
         ),
@@ -89,16 +94,16 @@ def test_of_a_large_transaction_some_keys_are_named() -> None:
 
 def test_what_is_kept_explains_something_and_is_bounded() -> None:
     last = NodeRequestLog(lambda: 1.5)
-    last.record_exchange(NodeRequestRecord("a", SWARM, "commit", CHANGE, CommitResult(True, 8)))
-    last.record_exchange(NodeRequestRecord("a", SWARM, "renew", "lease 1"))
+    last.record_request(NodeRequestRecord("a", SWARM, "commit", CHANGE, CommitResult(True, 8)))
+    last.record_request(NodeRequestRecord("a", SWARM, "renew", "lease 1"))
     for _ in range(3):
-        last.record_exchange(NodeRequestRecord("a", SWARM, "renew", "lease 1", problem="cut off"))
+        last.record_request(NodeRequestRecord("a", SWARM, "renew", "lease 1", problem="cut off"))
     assert [(line.at, line.who, line.what) for line in last.report_lines()] == [
         (1.5, "a", f"{ASKED} {RELIED} -> revision 8"),
         (1.5, "a", "swarm store: renew lease 1 -> cut off"),
     ]
     for revision in range(9, 99):
-        last.record_exchange(NodeRequestRecord("a", SWARM, "watch event", Batch(revision, ())))
+        last.record_request(NodeRequestRecord("a", SWARM, "watch event", WatchEventBatch(revision, ())))
     assert len(last.report_lines()) == KEPT
 
 

@@ -10,13 +10,13 @@ import shoal
 from shoal.report.junit import junit
 from shoal.report.run_page import run_page_data
 from shoal.report.summary import summary
-from shoal.scenario.docker.commands import CommandRunner
+from shoal.scenario.docker.commands import ContainerCommandRunner
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
 from shoal.scenario.worlds.testbed import Outcome, StepFailed
 from shoal.simulator import loop
 from shoal.simulator.play import play
-from shoal.simulator.testbed import open_world
+from shoal.simulator.testbed import open_simulation
 from tests.verdicts.as_script import perform
 
 HEAD = """\
@@ -61,7 +61,7 @@ def as_script(text):
 
 def as_lab(text):
     async def check():
-        world, testbed = await open_world(0, 1)
+        world, testbed = await open_simulation(0, 1)
         try:
             await set_up_and_execute_steps(parse(HEAD), testbed)
             return (await execute_steps_and_judge(parse(text), testbed)).word
@@ -198,4 +198,4 @@ def test_a_call_that_the_simulator_lacks_fails_nobody():
 async def test_a_set_up_command_without_an_exit_code_or_output_has_not_succeeded():
     runner = SimpleNamespace(execute=AsyncMock(return_value=Outcome(-1, "")))
     with pytest.raises(StepFailed, match="without an exit code"):
-        await CommandRunner.run_until_success(runner, "db", ("true",))
+        await ContainerCommandRunner.run_until_success(runner, "db", ("true",))

@@ -13,7 +13,7 @@ from shoal.cli.commands.sim import command as sim
 from shoal.judge.verdict import Undecided
 from shoal.report.summary import summary
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
-from shoal.scenario.faults.fork import apply_forks
+from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
@@ -142,7 +142,10 @@ def test_a_drawn_scenario_is_written_as_an_ordinary_one() -> None:
 def test_a_fault_that_is_cut_short_is_only_reported() -> None:
     ping = "{at: 2s, do: exec, container: probe, command: [ping, -c1, -W5, web], within: 9s}"
     scenario = parse(f"{SWARM}timeline: [{CUT}, {ping}]")
-    for result in (play(scenario, until=1.5).result, play(apply_forks(scenario, ["1@1.5"])).result):
+    for result in (
+        play(scenario, until=1.5).result,
+        play(remove_faults_after_times(scenario, ["1@1.5"])).result,
+    ):
         assert result.faults[0].matched == 0
         assert result.passed
 

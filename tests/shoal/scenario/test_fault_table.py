@@ -12,15 +12,17 @@ from shoal.node.chaos.faults import Fault
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema import fault_text
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep, with_default_id
 
 
 def step_of(line: str, monkeypatch: pytest.MonkeyPatch) -> FaultStep:
     injected: list[FaultStep] = []
-    monkeypatch.setattr("shoal.cli.fault_injection.inject", lambda _, step, **__: injected.append(step))
+    monkeypatch.setattr(
+        "shoal.cli.fault_injection.inject_and_print_fault", lambda _, step, **__: injected.append(step)
+    )
     done = CliRunner().invoke(command, line, catch_exceptions=False)
     assert done.exit_code == 0, done.output
     return injected[0]
@@ -57,7 +59,7 @@ def test_command_file_and_node_agree(
     step = step_of(f"{line} --on node-1", monkeypatch)
     (read,) = parse(f"title: t\ntimeline: [{{at: 0s, for: 30s, on: [node-1], do: {keys}}}]").timeline
     assert read == with_default_id(step, 0)
-    assert describe(step) == f"{text} on node-1 for 30s"
-    ((_, injection),) = injections(step, ["node-1", "node-2"], {})
+    assert describe_step(step) == f"{text} on node-1 for 30s"
+    ((_, injection),) = fault_injection_requests(step, ["node-1", "node-2"], {})
     seen = ActiveFault(Fault("a", injection.kind, injection.scope, 0.0, 30.0), 30.0, 0)
-    assert fault_text.describe(seen).startswith(f"{text} (")
+    assert fault_text.describe_active_fault(seen).startswith(f"{text} (")

@@ -7,7 +7,7 @@ import pytest
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.scenario.files.load import ScenarioError, parse
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of, planned_end_of
 from shoal.scenario.schema.step import FaultStep
@@ -23,7 +23,7 @@ def timeline(*steps: str) -> Scenario:
 def directions(step: str) -> list[Direction]:
     fault = timeline(step).timeline[0]
     assert isinstance(fault, FaultStep)
-    return [injection.scope.direction for _, injection in injections(fault, NODES, HOMES)]
+    return [injection.scope.direction for _, injection in fault_injection_requests(fault, NODES, HOMES)]
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_a_fault_of_containers_goes_to_their_nodes() -> None:
     text = "  - {at: 0s, do: loss, rate: 0.1, for: 9s, containers: [web, db], ports: [80]}\n"
     step = parse(f"title: t\n{CONTAINERS}timeline:\n{text}").timeline[0]
     assert isinstance(step, FaultStep)
-    found = {node: injection.scope for node, injection in injections(step, NODES, HOMES)}
+    found = {node: injection.scope for node, injection in fault_injection_requests(step, NODES, HOMES)}
     assert {node: scope.containers for node, scope in found.items()} == {
         "node-1": ("web",),
         "node-2": ("db",),
@@ -68,7 +68,10 @@ def test_a_fault_between_containers_goes_to_all_nodes(more: str, hosts: tuple[st
     text = f"  - {{at: 0s, do: loss, rate: 0.1, for: 9s, containers: [web], {more}}}\n"
     step = parse(f"title: t\n{CONTAINERS}timeline:\n{text}").timeline[0]
     assert isinstance(step, FaultStep)
-    found = {node: (one.scope.containers, one.scope.hosts) for node, one in injections(step, NODES, HOMES)}
+    found = {
+        node: (one.scope.containers, one.scope.hosts)
+        for node, one in fault_injection_requests(step, NODES, HOMES)
+    }
     assert found == dict.fromkeys(NODES, (("web",), hosts))
 
 
@@ -91,7 +94,7 @@ def test_a_wrong_container_or_protocol_is_found_when_the_file_is_read(more: str,
 def test_a_flapping_cut_is_one_fault_with_a_period() -> None:
     step = timeline("at: 0s, do: partition, on: [node-1], flap: 2s, for: 9s").timeline[0]
     assert isinstance(step, FaultStep)
-    ((node, injection),) = injections(step, NODES, HOMES)
+    ((node, injection),) = fault_injection_requests(step, NODES, HOMES)
     assert (node, injection.duration_s, injection.kind) == ("node-1", 9.0, Partition(period_s=2.0))
 
 

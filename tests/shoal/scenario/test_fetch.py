@@ -13,11 +13,11 @@ from shoal.scenario.checks.traffic_limits import judge_error_rate_and_latency
 from shoal.scenario.docker.http_exchange import WrongResponse, check_response
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.files.write import scenario_to_yaml
-from shoal.scenario.observers.parties import BlameTracker, InfrastructureTrouble
+from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.traffic_figures import Sample, traffic_results
 from shoal.scenario.schema.http_request import HttpRequest
-from shoal.scenario.workload.traffic import FinishedTraffic
+from shoal.scenario.workload.traffic import FinishedTrafficSamples
 from shoal.simulator.play import play
 
 SWARM = """
@@ -140,11 +140,11 @@ def test_a_limit_blames_the_user_only_for_what_is_certain():
     samples = [Sample(traffic=0, at=at, took_s=0.01 if at % 5 else 0.1, ok=True) for at in range(100)]
 
     def word(busy_s=0, **fields):
-        parties = BlameTracker((), tuple, tests_programs=True)
-        parties.record_trouble(
-            InfrastructureTrouble(0, busy_s, "the machine was busy", "try again", is_load=True)
+        parties = FailureCauseClassifier((), tuple, tests_programs=True)
+        parties.record_slowdown(
+            InfrastructureSlowdown(0, busy_s, "the machine was busy", "try again", is_load=True)
         )
-        return judge_error_rate_and_latency(FinishedTraffic(spec, samples, **fields), parties).word
+        return judge_error_rate_and_latency(FinishedTrafficSamples(spec, samples, **fields), parties).word
 
     assert word() == word(busy_s=10) == word(overhead_s=0.04) == "failed"
     assert word(busy_s=50) == word(overhead_s=0.06) == word(unsent=100) == word(is_cut=True) == "undecided"

@@ -30,7 +30,9 @@ def verdict_of(rule, rows=PRINTED, gaps=(), late_s=(), simulated=True):
     lines = tuple(Line(at=at, who=who, what=what) for at, who, what in rows)
     printed = ContainerOutput(lines=lines, late_s=late_s or (0.0,) * len(lines), gaps=gaps)
     (read,) = parse(HEAD % rule).judge
-    return judge_rules.judge_rule(read, printed, 9.0, 0.0 if simulated else judge_rules.LATE_S)[0].verdict
+    return judge_rules.check_output_against_rule(
+        read, printed, 9.0, 0.0 if simulated else judge_rules.LATE_S
+    )[0].verdict
 
 
 def judged(rule: str) -> list[tuple[float, str]]:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.scenario.worlds.last_error import exit_message
+from shoal.scenario.worlds.last_error import line_explaining_exit
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from shoal.scenario.worlds.last_error import exit_message
 )
 def test_the_last_error_is_the_telling_line(output, place):
     lines = output.split("|")
-    assert exit_message([(0, "OSError: long ago"), *((60, line) for line in lines)]) == lines[place]
+    assert line_explaining_exit([(0, "OSError: long ago"), *((60, line) for line in lines)]) == lines[place]
 
 
 @pytest.mark.parametrize(
@@ -36,8 +36,8 @@ Emitted 'error' event on Pool instance at:
       error: [Function: reportStreamError]
 }}
 Node.js v20.20.2"""
-    assert exit_message([(0, line) for line in printed.splitlines()]) == error
+    assert line_explaining_exit([(0, line) for line in printed.splitlines()]) == error
 
 
 def test_a_coloured_error_is_found():
-    assert exit_message([(0, "\x1b[1;31mFATAL\x1b[0m no disk"), (0, "bye")]) == "FATAL no disk"
+    assert line_explaining_exit([(0, "\x1b[1;31mFATAL\x1b[0m no disk"), (0, "bye")]) == "FATAL no disk"

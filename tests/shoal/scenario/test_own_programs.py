@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario.docker.container_body import container_body
+from shoal.scenario.docker.container_body import container_create_request_body
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.schema.model import RunStep
 from shoal.scenario.worlds.testbed import Unsupported
@@ -47,7 +47,7 @@ def file(tmp_path: Path) -> Path:
 
 def test_files_are_a_read_only_folder_at_app_where_the_program_starts(file: Path) -> None:
     scenario = load(file)
-    body = container_body(scenario.containers["kv"])
+    body = container_create_request_body(scenario.containers["kv"])
     folder = str(file.parent / "kv")
     assert body["HostConfig"]["Mounts"] == [
         {"Type": "bind", "Source": folder, "Target": "/app", "ReadOnly": True}

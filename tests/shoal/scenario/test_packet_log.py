@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.datapath.hop import Hop, ObservationPoint
+from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.wire import ethernet, ipv4, tcp
 from shoal.scenario.worlds.packets import FRAME_BYTES, GAP, LOST, NOT_SHOWN, PacketLog
 
@@ -18,10 +18,12 @@ def frame(size: int) -> bytes:
 def shown(size: int, *, has_gap: bool) -> list[str]:
     log = PacketLog(lambda: 2.0)
     log.record_hop(
-        "node-1", Hop(1.0, ObservationPoint("encapsulate", "app", peer="127.0.0.3"), frame(size)), 1.0
+        "node-1",
+        ObservedFrameHop(1.0, ObservationPoint("encapsulate", "app", peer="127.0.0.3"), frame(size)),
+        1.0,
     )
     if has_gap:
-        log.add_gap()
+        log.mark_incomplete()
     return [line.what for line in log.report_lines()]
 
 
@@ -42,5 +44,7 @@ def test_a_truncated_super_frame_is_not_called_malformed() -> None:
 def test_a_packet_that_arrived_is_not_lost() -> None:
     log = PacketLog(lambda: 2.0)
     for node, stage in (("node-1", "encapsulate"), ("node-2", "receive")):
-        log.record_hop(node, Hop(1.0, ObservationPoint(stage, "app", peer="127.0.0.3"), frame(100)), 1.0)
+        log.record_hop(
+            node, ObservedFrameHop(1.0, ObservationPoint(stage, "app", peer="127.0.0.3"), frame(100)), 1.0
+        )
     assert [LOST in line.what for line in log.report_lines()] == [False] * 3

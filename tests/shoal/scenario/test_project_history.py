@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.report.summary import describe_service_outages, summarize_request_outcomes
-from shoal.scenario.compose.outages import NO_HOST, parse_container_state, with_new_state
+from shoal.scenario.compose.outages import NO_HOST, parse_container_state, with_updated_state_and_outages
 from shoal.scenario.results.result import Sample, ServiceResult
 from shoal.scenario.workload.traffic import http_status
 
@@ -11,7 +11,7 @@ from shoal.scenario.workload.traffic import http_status
 def after(*states: str) -> ServiceResult:
     service = ServiceResult(name="db", node="node-2", state="")
     for at, state in enumerate(states):
-        service = with_new_state(service, state, at)
+        service = with_updated_state_and_outages(service, state, at)
     return service
 
 

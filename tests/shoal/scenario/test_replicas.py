@@ -8,7 +8,7 @@ from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.containers import ScenarioContainer
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 
 MODEL = {"name": "it", "services": {"web": {"image": "nginx", "scale": 2}}, "networks": {"default": {}}}
 PLACED = dict.fromkeys(
@@ -47,7 +47,7 @@ def test_a_fault_hits_all_or_says_whom_it_spares(read, step):
     assert next(unaffected_replica_notes(first, PLACED)) == "it spares the replica web-2 (web-* names all)"
     scenario = read(text.replace("web", "web-*"))
     steps = generate_scenario_for_seed(scenario, 0).timeline
-    assert "web-2" in " ".join(map(describe, steps))
+    assert "web-2" in " ".join(map(describe_step, steps))
     assert not any(unaffected_replica_notes(steps, PLACED))
     assert parse(scenario_to_yaml(scenario)) == scenario, "the guest kernel gets it as text"
 

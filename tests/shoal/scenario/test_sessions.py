@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.judge import command as judge
-from shoal.node.containers.execs import Execs
+from shoal.node.containers.execs import ContainerExecManager
 from shoal.node.errors import Conflict
 from shoal.report.folder import write_run_folder
 from shoal.report.summary import summary
@@ -91,14 +91,14 @@ def test_a_redirection_of_redis_cluster_is_no_reply():
 
 
 def test_an_error_of_the_engine_is_no_reply(monkeypatch):
-    start, numbers = Execs.start, itertools.count()
+    start, numbers = ContainerExecManager.start, itertools.count()
 
     async def start_after_a_kill(*given, **named):
         if next(numbers) in (1, 2):
             raise Conflict("container 0123 is not running")
         return await start(*given, **named)
 
-    monkeypatch.setattr(Execs, "start", start_after_a_kill)
+    monkeypatch.setattr(ContainerExecManager, "start", start_after_a_kill)
     result = Database().played("serial", SET)
     assert result.verdict
     said = {operation.said for operation in result.workloads[0].operations}

@@ -342,7 +342,8 @@ def test_a_run_that_ends_early_does_not_crash_its_clients():
         store.answer = lambda _, verb, *words: asyncio.sleep(0 if verb == "read" else 60, "")
         tasks = TaskScope(lambda _, error: crashes.append(error))
         tasks.start(
-            workloads.Workload(spec, store, store, store, tasks, "seed").run_clients(lambda: 4), "workload"
+            workloads.WorkloadRunner(spec, store, store, store, tasks, "seed").run_clients(lambda: 4),
+            "workload",
         )
         await asyncio.sleep(1)
         await tasks.close()

@@ -39,7 +39,7 @@ def runs(findings):
 
 def searched(findings, **options):
     search = SeedSearch(100, SearchOptions(**options), itertools.count().__next__)
-    list(search.track_runs(engine := runs(findings)))
+    list(search.yield_runs_until_limit(engine := runs(findings)))
     assert next(engine, None) is None, "the engine is closed"
     return search
 
@@ -74,7 +74,7 @@ def test_a_search_says_which_limit_has_ended_it():
 def test_the_summary_names_the_failed_and_the_undecided_seeds():
     undecided = Result(title="t", world="simulated", seed=7, verdict=Verdict(undecided=("no fault",)))
     search = SeedSearch(2, SearchOptions())
-    list(search.track_runs(run for run in (undecided, *runs([crash("n1", "")]))))
+    list(search.yield_runs_until_limit(run for run in (undecided, *runs([crash("n1", "")]))))
     assert list(search.summary_lines(str))[1:] == ["Undecided seeds: 7.", "Seed 0 has failed."]
 
 

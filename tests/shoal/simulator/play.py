@@ -8,7 +8,7 @@ from typing import Any
 
 from shoal.node.model.container import ContainerSpec, RestartPolicy
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from shoal.simulator import loop
 from shoal.simulator.world import World
 from tests.support.simulated_plugins import SimulatedPlugins
@@ -116,7 +116,7 @@ async def run(world: World, node: str, network: str, *command: str, image: str =
     agent = world.running_agent(node)
     spec = ContainerSpec(image=image, command=command, network_mode=network)
     identity, _ = await agent.containers.create("", spec)
-    terminal = agent.programs.attach(identity, AttachSpec(stream=True, stdout=True, stderr=True))
+    terminal = agent.programs.attach(identity, DockerAttachOptions(stream=True, stdout=True, stderr=True))
     ended = agent.programs.wait_for_exit(identity, "next-exit")
     await agent.containers.start(identity)
     text = "".join([output.data.decode() async for output in terminal])
@@ -132,7 +132,7 @@ async def reaches(world: World, node: str, name: str, target: str) -> bool:
     agent = world.running_agent(node)
     standing = agent.instances.find_record_and_instance(name)[1].running_sandbox
     assert standing is not None, f"{name} does not run"
-    socket = standing.sandbox.echo_socket()
+    socket = standing.sandbox.open_ping_socket()
     try:
         socket.send(target, 1, b"probe")
         async with asyncio.timeout(1.0):

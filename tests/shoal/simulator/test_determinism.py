@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from shoal.scenario.files.load import load
-from shoal.simulator.play import TracedResult, play
+from shoal.simulator.play import ResultWithEventLog, play
 
 pytestmark = pytest.mark.slow
 
@@ -37,12 +37,12 @@ def trace(seed: int, hash_seed: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def played() -> TracedResult:
+def played() -> ResultWithEventLog:
     return play(load(RICH), 3, trace=True)
 
 
 @pytest.mark.exhaustive
-def test_two_processes_tell_the_same_story(played: TracedResult) -> None:
+def test_two_processes_tell_the_same_story(played: ResultWithEventLog) -> None:
     assert played.result.passed, [failure.text for failure in played.result.failures]
     assert trace(3, "20") == trace(3, "21") == played.trace
     assert played.trace.count("transport sent") > 500, "every datagram is in it"
@@ -66,12 +66,14 @@ def test_two_processes_tell_the_same_story(played: TracedResult) -> None:
         "node-[13] node-4: probe -> after 0.50 s nobody answered: no node answers at 10.99.0.5",
     ],
 )
-def test_a_trace_tells_what_nodes_asked_and_what_they_were_told(played: TracedResult, line: str) -> None:
+def test_a_trace_tells_what_nodes_asked_and_what_they_were_told(
+    played: ResultWithEventLog, line: str
+) -> None:
     assert re.search(rf"^ *\d+\.\d{{6}} {line}$", played.trace, re.MULTILINE)
 
 
 @pytest.mark.long
-def test_tracing_changes_nothing(played: TracedResult) -> None:
+def test_tracing_changes_nothing(played: ResultWithEventLog) -> None:
     assert play(load(RICH), 3).result == played.result
 
 

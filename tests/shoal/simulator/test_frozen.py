@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.node.interfaces import Channel, Unreachable
+from shoal.node.interfaces import Channel, NodeUnreachable
 from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.transport import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
 from shoal.simulator.world import World
@@ -105,7 +105,7 @@ def test_calls_to_it_time_out() -> None:
         assert await control.measure_round_trip(address, sender="x", timeout_s=0.5) < 0.1
         world.freeze_node("node-2")
         begun = world.clock.now()
-        with pytest.raises(Unreachable):
+        with pytest.raises(NodeUnreachable):
             await control.measure_round_trip(address, sender="x", timeout_s=0.5)
         assert world.clock.now() - begun >= 0.5
 

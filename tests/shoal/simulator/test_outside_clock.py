@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from contextlib import closing
 
-from shoal.simulator.loop import VirtualClock, VirtualLoop
+from shoal.simulator.loop import VirtualClock, VirtualTimeLoop
 from tests.support.waiting import TIMEOUT_S
 
 
 async def test_a_sleep_outside_the_world_ends_and_leaves_its_time_alone() -> None:
-    with closing(VirtualLoop()) as world:
+    with closing(VirtualTimeLoop()) as world:
         clock = VirtualClock(world)
         before = clock.now()
         await asyncio.wait_for(clock.sleep(0.001), TIMEOUT_S)

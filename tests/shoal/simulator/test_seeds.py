@@ -31,13 +31,13 @@ import json, os, signal, sys, threading
 from pathlib import Path
 
 from shoal.pools.process_pool import play_seeds
-from shoal.simulator.kernel.fork_server import fork_server
+from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 
 is_parent = False
 
 
 def play(seed):
-    server = fork_server(sys.executable)
+    server = get_or_start_fork_server(sys.executable)
     folder = server.path_seen_by_server(server.new_folder().parents[1])
     return is_parent, folder, signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
 

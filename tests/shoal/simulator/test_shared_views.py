@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from shoal.kvstore.follow import Snapshot
-from shoal.kvstore.store import Batch, Event, KeyValue
+from shoal.kvstore.store import KeyChangeEvent, KeyValue, WatchEventBatch
 from shoal.node.state import keys
 from shoal.node.state.view import View
 from shoal.simulator.shared_views import SharedViewCache
-from shoal.simulator.store import merge_batches
+from shoal.simulator.store import merge_watch_event_batches
 
 
-def batch(revision: int, text: str) -> Batch:
+def batch(revision: int, text: str) -> WatchEventBatch:
     item = KeyValue(keys.LAST_ADDRESS + "n", text.encode(), 1, revision)
-    return Batch(revision, (Event(item.key, item),))
+    return WatchEventBatch(revision, (KeyChangeEvent(item.key, item),))
 
 
 def test_a_batch_is_folded_once_and_shows_to_those_who_heard_of_it() -> None:
@@ -35,6 +35,6 @@ def test_who_lists_the_store_joins_those_whose_view_is_equal_and_nobody_else() -
 
 def test_gathered_updates_are_one_batch_as_of_the_last() -> None:
     shared_views = SharedViewCache()
-    gathered = merge_batches([batch(2, "10.0.0.2"), batch(3, "10.0.0.3")])
+    gathered = merge_watch_event_batches([batch(2, "10.0.0.2"), batch(3, "10.0.0.3")])
     view, _ = shared_views.apply_update(View(), gathered)
     assert (view.revision, view.last_address("n")) == (3, "10.0.0.3")

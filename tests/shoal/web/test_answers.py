@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from shoal.judge.by_model.final_reads import judge_duplicates
+from shoal.judge.by_model.final_reads import judge_duplicated_values
 from shoal.judge.isolation.levels import LEVELS, STRICT
-from shoal.judge.isolation.plain_names import plain_name
+from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.judge.verdict import Line
 from shoal.report.run_page import run_page_data
 from shoal.scenario.files.load import parse
@@ -145,7 +145,7 @@ def test_a_report_leads_with_errors_and_marks_the_containers_of_a_fault(tmp_path
 def test_doubled_writes_are_marked_and_go_to_leads_to_the_first():
     read = add(None, 9.0, 0.1, function="read", kind="read", result=(1, 2, 2, 3, 3))
     operations = [add(1, 1.0, 0.1), add(2, 2.0, 0.1), add(3, 3.0, 0.1, "unknown"), read]
-    _, verdict = judge_duplicates([operation.to_judge_operation() for operation in operations])
+    _, verdict = judge_duplicated_values([operation.to_judge_operation() for operation in operations])
     workloads = (workload(operations, verdict=verdict),)
     run = run_page_data(
         SHOP, Result(title="", world="live", seed=0, workloads=workloads, verdict=verdict), ""
@@ -156,7 +156,7 @@ def test_doubled_writes_are_marked_and_go_to_leads_to_the_first():
 
 
 def test_every_anomaly_has_words_and_its_transactions_are_marked():
-    assert all(" " in plain_name(name) for name in LEVELS[STRICT])
+    assert all(" " in readable_anomaly_name(name) for name in LEVELS[STRICT])
     database = Database()
     result = database.played("committed", LISTS)
     system = run_page_data(database.scenario("committed", LISTS), result, "")["run"]["system"]

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 from shoal.node.model.overview import HostOverview, Overview
 from shoal.web import collector
-from shoal.web.journal import Journal
+from shoal.web.journal import ClusterEventJournal
 from tests.support.waiting import until
 
 
@@ -38,9 +38,9 @@ async def test_no_host_is_recorded_before_all_have_answered(monkeypatch, tmp_pat
 
         return contextlib.nullcontext(SimpleNamespace(fetch_overview=overview))
 
-    monkeypatch.setattr(collector, "require_cluster", lambda _: cluster)
+    monkeypatch.setattr(collector, "require_running_cluster", lambda _: cluster)
     monkeypatch.setattr(collector, "connect_node", connect_node)
-    journal = Journal()
+    journal = ClusterEventJournal()
     running = collector.ClusterPoller("it", journal, tuple)
     for visit in ("first", "second"):
         slow_node_answers.clear()

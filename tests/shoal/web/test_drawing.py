@@ -18,7 +18,7 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Result
 from shoal.web import document
 from shoal.web.recorder import NodeStateRecorder
-from shoal.web.runs import Recording, record_simulation
+from shoal.web.runs import RunRecording, record_simulation
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import assert_accessible, button, details, headline, host, opened
 
@@ -51,7 +51,7 @@ def small_screen(tmp_path: Path) -> Iterator[Page]:
         yield page
 
 
-def report(folder: Path, recording: Recording, result: Result) -> str:
+def report(folder: Path, recording: RunRecording, result: Result) -> str:
     inside = document.encode_initial_state(
         run_page_data(CUTS, result, "shoal sim", recording.origin), recording.journal
     )
@@ -129,15 +129,15 @@ def test_a_report_runs_no_other_script(small_screen: Page, tmp_path: Path) -> No
 
 
 def test_fifty_hosts_are_seen_at_once(tmp_path: Path) -> None:
-    recorder = NodeStateRecorder((recording := Recording()).journal)
+    recorder = NodeStateRecorder((recording := RunRecording()).journal)
     recorder.advance_time(0.0)
     many = tuple(
         ContainerOverview(name=f"c{n}", image="nginx", status="running", is_simulated=False)
         for n in range(20)
     )
     for number in range(1, 51):
-        recorder.record_overview(f"node-{number}", Overview(host=HostOverview(containers=many)), ())
-    recorder.record_absence("node-37", "dead")
+        recorder.record_polled_state(f"node-{number}", Overview(host=HostOverview(containers=many)), ())
+    recorder.record_unresponsive_node("node-37", "dead")
     with opened(report(tmp_path, recording, Result(title="Large", world="live", seed=0))) as page:
         page.set_viewport_size({"width": 1280, "height": 720})
         for part in (host(page, "node-1"), host(page, "node-50"), page.get_by_label("Moment")):
@@ -150,7 +150,7 @@ def test_fifty_hosts_are_seen_at_once(tmp_path: Path) -> None:
 @pytest.fixture
 def changing(tmp_path: Path) -> Iterator[Page]:
     """After 1 s, a host and a container appear before the others, and the first network and fault end."""
-    recorder = NodeStateRecorder((recording := Recording()).journal)
+    recorder = NodeStateRecorder((recording := RunRecording()).journal)
     for at, hosts, containers, networks in (
         (0.0, ["node-2", "node-3"], ["b", "c"], ["old", "app"]),
         (1.0, ["node-1", "node-2", "node-3"], ["a", "b", "c"], ["app"]),
@@ -165,7 +165,7 @@ def changing(tmp_path: Path) -> Iterator[Page]:
                 networks={one: NetworkOverview(driver="overlay") for one in networks},
             )
             faults = [ActiveFault(Fault(one, Loss(0.1), Scope(), 0.0, 9.0), 9.0, 0) for one in networks]
-            recorder.record_overview(name, Overview(host=overview), faults)
+            recorder.record_polled_state(name, Overview(host=overview), faults)
     with opened(report(tmp_path, recording, Result(title="Changing", world="live", seed=0))) as page:
         yield page
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from shoal.web.document import FOLDER
-from shoal.web.journal import KEPT_S, Journal, Record
+from shoal.web.journal import KEPT_S, ClusterEventJournal, Record
 
 PLAYER = """
 import { readFileSync } from "node:fs";
@@ -24,7 +24,7 @@ console.log(JSON.stringify([sizes, journal.at("host", journal.begin).get("quiet"
 @pytest.mark.slow
 @pytest.mark.long
 def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> None:
-    journal, messages, sizes = Journal(KEPT_S), [], []
+    journal, messages, sizes = ClusterEventJournal(KEPT_S), [], []
     updates: list[Record | None] = []
     journal.listeners.append(updates.append)
     for second in range(3600):
@@ -35,14 +35,14 @@ def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> Non
         for kind in ("event", *["packet"] * 20):
             journal.record_event(kind, second)
         messages.append({"begin": journal.begin, "now": journal.now, "records": updates.copy()})
-        sizes.append(len(journal.records_for_new_page))
+        sizes.append(len(journal.records_for_initial_page_load))
         updates.clear()
     command = [node_js, "--input-type=module", "-e", PLAYER]
     in_page, quiet = json.loads(
         subprocess.check_output(command, input=msgspec.json.encode(messages), cwd=FOLDER)
     )
     assert sizes[-1] == sizes[700] == in_page[-1] == in_page[700]
-    assert quiet == journal.records_for_new_page[0].value == "as ever"
+    assert quiet == journal.records_for_initial_page_load[0].value == "as ever"
 
 
 def test_the_libraries_of_the_page_are_unchanged() -> None:

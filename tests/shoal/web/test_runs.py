@@ -12,13 +12,13 @@ from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
 from shoal.report.run_page import run_page_data
-from shoal.scenario.faults.fork import apply_forks
+from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.results.result import Line, Result, WatchAnswer
 from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.recorder import NodeStateRecorder
-from shoal.web.runs import Recording, record_simulation
+from shoal.web.runs import RunRecording, record_simulation
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import EVIL, assert_accessible, button, details, headline, host, opened, served
 
@@ -91,26 +91,28 @@ def test_to_record_a_run_does_not_change_it(name: str) -> None:
 )
 def test_a_fork_has_the_same_past(name: str, step: int, at: int) -> None:
     scenario = load(EXAMPLES / f"{name}.yaml", simulated=True)
-    original, fork = (play(one, 3).result for one in (scenario, apply_forks(scenario, [f"{step}@{at}"])))
+    original, fork = (
+        play(one, 3).result for one in (scenario, remove_faults_after_times(scenario, [f"{step}@{at}"]))
+    )
     past = [one for one in original.samples if one.at + one.took_s < at]
     assert past
     assert set(past) <= set(fork.samples)
     assert {one.ok for one in fork.samples if one.at > at + 1} == {True}
     assert {one.ok for one in original.samples if one.at > at + 1} == {True, False}
     with pytest.raises(InvalidParameter, match="no fault that could be left out"):
-        apply_forks(scenario, [f"{step}@1000"])
+        remove_faults_after_times(scenario, [f"{step}@1000"])
 
 
 @pytest.mark.exhaustive
 def test_a_container_with_markup_as_its_name_stays_text(tmp_path: Path) -> None:
     """No engine permits this name, so a host must lie."""
-    evil, recording = f"</script>{EVIL}", Recording()
+    evil, recording = f"</script>{EVIL}", RunRecording()
     container = ContainerOverview(
         name=EVIL, image=evil, status=evil, is_simulated=False, service="", addresses={}
     )
     recorder = NodeStateRecorder(recording.journal)
     recorder.advance_time(0.0)
-    recorder.record_overview("node-1", Overview(host=HostOverview(containers=(container,))), ())
+    recorder.record_polled_state("node-1", Overview(host=HostOverview(containers=(container,))), ())
     lines = (Line(at=0.0, who=evil, what=evil),)
     result = Result(
         title=evil,

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from shoal.judge import Finding, Operation, Outcome, Verdict
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.report.run_page import run_page_data
 from shoal.report.system import system_report_data
 from shoal.scenario.files.load import parse
@@ -124,7 +124,11 @@ def test_the_page_tells_what_was_lost_among_100_000_operations(cut, tmp_path):
         expect(page.get_by_role("row", name="skipped").get_by_role("cell").last).to_have_text(
             "⚠ not done: no role"
         )
-        names = [drop.value for drop in Drop if "_" in drop.value] + ["not_arrived", "cable", "underlay"]
+        names = [drop.value for drop in DropReason if "_" in drop.value] + [
+            "not_arrived",
+            "cable",
+            "underlay",
+        ]
         assert [name for name in names if name in text] == []
         assert re.findall(r"\b[a-z]+_[a-z_]+\b|undefined|NaN|\[object", text) == []
         expect(page.locator("img")).to_have_count(0)

@@ -7,11 +7,11 @@ import math
 import pytest
 
 from shoal.node.model.capture import CapturedFrames, CapturePoint
-from shoal.web.journal import Journal
+from shoal.web.journal import ClusterEventJournal
 from shoal.web.walks import PacketPathRecorder
 
 
-class Noted(Journal):
+class Noted(ClusterEventJournal):
     def __init__(self) -> None:
         super().__init__()
         self.kinds: list[str] = []

@@ -19,7 +19,7 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from shoal.cluster.record import require_cluster
+from shoal.cluster.record import require_running_cluster
 from tests.tools.bench.versions import CHECKOUT, Version
 
 VXLAN, CABLE, VDE = "10.0.5.2", "10.0.6.2", "10.0.7.2"
@@ -126,7 +126,7 @@ class Cluster:
     @property
     def pid(self) -> int:
         """The supervisor, from which the nodes and etcd descend."""
-        return require_cluster(self.name).supervisor.pid
+        return require_running_cluster(self.name).supervisor.pid
 
     def shoal(self, *words: str) -> subprocess.Popen[str]:
         """Start a `shoal` command for this cluster."""

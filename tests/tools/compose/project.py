@@ -78,7 +78,7 @@ class Project(Expectations):
         plugins.mkdir(parents=True)
         (plugins / "docker-compose").symlink_to(Path(sys.executable).with_name("docker-compose"))
         (plugins / "docker-buildx").symlink_to(buildx)
-        self._environment = {
+        self._docker_environment_for_socket = {
             "PATH": os.environ["PATH"],
             "HOME": str(home),
             "DOCKER_HOST": f"unix://{host.socket}",
@@ -102,7 +102,12 @@ class Project(Expectations):
 
     def build(self) -> None:
         """`docker compose build`."""
-        run([*self._inside, "docker", "compose", "build"], self._environment, self.folder, BUILD_S_MAX)
+        run(
+            [*self._inside, "docker", "compose", "build"],
+            self._docker_environment_for_socket,
+            self.folder,
+            BUILD_S_MAX,
+        )
 
     def shell(self, script: str) -> str:
         """Run a script on the machine around the containers: all that it printed."""
@@ -129,7 +134,9 @@ class Project(Expectations):
         return self._run([sys.executable, "-c", code, *arguments], {"PYTHONPATH": str(ROOT)})
 
     def _run(self, command: list[str], environment: dict[str, str]) -> str:
-        return run([*self._inside, *command], {**self._environment, **environment}, self.folder)
+        return run(
+            [*self._inside, *command], {**self._docker_environment_for_socket, **environment}, self.folder
+        )
 
     # -- expectations -----------------------------------------------------------------------------
 

@@ -11,11 +11,11 @@ import subprocess
 import time
 from pathlib import Path
 
-from shoal.cluster.authority import issue_certificate, make_authority
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
 from shoal.course.load import find
-from shoal.course.students import seed_of
+from shoal.course.students import derive_student_seed
 from shoal.course.verify import solution_files
-from shoal.node.edge.tls.x509 import Subject
+from shoal.node.edge.tls.x509 import CertificateSubject
 from tests.tools.compose.images import ROOT
 from tests.tools.compose.project import Failed, Project
 
@@ -140,8 +140,8 @@ def refuses_strangers(project: Project) -> str:
     ours = "--cert ~/.shoal-client/cert.pem --key ~/.shoal-client/key.pem"
     shows(project, project.shell(f"{ping} {ours}"), r"\AOK\Z")
     shows(project, project.shell(f"! {ping}"), CERTIFICATE_REQUIRED)
-    make_authority(project.home, "a stranger", time.time())
-    issue_certificate(project.home, Subject("bench", "client"), time.time())
+    create_certificate_authority(project.home, "a stranger", time.time())
+    issue_certificate(project.home, CertificateSubject("bench", "client"), time.time())
     shows(project, project.shell(f"! {ping} --cert ~/bench/cert.pem --key ~/bench/key.pem"), "unknown ca")
     project.shell("! docker --host tcp://127.0.0.1:23761 version")
 
@@ -188,7 +188,7 @@ def teaches(project: Project) -> str:
         said = inside(project, f"shoal lab start {lab} --as '{STUDENT}'; cd lab-{lab}; ! shoal lab check")
         shows(project, said, r": 0 of \d points")
         is_the_users(project, f"lab-{lab}", f"lab-{lab}/README.md")
-        for name, content in solution_files(find(lab), seed_of(STUDENT, lab)).items():
+        for name, content in solution_files(find(lab), derive_student_seed(STUDENT, lab)).items():
             (folder_of(project) / f"lab-{lab}" / name).write_bytes(content)
         solve = 'eval "$(shoal env node-1)"; source answer.sh;' if lab == "01-pieces" else ""
         shows(project, inside(project, f"cd lab-{lab}; {solve} shoal lab check"), r": (\d) of \1 points")

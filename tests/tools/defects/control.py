@@ -8,14 +8,14 @@ from contextlib import ExitStack
 from typing import Any
 
 from shoal.kvstore import mvcc
-from shoal.kvstore.follow import Snapshot, follow_prefix
-from shoal.kvstore.store import Batch, Delete, Transaction
+from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
+from shoal.kvstore.store import Delete, Transaction, WatchEventBatch
 from shoal.node.networks import reconciler
 from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.state import keys, store_cache, transactions, view, vni
 from shoal.node.swarm import membership
 from shoal.scenario.worlds.exchanges import SWARM
-from shoal.simulator.exchange_reporter import ReportingStore
+from shoal.simulator.exchange_reporter import TracingStore
 from tests.tools.defects.planting import defect, swap
 
 # -- allocation -----------------------------------------------------------------------------------
@@ -126,12 +126,12 @@ def held_endpoint_swept(stack: ExitStack) -> None:
         async def careless(self: Any, telemetry: Any) -> None:
             in_use = self._endpoints.in_use
             if len(in_use) > 2:
-                self._endpoints._compensations.mark_unused(next(iter(in_use)))
+                self._endpoints._compensations.mark_resource_unused(next(iter(in_use)))
             await sweep(self, telemetry)
 
         return careless
 
-    swap(stack, reconciler.Reconciler, "release_stale_endpoints", make)
+    swap(stack, reconciler.NetworkStateReconciler, "release_stale_endpoints", make)
 
 
 @defect("churn", seeds=6)
@@ -142,11 +142,11 @@ def held_too_late(stack: ExitStack) -> None:
         async def late(self: EndpointLifecycle, network: Any, draft: Any, address: str = "") -> Any:
             recording = asyncio.get_running_loop().create_task(record(self, network, draft, address))
             await asyncio.sleep(0)
-            self._compensations.mark_unused(draft.id)
+            self._compensations.mark_resource_unused(draft.id)
             try:
                 return await recording
             finally:
-                self._compensations.mark_in_use(draft.id)
+                self._compensations.mark_resource_in_use(draft.id)
 
         return late
 
@@ -160,7 +160,7 @@ def left_overs_not_swept(stack: ExitStack) -> None:
     async def idle(self: Any, telemetry: Any) -> None:
         return
 
-    swap(stack, reconciler.Reconciler, "release_stale_endpoints", lambda _: idle)
+    swap(stack, reconciler.NetworkStateReconciler, "release_stale_endpoints", lambda _: idle)
 
 
 # -- membership -----------------------------------------------------------------------------------
@@ -203,23 +203,23 @@ class StoreUnavailableForGood(membership.StoreUnavailable):
 
 # -- views ----------------------------------------------------------------------------------------
 
-Updates = AsyncIterator[Snapshot | Batch]
+Updates = AsyncIterator[Snapshot | WatchEventBatch]
 
 
-def _has_deletion(updates: Snapshot | Batch) -> bool:
-    return isinstance(updates, Batch) and any(event.item is None for event in updates.events)
+def _has_deletion(updates: Snapshot | WatchEventBatch) -> bool:
+    return isinstance(updates, WatchEventBatch) and any(event.item is None for event in updates.events)
 
 
 def _twisted(stack: ExitStack, twist: Callable[[Updates], Updates]) -> None:
     swap(
         stack,
         store_cache,
-        "follow_prefix",
+        "list_and_watch_prefix",
         lambda _: (
             lambda store, *arguments, **options: (
-                twist(follow_prefix(store, *arguments, **options))
-                if isinstance(store, ReportingStore) and store.name == SWARM
-                else follow_prefix(store, *arguments, **options)
+                twist(list_and_watch_prefix(store, *arguments, **options))
+                if isinstance(store, TracingStore) and store.name == SWARM
+                else list_and_watch_prefix(store, *arguments, **options)
             )
         ),
     )
@@ -263,10 +263,10 @@ def relist_forgets_deletions(stack: ExitStack) -> None:
     swap(stack, mvcc, "HISTORY_BATCHES_MAX", lambda _: 2)
 
     def make(fold: Any) -> Any:
-        def lenient(self: view.View, updates: Snapshot | Batch) -> Any:
+        def lenient(self: view.View, updates: Snapshot | WatchEventBatch) -> Any:
             if isinstance(updates, Snapshot):
-                events = tuple(mvcc.Event(item.key, item) for item in updates.items)
-                updates = Batch(updates.revision, events)
+                events = tuple(mvcc.KeyChangeEvent(item.key, item) for item in updates.items)
+                updates = WatchEventBatch(updates.revision, events)
             return fold(self, updates)
 
         return lenient
@@ -287,8 +287,8 @@ def deaf_after_an_outage(stack: ExitStack) -> None:
             async def forever(seconds: float) -> None:
                 await sleep(1e6)
 
-            return once(follow_prefix(*arguments, sleep=forever, **options))
+            return once(list_and_watch_prefix(*arguments, sleep=forever, **options))
 
         return deaf
 
-    swap(stack, store_cache, "follow_prefix", make)
+    swap(stack, store_cache, "list_and_watch_prefix", make)

@@ -9,7 +9,7 @@ from shoal.kvstore.store import Transaction
 from shoal.node.containers.instances import ContainerInstance
 from shoal.node.services import secret_access, service_changes
 from shoal.node.services.orchestrator import draft, filters, plan, restarts
-from shoal.node.stack.translation.back_ends import BackEnds
+from shoal.node.stack.translation.back_ends import BalancerBackendPool
 from shoal.node.state.view import View
 from tests.tools.defects.planting import defect, nothing, swap
 
@@ -79,9 +79,9 @@ def dead_back_ends_stay(stack: ExitStack) -> None:
     """Balancers go on sending connections to tasks that have ended."""
 
     def make(remove: Any) -> Any:
-        def forgetful(self: BackEnds, address: bytes) -> None:
+        def forgetful(self: BalancerBackendPool, address: bytes) -> None:
             self.add_or_update(address, takes_new=True)
 
         return forgetful
 
-    swap(stack, BackEnds, "remove", make)
+    swap(stack, BalancerBackendPool, "remove", make)

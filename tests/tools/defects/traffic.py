@@ -13,7 +13,7 @@ from shoal.node.containers.supervisor import ContainerSupervisor
 from shoal.node.datapath import switchboard
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.dns.zone import Zone
-from shoal.node.dns.zones import Zones
+from shoal.node.dns.zones import DnsZoneRegistry
 from shoal.node.drivers import firewall, overlay
 from shoal.node.networks import port_allocator, port_mapper, reconciler
 from tests.tools.defects.planting import defect, nothing, swap
@@ -68,13 +68,13 @@ def returned_member_not_welcomed(stack: ExitStack) -> None:
 
         return cold
 
-    swap(stack, reconciler.Reconciler, "_on_member_changed", make)
+    swap(stack, reconciler.NetworkStateReconciler, "_on_member_changed", make)
 
 
 @defect("outages")
 def dead_names_stay(stack: ExitStack) -> None:
     """A name server keeps the names of endpoints that were removed."""
-    swap(stack, Zones, "remove_endpoint", lambda _: nothing)
+    swap(stack, DnsZoneRegistry, "remove_endpoint", lambda _: nothing)
 
 
 @defect("churn")
@@ -89,7 +89,7 @@ def names_of_other_networks(stack: ExitStack) -> None:
 
         return everywhere
 
-    swap(stack, Zones, "add_endpoint", make)
+    swap(stack, DnsZoneRegistry, "add_endpoint", make)
 
 
 @defect("churn")

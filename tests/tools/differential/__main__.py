@@ -20,7 +20,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from shoal.cluster.engine_client import EngineError
+from shoal.cluster.engine_client import EngineApiError
 from tests.support.debian import NoPackages, Say
 from tests.tools.differential import hosts, packages, report, swarms
 from tests.tools.differential.compare import Comparison, Judge
@@ -53,7 +53,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         with told.status("") as status:
             begun = time.monotonic()
             engine, judge, comparisons = _compare(scripts, status, told)
-    except (ScriptError, packages.NoEngine, NoPackages, EngineError) as trouble:
+    except (ScriptError, packages.NoEngine, NoPackages, EngineApiError) as trouble:
         told.print(f"The comparison cannot be made: {trouble}", style="red", markup=False)
         return 2
     except KeyboardInterrupt:

@@ -24,7 +24,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from tests.tools.differential import images
 from tests.tools.differential.packages import NoEngine, Tree
 
@@ -183,7 +183,7 @@ def _wait(path: Path, process: subprocess.Popen[bytes], folder: Path) -> None:
     engine = EngineClient(path)
     deadline = time.monotonic() + START_S_MAX
     while time.monotonic() < deadline and process.poll() is None:
-        with contextlib.suppress(EngineError):
+        with contextlib.suppress(EngineApiError):
             engine.request_bytes("GET", "/_ping")
             return
         time.sleep(POLL_S)

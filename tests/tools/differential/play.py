@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.cluster.engine_client import EngineClient, EngineError
+from shoal.cluster.engine_client import EngineApiError, EngineClient
 from tests.tools.differential.normalise import MARKS, RANDOM_NAME, has_unknown_id, normalise
 from tests.tools.differential.script import FOLDER, SWARM, Script, Step
 
@@ -83,7 +83,7 @@ class Player:
         return Way(f"unix://{self.socket}")
 
     def clean(self) -> None:
-        """Remove all containers, and all networks that a script made. Raises EngineError."""
+        """Remove all containers, and all networks that a script made. Raises EngineApiError."""
         containers = self._engine.request_json("GET", "/containers/json?all=1")
         with ThreadPoolExecutor(max_workers=8) as several:
             list(several.map(self._remove, [container["Id"] for container in containers]))
@@ -92,7 +92,7 @@ class Player:
                 self._engine.request_json("DELETE", f"/networks/{network['Id']}")
 
     def _remove(self, container: str) -> None:
-        with contextlib.suppress(EngineError):  # it may go by itself meanwhile
+        with contextlib.suppress(EngineApiError):  # it may go by itself meanwhile
             self._engine.request_json("DELETE", f"/containers/{container}?force=1&v=1")
 
     def _outcome(self, step: Step, script: Script, begin: str) -> Outcome:
@@ -140,7 +140,7 @@ class Player:
 
     def learn_names(self) -> None:
         """Ask who has which identity. What is gone keeps the name that it had."""
-        with contextlib.suppress(EngineError):
+        with contextlib.suppress(EngineApiError):
             for container in self._engine.request_json("GET", "/containers/json?all=1"):
                 self.names[container["Id"]] = f"container {_own_name(container['Names'])}"
             for network in self._engine.request_json("GET", "/networks"):

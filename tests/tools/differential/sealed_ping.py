@@ -18,7 +18,7 @@ from socket import inet_aton
 
 from shoal.node.datapath.encryption import Encryption
 from shoal.node.model.address import mac_from_ipv4
-from shoal.node.model.encryption import FIRST_TAGS, KeyRing, NetworkKey
+from shoal.node.model.encryption import FIRST_TAGS, KeyRing, OverlayEncryptionKey
 from shoal.node.wire import esp, ethernet, icmp, ipv4, vxlan
 from tests.tools.differential.play import Player
 
@@ -56,7 +56,7 @@ def check(real: Player) -> None:
             raise NoAnswer("a real container does not answer a ping that Shoal has sealed")
 
 
-def _key(real: Player) -> NetworkKey:
+def _key(real: Player) -> OverlayEncryptionKey:
     """Return a key with which node-2 receives from node-1. Its tag is the one that gives the kernel's SPI."""
     _, states, error = _associations(real)
     found = re.search(rf"src {HOSTS[0]} dst {HOSTS[1]}\n.*?spi 0x(\w+).*?aead \S+ 0x(\w{{32}})", states, re.S)
@@ -66,7 +66,7 @@ def _key(real: Player) -> NetworkKey:
     tag = next((tag for tag in range(FIRST_TAGS + 3) if esp.compute_spi(*ends, tag) == spi), None)
     if tag is None:
         raise NoAnswer(f"no tag gives the engine's SPI {spi.hex()}")
-    return NetworkKey(tag, bytes.fromhex(found[2]))
+    return OverlayEncryptionKey(tag, bytes.fromhex(found[2]))
 
 
 def _associations(real: Player) -> tuple[int, str, str]:

@@ -7,7 +7,15 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from tests.tools.fault_model.routes import HOST_OF, HOSTS, NETWORK_OF, PORT, WAYS, Route, routes_of
+from tests.tools.fault_model.routes import (
+    HOST_OF,
+    HOSTS,
+    NETWORK_OF,
+    PORT,
+    WAYS,
+    Route,
+    collect_declared_routes,
+)
 
 SMALL, LARGE, MTU = 40, 1200, 1000
 """In bytes. With any headers, a small message fits the MTU of a fault, and a large one that of a network."""
@@ -76,9 +84,13 @@ KINDS = {**dict.fromkeys(EFFECTS, 1), "partition": 10, "loss": 3, "delay": 2, "p
 
 def drawn(seed: int) -> Case:
     rng = random.Random(f"faults/{seed}")
-    aim = rng.choice(routes_of(rng.choice(WAYS)))
-    back = [route for route in routes_of(aim.way) if (route.server, route.client) == (aim.client, aim.server)]
-    others = [rng.choice(routes_of(way)) for way in rng.sample(WAYS, 3)]
+    aim = rng.choice(collect_declared_routes(rng.choice(WAYS)))
+    back = [
+        route
+        for route in collect_declared_routes(aim.way)
+        if (route.server, route.client) == (aim.client, aim.server)
+    ]
+    others = [rng.choice(collect_declared_routes(way)) for way in rng.sample(WAYS, 3)]
     faults = tuple(_fault(rng, aim) for _ in range(rng.choice([1, 1, 2])))
     heal_order = tuple(rng.sample(range(len(faults)), len(faults)))
     restart = None

@@ -13,13 +13,13 @@ from functools import partial
 from shoal.cli.commands import metrics
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.ownership import reserve_temporary_name
+from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import Cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.edge.fast_path.process import SOCKET
 from shoal.scenario.worlds.testbed import Testbed
-from shoal.simulator.loop import VirtualLoop
-from shoal.simulator.testbed import open_world
+from shoal.simulator.loop import VirtualTimeLoop
+from shoal.simulator.testbed import open_simulation
 from tests.tools.fault_model.cases import Case
 from tests.tools.fault_model.play import Disagreement, Play
 from tests.tools.fault_model.routes import HOSTS
@@ -61,15 +61,15 @@ def explore(path: str, cases: Iterable[Case], show: Callable[[str], None] = lamb
                     report.counts += play.counts
                     if report.played % 50 == 0:
                         show(f"{report.played:,} of {report.played + len(waiting):,} cases")
-            assert not (crashes := testbed.take_crashes().findings), crashes
+            assert not (crashes := testbed.collect_new_node_crashes().findings), crashes
 
     while waiting:
         if path == "simulator":
-            with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+            with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
                 runner.run(play_some(None))
             continue
         options = ClusterOptions(
-            name=reserve_temporary_name("faults"), lease_s=LEASE_S, temporary=True, broker=""
+            name=reserve_temporary_cluster_name("faults"), lease_s=LEASE_S, temporary=True, broker=""
         )
         cluster = lifecycle.start(options, lambda _: None)
         try:
@@ -88,7 +88,7 @@ async def _testbed(cluster: Cluster | None) -> AsyncIterator[Testbed]:
         async with LiveTestbed(cluster.name, observes=False, keeps=True, follows=False) as live:
             yield live
         return
-    world, simulated = await open_world(0, len(HOSTS))
+    world, simulated = await open_simulation(0, len(HOSTS))
     try:
         yield simulated
     finally:

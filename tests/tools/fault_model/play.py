@@ -17,7 +17,7 @@ from itertools import product
 import msgspec
 
 from shoal.machine import timeouts
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.values import Seconds
 from tests.tools.fault_model.cases import LARGE, SMALL, Case, Fault
@@ -83,7 +83,9 @@ class Play:
         self._begun += 1
         fields = {**msgspec.to_builtins(fault), "at": 0, "for": 900, "id": f"f{self._begun}"}
         step = msgspec.convert(fields, AnyStep, dec_hook=lambda _, seconds: Seconds(seconds))
-        for node, injection in injections(step, HOSTS, {name: [host] for name, host in HOST_OF.items()}):
+        for node, injection in fault_injection_requests(
+            step, HOSTS, {name: [host] for name, host in HOST_OF.items()}
+        ):
             if warning := await self._swarm.testbed.inject_fault(node, injection):
                 raise Disagreement(f"{node} warns: {warning}")
         self._active.append(Active(fault, self._begun))

@@ -74,7 +74,7 @@ class Route:
         return self.way in ("bridge", "overlay", "encrypted") or (self.way, protocol) == ("service", "tcp")
 
 
-def routes_of(way: str) -> list[Route]:
+def collect_declared_routes(way: str) -> list[Route]:
     pairs = list(permutations(CONTAINERS, 2))
     if way == "bridge":
         return [Route(way, client, server) for client, server in pairs if HOST_OF[client] == HOST_OF[server]]

@@ -9,7 +9,7 @@ import msgspec
 
 from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.errors import NodeError, Unavailable
-from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
     CorruptStep,
@@ -27,7 +27,7 @@ from shoal.scenario.schema.fault_steps import (
     StoreUnavailableStep,
     WatchStalledStep,
 )
-from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
@@ -103,8 +103,8 @@ class Nemesis:
     async def _fault(self) -> None:
         self._faults += 1
         step = fault(self._rng, self._testbed.node_names(), f"{self.name[-4:]}-{self._faults}")
-        self._history.add(self.name, describe(step))
-        for node, injection in injections(step, self._testbed.node_names(), {}):
+        self._history.add(self.name, describe_step(step))
+        for node, injection in fault_injection_requests(step, self._testbed.node_names(), {}):
             try:
                 await self._testbed.inject_fault(node, injection)
             except Unavailable:  # it is down or busy; the users check whether it should answer

@@ -83,7 +83,7 @@ class User(Client):
     async def work(self, until: float) -> None:
         """Send requests until this time."""
         acts: dict[Callable[[str], Awaitable[None]], int] = {
-            self._create_network: 3,
+            self._legacy_create_network: 3,
             self._remove_network: 4,
             self._run: 8,
             self._remove: 3,
@@ -102,7 +102,7 @@ class User(Client):
 
     # -- what they do -----------------------------------------------------------------------------
 
-    async def _create_network(self, node: str) -> None:
+    async def _legacy_create_network(self, node: str) -> None:
         if len(await self._networks(node)) < NETWORKS_MAX:
             name = f"{PREFIX}{self.rng.randrange(2 * NETWORKS_MAX)}"  # sometimes it exists already
             body = {"Name": name, "Driver": "overlay", "Attachable": True}

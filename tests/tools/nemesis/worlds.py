@@ -11,7 +11,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.simulator import loop
-from shoal.simulator.testbed import open_world
+from shoal.simulator.testbed import open_simulation
 from tests.tools.nemesis.history import History
 from tests.tools.nemesis.nemesis import MEMBERS
 from tests.tools.nemesis.stress import StressPlan, run_stress
@@ -25,7 +25,7 @@ def simulated(
     """Play it on virtual time: the same seed gives the same history."""
 
     async def play() -> History:
-        world, testbed = await open_world(seed, nodes)
+        world, testbed = await open_simulation(seed, nodes)
         history = History(testbed.now, emit)
         try:
             await run_stress(testbed, history, seed, plan)

@@ -98,7 +98,7 @@ class FuseInodeTable:
         rest = status.st_mode, links, status.st_uid, status.st_gid, 0, BLOCK_BYTES, 0
         return _ATTRIBUTES.pack(inode.number, status.st_size, status.st_blocks, *seconds, *rests, *rest)
 
-    def entry_reply(self, inode: Inode, cache_s: int = CACHE_S) -> bytes:
+    def build_lookup_reply(self, inode: Inode, cache_s: int = CACHE_S) -> bytes:
         """Return the FUSE lookup reply (fuse_entry_out) for an inode, and count the kernel's reference."""
         answer = pack("=4Q8x", inode.number, 0, cache_s, CACHE_S) + self.packed_attributes(inode)
         self.by_id[inode.number] = inode
@@ -114,7 +114,7 @@ class FuseInodeTable:
                 self.folder.release(identity)
                 self.folder.inodes.close(inode)
 
-    def open_reply(self, inode: Inode, flags: int) -> bytes:
+    def build_open_reply(self, inode: Inode, flags: int) -> bytes:
         """Build the reply to a FUSE request to open a file (struct fuse_open_out).
 
         Files opened read-write are tracked, because a program can change them through mmap. They get the file
@@ -158,28 +158,30 @@ class DirectoryEntryHandlers:
 
     def _handle_symlink(self, request: FuseRequest) -> bytes:
         name, target, *_ = request.parse_file_names()
-        return self._known.entry_reply(self._create_inode(request, name, stat.S_IFLNK, target))
+        return self._known.build_lookup_reply(self._create_inode(request, name, stat.S_IFLNK, target))
 
     def _handle_mknod(self, request: FuseRequest) -> bytes:
-        return self._known.entry_reply(
+        return self._known.build_lookup_reply(
             self._create_inode(request, request.parse_file_names(16)[0], unpack_from("=I", request.body)[0])
         )
 
     def _handle_mkdir(self, request: FuseRequest) -> bytes:
         mode = stat.S_IFDIR | stat.S_IMODE(unpack_from("=I", request.body)[0])
-        return self._known.entry_reply(self._create_inode(request, request.parse_file_names(8)[0], mode))
+        return self._known.build_lookup_reply(
+            self._create_inode(request, request.parse_file_names(8)[0], mode)
+        )
 
     def _handle_create(self, request: FuseRequest) -> bytes:
         flags, mode = unpack_from("=II", request.body)
         inode = self._create_inode(
             request, request.parse_file_names(16)[0], stat.S_IFREG | stat.S_IMODE(mode)
         )
-        return self._known.entry_reply(inode) + self._known.open_reply(inode, flags)
+        return self._known.build_lookup_reply(inode) + self._known.build_open_reply(inode, flags)
 
     def _handle_link(self, request: FuseRequest) -> bytes:
         inode = self._known.inode_by_id(unpack_from("=Q", request.body)[0])
         self._folder.create_hard_link(inode, request.inode, request.parse_file_names(8)[0])
-        return self._known.entry_reply(inode)
+        return self._known.build_lookup_reply(inode)
 
     def _handle_remove(self, request: FuseRequest) -> bytes:
         self._folder.remove_entry(request.inode, request.parse_file_names()[0])
@@ -206,7 +208,9 @@ class InodeRequestHandlers:
             3: self._getattr,
             SETATTR: self._setattr,
             5: lambda request: os.readlink(b"", dir_fd=self._fd(request.inode)),
-            14: lambda request: self._known.open_reply(request.inode, unpack_from("=I", request.body)[0]),
+            14: lambda request: self._known.build_open_reply(
+                request.inode, unpack_from("=I", request.body)[0]
+            ),
             15: self._read,
             18: self._known.release_open_file,
             21: self._setxattr,
@@ -298,7 +302,7 @@ class InodeRequestHandlers:
         return b""
 
 
-def crash_point_candidate(
+def request_operation_and_paths(
     known: FuseInodeTable, opcode: int, request: FuseRequest
 ) -> tuple[Call, list[str | None]] | None:
     """Return the operation, such as "rename", and the paths of a FUSE request, to match crash points against.

@@ -26,10 +26,10 @@ from shoal.linux import syscalls
 
 from ....model.crash_points import (
     Call,
-    CallSite,
     CrashPointChooser,
-    Point,
-    count_call_site,
+    CrashPointSpec,
+    DiskCallPattern,
+    count_disk_call,
     mask_variable_path_parts,
 )
 from .fault_files import FAULTS, DiskFaultReader
@@ -48,17 +48,17 @@ class CrashPointFile:
     """
 
     def __init__(
-        self, directory: Path, folders: dict[str, str], wanted: Point, seed: str, within_s: float
+        self, directory: Path, folders: dict[str, str], wanted: CrashPointSpec, seed: str, within_s: float
     ) -> None:
         hidden = directory / FAULTS / f"{os.getpid()}-{time.time_ns()}.new"
         self._armed, self._hit = hidden.with_suffix(_ARMED), hidden.with_suffix(_HIT)
         hidden.write_text(json.dumps([folders, asdict(wanted), seed, time.monotonic() + within_s]))
         hidden.rename(self._armed)
 
-    def reached_point(self) -> Point | None:
+    def reached_crash_point(self) -> CrashPointSpec | None:
         """Return the crash point at which the program was stopped, or None if it has not reached one."""
         try:
-            return Point(**json.loads(self._hit.read_text().splitlines()[1]))
+            return CrashPointSpec(**json.loads(self._hit.read_text().splitlines()[1]))
         except FileNotFoundError:
             return None
 
@@ -92,20 +92,20 @@ class CrashPointMonitor:
 
     def __init__(self, faults: DiskFaultReader) -> None:
         self._faults = faults
-        self._sites = Counter[CallSite]()
+        self._sites = Counter[DiskCallPattern]()
         self._listed: list[str] = []
         self._points: dict[str, _ArmedCrashPoint | None] = {}
         """Each crash point by the stem of its file name; None for a crash point of another volume."""
         self._is_hit = False
 
-    def refuse_after_crash(self, thread: int) -> None:
+    def refuse_changes_after_crash(self, thread: int) -> None:
         """Prevent a container from changing the volume after a crash point has triggered.
 
         If one has triggered, this suspends the calling ``thread`` and raises OSError.
         """
         listed = self._faults.file_names(is_urgent=self._is_hit)
         if self._is_hit or listed != self._listed:
-            self._reload_points(listed)
+            self._reload_crash_points(listed)
         if self._is_hit and _is_in_container(thread):
             syscalls.stop_thread(thread)
             raise OSError(errno.EIO, "the program has crashed")
@@ -119,18 +119,18 @@ class CrashPointMonitor:
         if not (paths := [name for name in names if name is not None]):
             return
         pattern = mask_variable_path_parts(paths[-1])
-        count_call_site(self._sites, CallSite(call, pattern))
+        count_disk_call(self._sites, DiskCallPattern(call, pattern))
         for stem, armed in self._points.items():
             if armed is None or (now := time.monotonic()) > armed.until or not _is_in_container(thread):
                 continue
             *absolute, file = (posixpath.normpath(f"{armed.folder}/{path}") for path in (*paths, pattern))
-            point = armed.chooser.crash_point_at(CallSite(call, file), absolute, armed.until - now)
+            point = armed.chooser.crash_point_at(DiskCallPattern(call, file), absolute, armed.until - now)
             if point is not None:
                 time.sleep(CALL_S)
-                self._trigger_point(stem, point, thread)
+                self._trigger_crash_point(stem, point, thread)
                 return
 
-    def _trigger_point(self, stem: str, point: Point, thread: int) -> None:
+    def _trigger_crash_point(self, stem: str, point: CrashPointSpec, thread: int) -> None:
         try:
             with open(self._faults.open_fault_file(stem + _ARMED, os.O_WRONLY), "a") as file:
                 file.write(f"\n{json.dumps(asdict(point))}")
@@ -143,7 +143,7 @@ class CrashPointMonitor:
         if point.when == "before":
             raise OSError(errno.EIO, "the program has crashed")
 
-    def _reload_points(self, listed: list[str]) -> None:
+    def _reload_crash_points(self, listed: list[str]) -> None:
         points = {}
         for name in listed:
             stem, suffix = posixpath.splitext(name)
@@ -151,17 +151,19 @@ class CrashPointMonitor:
                 points[stem] = self._points[stem]
             elif suffix in (_ARMED, _HIT):
                 with contextlib.suppress(FileNotFoundError):
-                    points[stem] = self._load_point(name)
+                    points[stem] = self._load_crash_point(name)
         self._points, self._listed = points, listed
         hits = (armed for stem, armed in points.items() if armed and stem + _HIT in listed)
         self._is_hit = any(time.monotonic() < armed.until + ABANDONED_S for armed in hits)
 
-    def _load_point(self, name: str) -> _ArmedCrashPoint | None:
+    def _load_crash_point(self, name: str) -> _ArmedCrashPoint | None:
         with open(self._faults.open_fault_file(name, os.O_RDONLY)) as file:
             folders, wanted, seed, until = json.loads(file.readline())
         if (folder := folders.get(self._faults.volume)) is None:
             return None
-        chooser = CrashPointChooser(Point(**wanted), random.Random(f"{seed}/{folder}"), len(self._sites))
+        chooser = CrashPointChooser(
+            CrashPointSpec(**wanted), random.Random(f"{seed}/{folder}"), len(self._sites)
+        )
         return _ArmedCrashPoint(folder, chooser, until)
 
 

@@ -36,7 +36,7 @@ class DiskFault:
     """EIO for each write and sync, ENOSPC for writes that need a new block, or 0."""
 
 
-class FaultFile:
+class DiskFaultInjectionFile:
     """Injects a disk fault into a node, by writing a file below the node's ``directory``. Raises OSError."""
 
     def __init__(self, directory: Path, fault: DiskFault) -> None:
@@ -96,7 +96,7 @@ class DiskFaultReader:
             if now < fault.until and (not fault.volumes or self.volume in fault.volumes)
         }
 
-    def count_hit(self, name: str) -> None:
+    def count_fault_hit(self, name: str) -> None:
         """Count one delayed or refused disk operation, by appending a byte to the fault's file ``name``."""
         self._hits[name] = self._hits.get(name, 0) + 1
         if self._hits[name] <= HITS_MAX:

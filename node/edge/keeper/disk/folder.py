@@ -18,7 +18,7 @@ from shoal.linux import syscalls
 
 from ....model.changed_names import UnsyncedDirectoryChanges
 from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
-from .inodes import Inode, VolumeInodes
+from .inodes import Inode, VolumeInodeManager
 from .journal import Ext4JournalEmulator
 from .undo_log import ZEROS, Entry, UndoLog
 
@@ -32,14 +32,14 @@ pages.
 _NEW = b"new"
 
 
-class _UnsyncedChanges:
+class _UnsyncedChangeTracker:
     """Tracks the changes to a data folder that a power failure could still lose.
 
     A change becomes durable when the program syncs it, or when the undo log runs out of space. Any method may
     raise OSError.
     """
 
-    def __init__(self, inodes: VolumeInodes, log: UndoLog) -> None:
+    def __init__(self, inodes: VolumeInodeManager, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
         self.written_back = 0
         self.names: UnsyncedDirectoryChanges[Entry] = UnsyncedDirectoryChanges()
@@ -62,30 +62,32 @@ class _UnsyncedChanges:
 
     def _make_directory_entries_durable(self, number: int) -> None:
         log = self.log
-        if log.names and (entries := self.names.with_dependencies(self.names.changes_synced_with(number))):
+        if log.names and (
+            entries := self.names.with_dependencies(self.names.entries_persisted_by_fsync(number))
+        ):
             removed = {log.names[entry] for entry in entries}
-            log.mark_names_durable(entries)
+            log.mark_directory_entries_durable(entries)
             for entry in entries:
                 self.names.discard_change(entry)
             for removed_number in removed:
-                self._delete_if_unneeded(removed_number)
+                self._purge_trashed_file_if_unneeded(removed_number)
 
     def sync_all(self) -> None:
         """Make all changes of the folder durable."""
         self.log.mark_all_durable()
         self.names = UnsyncedDirectoryChanges()
         for number in list(self.inodes.trashed):
-            self._delete_if_unneeded(number)
+            self._purge_trashed_file_if_unneeded(number)
 
-    def delete_if_unneeded(self, number: int) -> None:
+    def purge_trashed_file_if_unneeded(self, number: int) -> None:
         """Finally delete a removed file, which was kept in the trash folder, if it is no longer needed.
 
         It is needed while the kernel refers to it, or while a power failure could undo its removal.
         """
-        self._delete_if_unneeded(number)
+        self._purge_trashed_file_if_unneeded(number)
         self.enforce_byte_limit()
 
-    def _delete_if_unneeded(self, number: int) -> None:
+    def _purge_trashed_file_if_unneeded(self, number: int) -> None:
         inodes = self.inodes
         self._removed_bytes -= self._removed.pop(number, 0)
         inode = inodes.trashed.get(number)
@@ -137,14 +139,14 @@ class UndoableFolder:
     All methods raise OSError.
     """
 
-    def __init__(self, inodes: VolumeInodes, log: UndoLog) -> None:
+    def __init__(self, inodes: VolumeInodeManager, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
         self.journal = Ext4JournalEmulator(log)
-        self._unsynced = unsynced = _UnsyncedChanges(inodes, log)
+        self._unsynced = unsynced = _UnsyncedChangeTracker(inodes, log)
         self.sync, self.sync_all, self.release = (
             unsynced.make_durable,
             unsynced.sync_all,
-            unsynced.delete_if_unneeded,
+            unsynced.purge_trashed_file_if_unneeded,
         )
 
     @property
@@ -157,33 +159,35 @@ class UndoableFolder:
     def write(self, inode: Inode, offset: int, data: bytes | memoryview) -> int:
         """Write to a file, as pwrite(2) does."""
         file = self.inodes.file_descriptor_for(inode)
-        size = self._log_old_content(inode.number, file, offset, offset + len(data))
-        self._log_size(inode.number, offset, max(size, offset + len(data)))
+        size = self._record_old_content_in_undo_log(inode.number, file, offset, offset + len(data))
+        self._record_size_in_undo_log(inode.number, offset, max(size, offset + len(data)))
         return os.pwrite(file, data, offset)
 
     def truncate_file(self, inode: Inode, size: int) -> None:
         """Set the size of a file."""
         file = self.inodes.file_descriptor_for(inode)
-        if size > self._log_old_content(inode.number, file, size, 1 << 63, is_cut=True):
-            self._log_size(inode.number, size, size)
-        self.journal.before_resize(inode.number, size)
+        if size > self._record_old_content_in_undo_log(inode.number, file, size, 1 << 63, is_cut=True):
+            self._record_size_in_undo_log(inode.number, size, size)
+        self.journal.commit_new_file_size(inode.number, size)
         os.ftruncate(file, size)
-        self._log_size(inode.number, size, size)
+        self._record_size_in_undo_log(inode.number, size, size)
 
     def allocate_file_range(self, inode: Inode, mode: int, offset: int, length: int) -> None:
         """Allocate or zero a part of a file, as fallocate(2) does."""
         file, end = self.inodes.file_descriptor_for(inode), offset + length
         zeroes = mode & ~syscalls.FALLOC_FL_KEEP_SIZE
-        size = self._log_old_content(inode.number, file, offset, end if zeroes else offset, is_cut=True)
+        size = self._record_old_content_in_undo_log(
+            inode.number, file, offset, end if zeroes else offset, is_cut=True
+        )
         if zeroes:
-            self._log_size(inode.number, offset, size)
+            self._record_size_in_undo_log(inode.number, offset, size)
             self.journal.mark_written_to_disk(inode.number)
         if end > size and not mode & syscalls.FALLOC_FL_KEEP_SIZE:
-            self._log_size(inode.number, end, end)
-            self.journal.before_resize(inode.number, end)
+            self._record_size_in_undo_log(inode.number, end, end)
+            self.journal.commit_new_file_size(inode.number, end)
         syscalls.fallocate(file, mode, offset, length)
 
-    def _log_size(self, number: int, start: int, size: int) -> None:
+    def _record_size_in_undo_log(self, number: int, start: int, size: int) -> None:
         """Record a file's new size in the undo log, as a size that the file may have after a power failure.
 
         Call this before growing a file, but after shrinking it. That order keeps the log valid even if the
@@ -192,7 +196,9 @@ class UndoableFolder:
         if number in self.log.files:
             self.log.record_resize(number, min(start, size), size)
 
-    def _log_old_content(self, number: int, file: int, start: int, end: int, *, is_cut: bool = False) -> int:
+    def _record_old_content_in_undo_log(
+        self, number: int, file: int, start: int, end: int, *, is_cut: bool = False
+    ) -> int:
         """Back up part of a file in the undo log before it is modified, and return the file's current size.
 
         The backup holds the size and the blocks between the offsets ``start`` and ``end``. Blocks appended
@@ -262,7 +268,7 @@ class UndoableFolder:
         inode = self._require_inode(inodes.trash, _NEW)
         try:
             set_owner(inodes, inode, stat.S_IMODE(mode), uid, gid)
-            with self._log_entry_changes((directory, name)):
+            with self._record_entry_changes_in_undo_log((directory, name)):
                 syscalls.rename(
                     trash, _NEW, inodes.file_descriptor_for(directory), name, syscalls.RENAME_NOREPLACE
                 )
@@ -276,15 +282,15 @@ class UndoableFolder:
         """Create a hard link to a file."""
         if inode.is_directory:
             raise OSError(errno.EPERM, "a directory has one name")
-        with self._log_entry_changes((directory, name)):
-            self.inodes.add_name(inode, directory, name)
+        with self._record_entry_changes_in_undo_log((directory, name)):
+            self.inodes.link_into_directory(inode, directory, name)
 
     def remove_entry(self, directory: Inode, name: bytes) -> None:
         """Remove a file or an empty directory."""
         inode = self._require_inode(directory, name)
         _check_empty(self.inodes, inode)
-        with self._log_entry_changes((directory, name)):
-            self.inodes.remove_name(inode, directory, name)
+        with self._record_entry_changes_in_undo_log((directory, name)):
+            self.inodes.unlink_and_keep_in_trash(inode, directory, name)
 
     def rename_entry(self, source: tuple[Inode, bytes], target: tuple[Inode, bytes], flags: int) -> None:
         """Rename a directory entry, as renameat2(2) does. ``source`` and ``target`` are (directory, name)."""
@@ -297,7 +303,7 @@ class UndoableFolder:
         if replaced is not None:
             self.journal.mark_written_to_disk(moved.number)  # auto_da_alloc
         with (
-            self._log_entry_changes(source, target),
+            self._record_entry_changes_in_undo_log(source, target),
             _trash_replaced_inode(inodes, self.log, target, None if flags else replaced),
         ):
             syscalls.rename(
@@ -314,7 +320,7 @@ class UndoableFolder:
         return inode
 
     @contextlib.contextmanager
-    def _log_entry_changes(self, *places: tuple[Inode, bytes]) -> Iterator[None]:
+    def _record_entry_changes_in_undo_log(self, *places: tuple[Inode, bytes]) -> Iterator[None]:
         """Wrap a change of directory entries, each given as (directory, name), so that it can be undone.
 
         Before the ``with`` block, the entries' old inodes go into the undo log. After the block, the entries
@@ -328,7 +334,9 @@ class UndoableFolder:
                 if (directory.number, name) not in log.names:
                     log.record_old_entry((directory.number, name), found.number if found else 0)
                 logged.append((directory, name))
-            self.journal.before_directory_change((directory.number, name) for directory, name in places)
+            self.journal.commit_if_needed_before_change(
+                (directory.number, name) for directory, name in places
+            )
             yield
         finally:
             unchanged = []
@@ -341,14 +349,14 @@ class UndoableFolder:
                 if now == log.names[entry]:
                     unchanged.append(entry)
             if unchanged:
-                log.mark_names_durable(unchanged)
+                log.mark_directory_entries_durable(unchanged)
                 for entry in unchanged:
                     self._unsynced.names.discard_change(entry)
 
 
 @contextlib.contextmanager
 def _trash_replaced_inode(
-    inodes: VolumeInodes, log: UndoLog, place: tuple[Inode, bytes], replaced: Inode | None
+    inodes: VolumeInodeManager, log: UndoLog, place: tuple[Inode, bytes], replaced: Inode | None
 ) -> Iterator[None]:
     """Wrap a rename, and first save the inode that it will overwrite in the trash folder.
 
@@ -367,16 +375,16 @@ def _trash_replaced_inode(
         yield
     finally:
         if inodes.find(*place) is None:
-            inodes.add_name(replaced, *place)
+            inodes.link_into_directory(replaced, *place)
         log.record_directory_replacement(entry, 0)
 
 
-def _check_empty(inodes: VolumeInodes, inode: Inode) -> None:
+def _check_empty(inodes: VolumeInodeManager, inode: Inode) -> None:
     if inode.is_directory and os.listdir(inodes.file_descriptor_for(inode)):
         raise OSError(errno.ENOTEMPTY, os.strerror(errno.ENOTEMPTY))
 
 
-def set_owner(inodes: VolumeInodes, inode: Inode, mode: int, uid: int, gid: int) -> None:
+def set_owner(inodes: VolumeInodeManager, inode: Inode, mode: int, uid: int, gid: int) -> None:
     """Change an inode's mode, uid and gid, without recording that in the undo log.
 
     A value of -1 leaves the attribute unchanged. For a symlink, ``mode`` is ignored.

@@ -38,7 +38,7 @@ class Inode:
         return self.kind == stat.S_IFDIR
 
 
-class VolumeInodes:
+class VolumeInodeManager:
     """Finds, opens, links and removes the inodes of a volume. All methods raise OSError.
 
     ``root`` and ``trash`` are file descriptors of the volume's directory and of a folder that keeps removed
@@ -56,7 +56,8 @@ class VolumeInodes:
     def file_descriptor_for(self, inode: Inode) -> int:
         """Return a file descriptor for an inode, from a cache of open files.
 
-        The caller must not keep the descriptor: ``close_oldest`` trims the cache between FUSE requests.
+        The caller must not keep the descriptor: ``close_oldest_descriptors`` trims the cache between FUSE
+        requests.
         """
         if opened := self._open.get(inode.number) or self._tops.get(inode.number):
             return opened
@@ -77,7 +78,7 @@ class VolumeInodes:
         self._open[closed[0].number] = opened
         return opened
 
-    def close_oldest(self, keep: int = OPEN_MAX) -> None:
+    def close_oldest_descriptors(self, keep: int = OPEN_MAX) -> None:
         """Shrink the cache of open file descriptors to at most ``keep`` entries, closing the oldest first."""
         while len(self._open) > keep:
             os.close(self._open.pop(next(iter(self._open))))
@@ -117,7 +118,7 @@ class VolumeInodes:
         """Yield (directory, name, inode) for all entries below a directory, parents first."""
         directories = [top]
         while directories:
-            self.close_oldest()
+            self.close_oldest_descriptors()
             directory = directories.pop()
             for name in map(os.fsencode, os.listdir(self.file_descriptor_for(directory))):
                 if (inode := self.find(directory, name)) is not None:
@@ -131,10 +132,10 @@ class VolumeInodes:
         A file is hard-linked there, and a directory is moved there.
         """
         if inode.number not in self.trashed:
-            self.add_name(inode, self.trash, b"%d" % inode.number)
+            self.link_into_directory(inode, self.trash, b"%d" % inode.number)
             self.trashed[inode.number] = inode
 
-    def add_name(self, inode: Inode, directory: Inode, name: bytes) -> None:
+    def link_into_directory(self, inode: Inode, directory: Inode, name: bytes) -> None:
         """Hard-link an inode into ``directory`` as ``name``. If the inode is a directory, move it instead."""
         assert inode.parent is not None, "the root has no name"
         source, target = self.file_descriptor_for(inode.parent), self.file_descriptor_for(directory)
@@ -146,7 +147,7 @@ class VolumeInodes:
         if inode.number not in self.trashed:
             inode.parent, inode.name = directory, name
 
-    def remove_name(self, inode: Inode, directory: Inode, name: bytes) -> None:
+    def unlink_and_keep_in_trash(self, inode: Inode, directory: Inode, name: bytes) -> None:
         """Remove a directory entry, but keep its inode in the trash folder, so that it can be restored."""
         self.put_in_trash(inode)
         if not inode.is_directory:

@@ -24,7 +24,7 @@ class Ext4JournalEmulator:
         self._emptied: set[int] = set()
         """The files that were truncated to nothing, and not yet closed."""
 
-    def before_directory_change(self, entries: Iterable[Entry]) -> None:
+    def commit_if_needed_before_change(self, entries: Iterable[Entry]) -> None:
         """Prepare for a change of directory entries, by committing the emulated ext4 journal if necessary.
 
         That is necessary when the commit interval has passed. It is also necessary if one of the entries has
@@ -34,7 +34,7 @@ class Ext4JournalEmulator:
         if any(entry not in log.uncommitted for entry in entries) or is_commit_due(log, time.monotonic_ns()):
             log.record_journal_commit()
 
-    def before_resize(self, inode: int, size: int) -> None:
+    def commit_new_file_size(self, inode: int, size: int) -> None:
         """Emulate ext4 committing a file's new size to its journal.
 
         Call this before a truncate or fallocate.

@@ -16,15 +16,20 @@ from functools import partial
 
 from ....model import ext4
 from ....model.changed_names import UnsyncedDirectoryChanges
-from ....model.torn_files import BLOCK_BYTES, FileVersion, SizeHistory, choose_version_after_power_failure
+from ....model.torn_files import (
+    BLOCK_BYTES,
+    FileSizesSinceSync,
+    FileVersion,
+    choose_version_after_power_failure,
+)
 from .folder import set_owner
-from .inodes import Inode, VolumeInodes
+from .inodes import Inode, VolumeInodeManager
 from .journal import is_commit_due
 from .status import LostChanges, PowerCut
 from .undo_log import Entry, FileStateAtLastSync, UndoLog
 
 
-def recover(inodes: VolumeInodes, log: UndoLog, rng: random.Random, cut: PowerCut) -> LostChanges:
+def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: PowerCut) -> LostChanges:
     """Undo the changes that a power failure loses, and return their paths.
 
     The undo log and the trash are empty afterwards. Raises OSError.
@@ -42,15 +47,15 @@ def recover(inodes: VolumeInodes, log: UndoLog, rng: random.Random, cut: PowerCu
         _restore_contents_and_owners(inodes, log, found)
         _restore_directory_entries(inodes, log, found)
     log.mark_all_durable()
-    inodes.close_oldest(0)
+    inodes.close_oldest_descriptors(0)
     for directory, name, inode in reversed(list(inodes.walk(inodes.trash))):
         inodes.delete_entry(inode, directory, name)
-        inodes.close_oldest()
-    inodes.close_oldest(0)
+        inodes.close_oldest_descriptors()
+    inodes.close_oldest_descriptors(0)
     return LostChanges(len(lost), lost, needs_strict)
 
 
-def _find_logged_inodes(inodes: VolumeInodes, log: UndoLog) -> dict[int, Inode]:
+def _find_logged_inodes(inodes: VolumeInodeManager, log: UndoLog) -> dict[int, Inode]:
     """Search the volume for the inodes that the undo log refers to, and return them by inode number.
 
     Records of missing inodes, which somebody has deleted without going through FUSE, are dropped from the
@@ -75,7 +80,7 @@ def _find_logged_inodes(inodes: VolumeInodes, log: UndoLog) -> dict[int, Inode]:
     return found
 
 
-def _undo_interrupted_rename(inodes: VolumeInodes, log: UndoLog, found: dict[int, Inode]) -> None:
+def _undo_interrupted_rename(inodes: VolumeInodeManager, log: UndoLog, found: dict[int, Inode]) -> None:
     """Roll back a rename onto an existing directory, if the power failure interrupted it halfway.
 
     The existing directory was already moved to the trash folder, and is moved back.
@@ -83,12 +88,12 @@ def _undo_interrupted_rename(inodes: VolumeInodes, log: UndoLog, found: dict[int
     if log.replacing:
         (directory, name), number = log.replacing
         if directory in found and number in inodes.trashed and inodes.find(found[directory], name) is None:
-            inodes.add_name(inodes.trashed[number], found[directory], name)
+            inodes.link_into_directory(inodes.trashed[number], found[directory], name)
         log.replacing = None
 
 
 def _choose_lost_changes(
-    inodes: VolumeInodes, log: UndoLog, found: dict[int, Inode], rng: random.Random, cut: PowerCut
+    inodes: VolumeInodeManager, log: UndoLog, found: dict[int, Inode], rng: random.Random, cut: PowerCut
 ) -> bool:
     """Randomly choose which unsynced changes are lost in a power failure.
 
@@ -107,14 +112,16 @@ def _choose_lost_changes(
     log.names = {entry: number for entry, number in log.names.items() if entry in lost}
     needs_strict = bool(log.owners) or lost not in (set(), uncommitted)
     for number, synced in list(log.files.items()):
-        inodes.close_oldest()
+        inodes.close_oldest_descriptors()
         opened = inodes.file_descriptor_for(found[number])
         size, read = os.fstat(opened).st_size, partial(os.pread, opened, BLOCK_BYTES)
         synced.sizes.record_write(min(synced.sizes.current_size, size), size)
         flushed = (
             ext4.WritebackState(size, has_blocks=True) if synced.flushed.is_due(cut.at_ns) else synced.flushed
         )
-        file = ext4.ChangedFile(FileVersion(synced.size, synced.blocks), synced.sizes, flushed, read)
+        file = ext4.FileWithUnsyncedChanges(
+            FileVersion(synced.size, synced.blocks), synced.sizes, flushed, read
+        )
         if cut.model == "ext4":
             left = ext4.choose_version_after_power_failure(file, rng, has_committed=not lost)
         else:
@@ -124,15 +131,17 @@ def _choose_lost_changes(
         if left is None:
             del log.files[number]
         else:
-            needs_strict |= not ext4.is_possible_outcome(file, left)
-            log.files[number] = FileStateAtLastSync(left.size, SizeHistory(left.size), dict(left.blocks))
+            needs_strict |= not ext4.is_possible_after_power_failure(file, left)
+            log.files[number] = FileStateAtLastSync(
+                left.size, FileSizesSinceSync(left.size), dict(left.blocks)
+            )
     log.is_decided = True
     log.compact_file()
     return needs_strict
 
 
 def _changed_directory_entries(
-    inodes: VolumeInodes, log: UndoLog, found: dict[int, Inode]
+    inodes: VolumeInodeManager, log: UndoLog, found: dict[int, Inode]
 ) -> UnsyncedDirectoryChanges[Entry]:
     """Return the directory entries that now point to another inode than at their last sync.
 
@@ -140,7 +149,7 @@ def _changed_directory_entries(
     """
     names = UnsyncedDirectoryChanges[Entry]()
     for entry, before in list(log.names.items()):
-        inodes.close_oldest()
+        inodes.close_oldest_descriptors()
         inode = inodes.find(found[entry[0]], entry[1])
         now = inode.number if inode else 0
         if now == before:
@@ -150,9 +159,9 @@ def _changed_directory_entries(
     return names
 
 
-def _restore_contents_and_owners(inodes: VolumeInodes, log: UndoLog, found: dict[int, Inode]) -> None:
+def _restore_contents_and_owners(inodes: VolumeInodeManager, log: UndoLog, found: dict[int, Inode]) -> None:
     for number, synced in log.files.items():
-        inodes.close_oldest()
+        inodes.close_oldest_descriptors()
         file = inodes.file_descriptor_for(found[number])
         for at, old in synced.blocks.items():
             done = 0
@@ -160,25 +169,25 @@ def _restore_contents_and_owners(inodes: VolumeInodes, log: UndoLog, found: dict
                 done += os.pwrite(file, old[done:], at + done)
         os.ftruncate(file, synced.size)
     for number, owner in log.owners.items():
-        inodes.close_oldest()
+        inodes.close_oldest_descriptors()
         set_owner(inodes, found[number], *owner)
 
 
-def _restore_directory_entries(inodes: VolumeInodes, log: UndoLog, found: dict[int, Inode]) -> None:
+def _restore_directory_entries(inodes: VolumeInodeManager, log: UndoLog, found: dict[int, Inode]) -> None:
     """Restore each directory entry in the undo log to the inode that it had at its last sync.
 
     All wrong entries are removed first, and then the old inodes are linked back in.
     """
     missing = []
     for (directory, name), number in log.names.items():
-        inodes.close_oldest()
+        inodes.close_oldest_descriptors()
         inode = inodes.find(found[directory], name)
         if inode is not None and inode.number == number:
             continue
         if inode is not None:
-            inodes.remove_name(inode, found[directory], name)
+            inodes.unlink_and_keep_in_trash(inode, found[directory], name)
         if number:
             missing.append((found[number], found[directory], name))
     for place in missing:
-        inodes.close_oldest()
-        inodes.add_name(*place)
+        inodes.close_oldest_descriptors()
+        inodes.link_into_directory(*place)

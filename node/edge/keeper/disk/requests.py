@@ -22,12 +22,12 @@ from pathlib import Path
 
 from shoal.linux import held_syncs, syscalls
 
-from ..messages import Reply, error_response
+from ..messages import ReplySender, error_response
 from ..programs import ContainerProcessManager
 from . import power_failure, status, sync_relay
 from .fault_files import FAULTS, DiskFaultReader
 from .folder import UndoableFolder
-from .inodes import VolumeInodes
+from .inodes import VolumeInodeManager
 from .server import POWER_OFF, VolumeFuseServer
 from .undo_log import UndoLog
 
@@ -58,7 +58,7 @@ class DiskRequestHandlers:
         self._programs = programs
         self._relay = 0
 
-    def watch(self, reply: Reply[None], volume: str) -> None:
+    def watch(self, reply: ReplySender[None], volume: str) -> None:
         """Mount a FUSE file system over a volume, so that disk faults can be injected into it.
 
         If the volume has had a power failure, the resulting data loss is applied before it is mounted.
@@ -68,7 +68,7 @@ class DiskRequestHandlers:
         self._relay = self._relay or _start_sync_relay(Path(volume).parent)
         self._programs.run_in_child(lambda: _start_fuse_server(Path(volume), self._relay), reply)
 
-    def unwatch(self, reply: Reply[None], volume: str) -> None:
+    def unwatch(self, reply: ReplySender[None], volume: str) -> None:
         """Unmount the FUSE file system over a volume, which makes its server process exit."""
         syscalls.unmount_if_mounted(f"{volume}/_data")
         reply.send(None)
@@ -78,7 +78,7 @@ def _start_sync_relay(volumes: Path) -> int:
     with open(volumes.parent / status.RELAY_LOCK, "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         try:
-            listener = held_syncs.hold_sync_calls()
+            listener = held_syncs.intercept_sync_syscalls()
         except OSError as error:
             taken = "another program supervises Shoal's calls. In WSL, set networkingMode=nat in .wslconfig"
             why = taken if error.errno == errno.EBUSY else error.strerror
@@ -138,11 +138,11 @@ def _start_fuse_server(volume: Path, relay: int) -> None:
             raise OSError(f"the volume {volume.name} cannot be watched: {reason}")
 
 
-def _recover_and_mount(volume: Path, relay: int) -> tuple[VolumeFuseServer, status.StatusWriter]:
+def _recover_and_mount(volume: Path, relay: int) -> tuple[VolumeFuseServer, status.FuseVolumeStatusWriter]:
     node = os.open(volume.parents[1], os.O_RDONLY | os.O_DIRECTORY)
     top = _open_directory(_open_directory(node, volume.parent.name), volume.name)
     root, disk = _open_directory(top, "_data"), _open_directory(top, status.DISK)
-    trash, writer = _open_directory(disk, "trash"), status.StatusWriter(disk)
+    trash, writer = _open_directory(disk, "trash"), status.FuseVolumeStatusWriter(disk)
     # The log is not synced, so it says nothing after a reboot; nor about a copy, which has other inodes.
     boot = Path("/proc/sys/kernel/random/boot_id").read_text()
     log = UndoLog(disk, f"{_LOG_VERSION} {os.fstat(root).st_ino} {boot}".encode())
@@ -150,11 +150,11 @@ def _recover_and_mount(volume: Path, relay: int) -> tuple[VolumeFuseServer, stat
         log.mark_all_durable()
         os.unlink(status.STOPPED, dir_fd=disk)
     cut = status.pending_power_cut(volume) or status.PowerCut("strict", time.monotonic_ns())
-    lost = power_failure.recover(VolumeInodes(root, trash), log, random.Random(), cut)
+    lost = power_failure.recover(VolumeInodeManager(root, trash), log, random.Random(), cut)
     faults = DiskFaultReader(_open_directory(node, FAULTS), volume.name)
     device = os.open(DEVICE, os.O_RDWR)
     server = VolumeFuseServer(
-        device, volume, UndoableFolder(VolumeInodes(root, trash), log), faults, writer.counters, relay
+        device, volume, UndoableFolder(VolumeInodeManager(root, trash), log), faults, writer.counters, relay
     )
     writer.record_mount(lost)
     options = f"fd={device},rootmode={stat.S_IFDIR:o},user_id=0,group_id=0,allow_other,default_permissions"

@@ -21,7 +21,7 @@ from .calls import (
     FuseRequest,
     Handler,
     InodeRequestHandlers,
-    crash_point_candidate,
+    request_operation_and_paths,
 )
 from .crash_files import CrashPointMonitor
 from .fault_files import DiskFaultReader
@@ -92,7 +92,7 @@ class VolumeFuseServer:
         """Answer requests until the volume is unmounted, or has lost its power."""
         view = memoryview(bytearray(WRITE_BYTES_MAX + 4096))
         device, buffers, counters, folder = self._device, [view], self._counters, self._folder
-        log, trim = folder.log, folder.inodes.close_oldest
+        log, trim = folder.log, folder.inodes.close_oldest_descriptors
         while self._has_power:
             counters[status.FILES], counters[status.NAMES] = len(log.files), len(log.names)
             counters[status.WRITTEN_BACK] = folder.written_back
@@ -130,15 +130,15 @@ class VolumeFuseServer:
         elif opcode == _BATCH_FORGET:
             for node_id, count in iter_unpack("=QQ", body[8:]):
                 self._known.drop_kernel_references(node_id, count)
-                self._folder.inodes.close_oldest()
+                self._folder.inodes.close_oldest_descriptors()
         elif opcode == _LOOKUP:
             self._send_reply(unique, self._look_up(self._known.inode_by_id(identity), body[:-1], thread))
         elif opcode in self._handlers:
             inode = self._known.inode_by_id(identity) if identity else self._folder.inodes.root
             request = FuseRequest(inode, uid, gid, body)
             if opcode in self._changes or opcode == SETATTR:
-                self._crashes.refuse_after_crash(thread)
-                if site := crash_point_candidate(self._known, opcode, request):
+                self._crashes.refuse_changes_after_crash(thread)
+                if site := request_operation_and_paths(self._known, opcode, request):
                     self._crashes.stop_at_crash_point(thread, *site)
             answer = self._handlers[opcode](request)
             if opcode in self._changes:
@@ -152,11 +152,11 @@ class VolumeFuseServer:
             self._relay_threads.add(thread)
             after = int(name.removeprefix(NEXT_MAPPABLE))
             if number := min((mappable for mappable in self._known.mappable if mappable > after), default=0):
-                return self._known.entry_reply(self._known.inode_by_id(number), cache_s=0)
+                return self._known.build_lookup_reply(self._known.inode_by_id(number), cache_s=0)
         elif name == POWER_OFF and status.pending_power_cut(self._volume):
             self._has_power = False
         elif (inode := self._folder.inodes.find(directory, name)) is not None:
-            return self._known.entry_reply(inode)
+            return self._known.build_lookup_reply(inode)
         raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
 
     def _apply_error_faults(
@@ -171,13 +171,13 @@ class VolumeFuseServer:
             return length
         room, error = 0, min(errors.values())
         if error == errno.ENOSPC:
-            room = length and reserved_space.bytes_that_fit(
+            room = length and reserved_space.bytes_writable_without_allocating(
                 self._folder.inodes.file_descriptor_for(inode), offset, length
             )
             if room == length:
                 return length
         for name in errors:
-            self._faults.count_hit(name)
+            self._faults.count_fault_hit(name)
         if is_whole or not room:
             raise OSError(error, "a fault refuses it")
         return room
@@ -185,7 +185,7 @@ class VolumeFuseServer:
     def _write(self, inode: Inode, view: memoryview, thread: int) -> bytes:
         offset, size, how = _WRITE_IN.unpack_from(view, _IN.size)
         if not how & _FROM_CACHE:  # the kernel would drop a refused page of a mapping, and never retry
-            self._crashes.refuse_after_crash(thread)
+            self._crashes.refuse_changes_after_crash(thread)
             size = self._apply_error_faults(inode, offset, size)
         done = self._folder.write(inode, offset, view[_DATA : _DATA + size])
         self._counters[status.WRITES] += 1
@@ -211,14 +211,14 @@ class VolumeFuseServer:
         if is_relayed and not inode.is_directory:  # it only makes the kernel send the pages of mappings
             self._send_reply(unique)
             return
-        self._crashes.refuse_after_crash(thread)
+        self._crashes.refuse_changes_after_crash(thread)
         self._apply_error_faults(inode)
         self._crashes.stop_at_crash_point(thread, "sync", [self._folder.inodes.relative_path_of(inode)])
         is_overdue = thread == self._relay  # its caller has gone on already
         active = {} if is_overdue else self._faults.active_faults()
         if active and (delays := {name: fault.delay_s for name, fault in active.items() if fault.delay_s}):
             for name in delays:
-                self._faults.count_hit(name)
+                self._faults.count_fault_hit(name)
             due = time.monotonic() + sum(delays.values())
             self._delayed.append(_DelayedSync(due, unique, None if is_relayed else inode, frozenset(delays)))
         else:

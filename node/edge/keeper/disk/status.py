@@ -68,7 +68,7 @@ class LostChanges(NamedTuple):
     needs_strict_model: bool = False
 
 
-class StatusWriter:
+class FuseVolumeStatusWriter:
     """Lets a volume's FUSE server publish its counters and lost changes, as files in ``directory``.
 
     The constructor blocks until the volume's previous FUSE server has exited.
@@ -83,7 +83,7 @@ class StatusWriter:
 
     def record_mount(self, lost: LostChanges) -> None:
         """Record a new mount of the volume, and the changes that were ``lost`` since the previous mount."""
-        losses = dict(list(_read_losses(self._directory).items())[1 - LOSSES_MAX :])
+        losses = dict(list(_read_lost_changes(self._directory).items())[1 - LOSSES_MAX :])
         first_paths = [path[:PATH_LENGTH_MAX] for path in lost.paths[:PATHS_MAX]]
         losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths)
         for name in (POWER_CUT, _LOSSES):
@@ -105,7 +105,7 @@ def read(volume: Path) -> FuseVolumeStatus | None:
     """Read the status of a volume's FUSE server; None if the volume has never had such a server."""
     path = volume / DISK / _STATUS
     try:
-        is_served = is_locked(path)  # first: a server that ends in order says so before it unlocks
+        is_served = is_file_locked(path)  # first: a server that ends in order says so before it unlocks
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
             started_ns, mounts, writes, files, names, written_back = _COUNTERS.unpack(
                 file.read(_COUNTERS.size)
@@ -115,7 +115,7 @@ def read(volume: Path) -> FuseVolumeStatus | None:
     return FuseVolumeStatus(started_ns, mounts, writes, files, names, written_back, is_served)
 
 
-def changes_lost_after_mount(volume: Path, mount: int) -> LostChanges | None:
+def changes_lost_in_power_failure(volume: Path, mount: int) -> LostChanges | None:
     """Return the file changes that a volume lost in a particular power failure.
 
     A volume's mounts are numbered, and ``mount`` is the number of the mount that the failure interrupted. The
@@ -126,7 +126,7 @@ def changes_lost_after_mount(volume: Path, mount: int) -> LostChanges | None:
     except FileNotFoundError:
         return None
     try:
-        return _read_losses(directory).get(str(mount))
+        return _read_lost_changes(directory).get(str(mount))
     finally:
         os.close(directory)
 
@@ -146,7 +146,7 @@ def pending_power_cut(volume: Path) -> PowerCut | None:
     return PowerCut("ext4" if model == "ext4" else "strict", int(at_ns))
 
 
-def mark_stopped(volume: Path) -> None:
+def mark_clean_shutdown(volume: Path) -> None:
     """Mark a volume as cleanly shut down, so that all its unsynced changes are kept. Raises OSError."""
     directory = os.open(volume / DISK, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
@@ -155,7 +155,7 @@ def mark_stopped(volume: Path) -> None:
         os.close(directory)
 
 
-def is_locked(path: Path) -> bool:
+def is_file_locked(path: Path) -> bool:
     """Return whether a process holds the lock of a file. Raises FileNotFoundError."""
     with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
         try:
@@ -165,7 +165,7 @@ def is_locked(path: Path) -> bool:
     return False
 
 
-def _read_losses(directory: int) -> dict[str, LostChanges]:
+def _read_lost_changes(directory: int) -> dict[str, LostChanges]:
     try:
         with open(os.open(_LOSSES, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)) as file:
             return {mount: LostChanges(*fields) for mount, fields in json.loads(file.read(1 << 20)).items()}

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from ....model.ext4 import WritebackState
-from ....model.torn_files import BLOCK_BYTES, SizeHistory
+from ....model.torn_files import BLOCK_BYTES, FileSizesSinceSync
 
 GARBAGE_BYTES_MAX = 4 << 20
 """The file is rewritten when it has doubled and grown by this much."""
@@ -42,7 +42,7 @@ class FileStateAtLastSync:
     """The size and old blocks needed to roll a modified file back to its state at the last sync."""
 
     size: int
-    sizes: SizeHistory
+    sizes: FileSizesSinceSync
     blocks: dict[int, bytes] = field(default_factory=dict)
     """The old content of each changed block, by its offset. The last one is filled up with zeros."""
     cost: int = 0
@@ -85,7 +85,7 @@ class UndoLog:
         """Record the size of a file, before its first change since a sync."""
         flushed = WritebackState(size, time.monotonic_ns())
         self._append_to_file(_HEAD.pack(_SIZE, inode, size, 0) + _encode_writeback_record(inode, flushed))
-        self.files[inode] = synced = FileStateAtLastSync(size, SizeHistory(size), flushed=flushed)
+        self.files[inode] = synced = FileStateAtLastSync(size, FileSizesSinceSync(size), flushed=flushed)
         return synced
 
     def record_journal_commit(self, inode: int = 0, flushed: WritebackState | None = None) -> None:
@@ -108,7 +108,7 @@ class UndoLog:
 
     def record_resize(self, inode: int, start: int, size: int) -> None:
         """Record a file's new size after an operation that modifies it from the offset ``start`` onwards."""
-        if self.files[inode].sizes.is_changed_by(start, size):
+        if self.files[inode].sizes.would_change_on_write(start, size):
             self._append_to_file(_encode_resize_record(inode, start, size))
             _remember_size_change(self, inode, start, size)
 
@@ -135,7 +135,7 @@ class UndoLog:
         self._append_to_file(_pack_record(_REPLACING, entry[0], directory, entry[1]))
         self.replacing = (entry, directory) if directory else None
 
-    def mark_names_durable(self, entries: Iterable[Entry]) -> None:
+    def mark_directory_entries_durable(self, entries: Iterable[Entry]) -> None:
         """Atomically discard the undo records of these directory entries, so they survive a power failure."""
         data = b"".join(_ENTRY.pack(directory, len(name)) + name for directory, name in entries)
         self._append_to_file(_pack_record(_NAMES_KEPT, 0, 0, data))
@@ -237,7 +237,7 @@ def _encode_current_state(log: UndoLog) -> Iterator[bytes]:
 
 def _apply_record(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> None:
     if kind == _SIZE:
-        log.files[inode] = FileStateAtLastSync(number, SizeHistory(number))
+        log.files[inode] = FileStateAtLastSync(number, FileSizesSinceSync(number))
     elif kind == _BLOCK:
         _remember_old_block(log, inode, number, data or ZEROS)
     elif kind in (_RESIZED, _EMPTIED):  # version 0.4 wrote the second, which has only zeros

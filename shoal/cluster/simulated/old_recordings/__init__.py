@@ -12,7 +12,7 @@ from collections.abc import Callable
 from shoal.cluster.simulated.old_recordings.first_rules import LegacyBehaviorPatcher
 from shoal.simulator.latencies import Timing
 from shoal.simulator.transport import Latency, Transport
-from shoal.simulator.world import World, rng_for
+from shoal.simulator.world import World, rng_for_component
 
 TIMING = Timing(transport=Latency(0.000_05, 0.000_05), store=Latency(0.001, 0.0), watch=Latency(0.0, 0.0))
 
@@ -25,6 +25,6 @@ def apply_legacy_behavior(world: World, first_inputs: int | None, applied: Calla
     that were recorded in format version 1.
     """
     world.timing = TIMING
-    world.transport = Transport(world.clock, rng_for(world.seed, "fabric"), TIMING.transport)
+    world.transport = Transport(world.clock, rng_for_component(world.seed, "fabric"), TIMING.transport)
     if first_inputs is not None:
         world.listeners.append(LegacyBehaviorPatcher(lambda: applied() < first_inputs))

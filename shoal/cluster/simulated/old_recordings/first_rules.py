@@ -26,8 +26,8 @@ from shoal.node.errors import InvalidParameter, NotFound
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.model.service import ServiceRecord, TaskRecord
-from shoal.node.services.task_addresses import AddressBudget
-from shoal.node.services.virtual_addresses import lacks_address
+from shoal.node.services.task_addresses import FreeIpAddressBudget
+from shoal.node.services.virtual_addresses import lacks_virtual_ip
 from shoal.node.state import codec, keys
 from shoal.node.state.view import View
 from shoal.node.wire import ethernet, ip
@@ -67,20 +67,20 @@ class LegacyBehaviorPatcher(WorldListener):
         wrap(reservations, "_lanes_to_try", lambda *_: [])
         wrap(reservations, "reserve_address", partial(_choose_unreserved_address, reservations._races))
         for cache in agent.caches.values():
-            wrap(cache, "commit_change", _commit_ungrouped)
+            wrap(cache, "commit_change", _commit_without_batching)
             wrap(cache, "_commit_with_retries", self._commit_without_queueing)
-        wrap(agent.controller, "create", partial(_create_network, agent))
+        wrap(agent.controller, "create", partial(_legacy_create_network, agent))
         wrap(
             agent.controller,
             "_choose_scope",
             lambda today, spec, to: today(replace(spec, attachable=False), to),
         )
-        wrap(agent.network_lifecycle, "_build_create_transaction", _plan_network)
+        wrap(agent.network_lifecycle, "_build_create_transaction", _legacy_plan_network)
         wrap(agent.port_mapper, "_start_proxy", _proxy_any_ipv6_address)
-        wrap(agent.container_networks, "connect", partial(_connect_container, agent))
-        wrap(containers, "create", _create_container)
-        wrap(containers, "check_spec", _check_container)
-        wrap(containers, "arguments_of", _check_container)
+        wrap(agent.container_networks, "connect", partial(_legacy_connect_container, agent))
+        wrap(containers, "create", _legacy_create_container)
+        wrap(containers, "check_spec", _legacy_validate_container_spec)
+        wrap(containers, "arguments_of", _legacy_validate_container_spec)
         wrap(
             containers,
             "check_resources",
@@ -98,14 +98,14 @@ class LegacyBehaviorPatcher(WorldListener):
         today(identity)
         self._wrap_method(agent.app, "handle_request", _handle_legacy_request)
         self._wrap_method(agent.backend.services, "_wait_for_first_tasks", partial(_return_immediately, None))
-        self._wrap_method(agent.backend.services, "_normalize_and_validate", _check_service)
+        self._wrap_method(agent.backend.services, "_normalize_and_validate", _legacy_validate_service_spec)
 
     def _commit_without_queueing(self, today: Method, plan: object, turn: object, commit: object) -> Any:
         self._wrap_method(turn, "wait_for_turn", partial(_return_immediately, False))
         return today(plan, turn, commit)
 
 
-class _UnlimitedAddressBudget(AddressBudget):
+class _UnlimitedAddressBudget(FreeIpAddressBudget):
     def try_reserve_for_task(self, task: TaskRecord) -> bool:
         return True
 
@@ -114,7 +114,7 @@ async def _return_immediately(result: object, *_: object) -> object:
     return result
 
 
-def _refuse_if(condition: object) -> None:
+def _refuse_request_if(condition: object) -> None:
     if condition:
         raise InvalidParameter("the Shoal that recorded this request refused it")
 
@@ -153,21 +153,21 @@ def _proxy_any_ipv6_address(today: Method, port: Any, target: object) -> Any:
 # -- networks and services ------------------------------------------------------------------------
 
 
-def _commit_ungrouped(today: Method, plan: Method, **_: bool) -> Any:
+def _commit_without_batching(today: Method, plan: Method, **_: bool) -> Any:
     """Commit a store change without merging it with concurrent changes, as Shoal 0.3.0 did.
 
     As in that version, a service for which no virtual IP address is free is refused.
     """
 
-    def plan_or_refuse(view: View) -> Transaction:
+    def plan_unless_service_lacks_address(view: View) -> Transaction:
         transaction: Transaction = plan(view)
         for operation in transaction.operations:
             if isinstance(operation, Put) and operation.key.startswith(keys.SERVICES):
-                _refuse_if(lacks_address(view, codec.decode(operation.value, ServiceRecord)))
+                _refuse_request_if(lacks_virtual_ip(view, codec.decode(operation.value, ServiceRecord)))
         return transaction
 
     return today(
-        plan_or_refuse if isinstance(plan, partial) else plan
+        plan_unless_service_lacks_address if isinstance(plan, partial) else plan
     )  # the leader's decisions are no partials
 
 
@@ -182,7 +182,7 @@ def _choose_unreserved_address(
     return today(view, network, endpoint, ChainMap(reserved, seen[0]), *seen[1:])
 
 
-def _create_network(agent: Agent, today: Method, spec: NetworkSpec) -> Any:
+def _legacy_create_network(agent: Agent, today: Method, spec: NetworkSpec) -> Any:
     """Create a network as Shoal 0.3.0 did, rejecting newer features and duplicate names.
 
     The name check covers swarm networks too, even those that a worker does not list. It runs before the
@@ -192,11 +192,11 @@ def _create_network(agent: Agent, today: Method, spec: NetworkSpec) -> Any:
     is_taken = False
     with contextlib.suppress(NotFound, InvalidParameter):
         is_taken = agent.controller.find(spec.name).name == spec.name
-    _refuse_if(is_taken or is_new or spec.enable_ipv6 or spec.driver == "ipvlan")
+    _refuse_request_if(is_taken or is_new or spec.enable_ipv6 or spec.driver == "ipvlan")
     return today(spec)
 
 
-def _plan_network(today: Method, view: View, spec: NetworkSpec, new: object) -> Any:
+def _legacy_plan_network(today: Method, view: View, spec: NetworkSpec, new: object) -> Any:
     """Build a new network's record and transaction by the rules of Shoal 0.3.0.
 
     That version accepted a second ingress network, and refused an overlay if no subnet was free.
@@ -207,7 +207,7 @@ def _plan_network(today: Method, view: View, spec: NetworkSpec, new: object) -> 
             identity: replace(network, ingress=False) for identity, network in view.networks.items()
         }
     record, transaction = today(view, spec, new)
-    _refuse_if(record.is_unallocated)
+    _refuse_request_if(record.is_waiting_for_subnet)
     return record, transaction
 
 
@@ -216,12 +216,12 @@ def _find_network_with_attachable_ingress(today: Method, name: str) -> Any:
     return replace(network, attachable=True) if network.ingress else network
 
 
-def _check_service(today: Method, spec: object) -> Any:
+def _legacy_validate_service_spec(today: Method, spec: object) -> Any:
     checked = today(spec)
     container = checked.task_template.container_spec
     texts = [container.hostname, *(variable.partition("=")[2] for variable in container.env)]
     texts.append(json.dumps(container.mounts).replace('\\"', '"'))
-    _refuse_if(any("{{" in ACTION.sub("", text) for text in texts))
+    _refuse_request_if(any("{{" in ACTION.sub("", text) for text in texts))
     return checked
 
 
@@ -232,23 +232,25 @@ def _has_ipv6(endpoint: EndpointSpec) -> bool:
     return any(":" in address for address in (endpoint.address6, *endpoint.link_local))
 
 
-def _connect_container(agent: Agent, today: Method, network: str, term: str, spec: EndpointSpec) -> Any:
+def _legacy_connect_container(
+    agent: Agent, today: Method, network: str, term: str, spec: EndpointSpec
+) -> Any:
     """Connect a container to a network, but refuse IPv6 addresses, as Shoal 0.3.0 did.
 
     A second connection to the same network is refused too, even if the container is stopped.
     """
-    _refuse_if(_has_ipv6(spec))
-    _refuse_if(agent.controller.find(network).name in agent.container_records.find(term).networks)
+    _refuse_request_if(_has_ipv6(spec))
+    _refuse_request_if(agent.controller.find(network).name in agent.container_records.find(term).networks)
     return today(network, term, spec)
 
 
-def _create_container(today: Method, name: str, spec: ContainerSpec, *more: object) -> Any:
+def _legacy_create_container(today: Method, name: str, spec: ContainerSpec, *more: object) -> Any:
     """Create a container by the rules of Shoal 0.3.0.
 
     That version refused IPv6 addresses, and ignored -1 for CpuShares and ShmSize. In the default network
     mode, it connected the default bridge in addition to the requested networks.
     """
-    _refuse_if(any(map(_has_ipv6, spec.endpoints.values())))
+    _refuse_request_if(any(map(_has_ipv6, spec.endpoints.values())))
     kept = {
         key: value
         for key, value in spec.host_config.items()
@@ -264,7 +266,7 @@ def _without_unchecked_fields(host_config: Any) -> dict[str, Any]:
     return {key: value for key, value in host_config.items() if not re.fullmatch(UNCHECKED, key)}
 
 
-def _check_container(today: Method, spec: ContainerSpec, *more: object) -> Any:
+def _legacy_validate_container_spec(today: Method, spec: ContainerSpec, *more: object) -> Any:
     """Validate a container's spec without the values that Shoal 0.3.0 did not validate."""
     signal = spec.stop_signal.upper().removeprefix("SIG")
     uts_mode = "host" if spec.uts_mode == "host" else ""

@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.programs.jails import APP, NodeJails
-from shoal.maelstrom.programs.launcher import StartError, StartSpec, describe_exit
+from shoal.maelstrom.programs.jails import APP, NodeJailManager
+from shoal.maelstrom.programs.launcher import ProgramStartSpec, StartError, describe_exit
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import chown_to_program_user, remove
 from shoal.simulator.kernel.processes import ChildProcess, UnjailedProcess, has_ended
@@ -48,7 +48,9 @@ class CompilerRunner:
         """Create the folders for building ``program``, in a jail if ``in_jail``. Raises StartError."""
         self.program = program.resolve() if in_jail else program.absolute()
         self.in_jail = in_jail
-        self._jails = NodeJails(ProgramInvocation("", "", (str(self.program),)), LIMITS) if in_jail else None
+        self._jails = (
+            NodeJailManager(ProgramInvocation("", "", (str(self.program),)), LIMITS) if in_jail else None
+        )
         self._root = self._jails.root if self._jails else Path(tempfile.mkdtemp(prefix="shoal-build-"))
         self.work = self._root / "build" / "work"
         """A folder that the compiler can write."""
@@ -91,7 +93,7 @@ class CompilerRunner:
                 except OSError as error:
                     raise StartError(f"{command[0]} does not start: {error.strerror}") from None
             else:
-                start = StartSpec((*IN_SOURCE, *command), "build", self.work.parent, "")
+                start = ProgramStartSpec((*IN_SOURCE, *command), "build", self.work.parent, "")
                 process = self._jails.start_jailed_process(start, environment, files, needed)
             try:
                 is_done = has_ended(process, BUILD_S_MAX)

@@ -105,7 +105,7 @@ class Toolchain(NamedTuple):
         return str(self.root / "bin" / "go")
 
 
-def toolchain(folder: Path = Path("/")) -> Toolchain:
+def find_toolchain(folder: Path = Path("/")) -> Toolchain:
     """Return the Go installation that the go command selects in this folder. Raises StartError."""
     if (go := find_command("go")) is None:
         raise StartError(
@@ -125,12 +125,12 @@ def build(builder: CompilerRunner, place: Path) -> ProgramInvocation:
     The other Go files in its folder are included, except those with their own main function.
     """
     program = builder.program
-    go = toolchain() if builder.in_jail else toolchain(program.parent)
+    go = find_toolchain() if builder.in_jail else find_toolchain(program.parent)
     patched = _patched_library_files(go)
     command = [
         go.go_command_path,
         "build",
-        *_overlay_options(go, patched, builder.add_file),
+        *_write_build_overlay(go, patched, builder.add_file),
         "-o",
         f"{builder.seen_work}/built",
     ]
@@ -140,8 +140,8 @@ def build(builder: CompilerRunner, place: Path) -> ProgramInvocation:
         _symlink_cache_entries(shared, builder.work / "cache")
         environment = {**OFFLINE, "GOROOT": str(go.root), "GOCACHE": f"{builder.seen_work}/cache"}
         environment |= {"GOPATH": f"{builder.seen_work}/path", "GOMAXPROCS": "4"}  # a jail has few threads
-        needed += [shared, *_external_link_targets(go.root)]
-    first, *second = _source_arguments(program, is_alone=builder.in_jail)
+        needed += [shared, *_symlink_targets_outside_goroot(go.root)]
+    first, *second = _candidate_build_targets(program, is_alone=builder.in_jail)
     try:
         builder.run([*command, *first], needed, environment)
     except BuildError:
@@ -153,7 +153,7 @@ def build(builder: CompilerRunner, place: Path) -> ProgramInvocation:
     return ProgramInvocation("go", "", (builder.copy_binary("built", place / program.stem),))
 
 
-def _source_arguments(program: Path, *, is_alone: bool) -> list[list[str]]:
+def _candidate_build_targets(program: Path, *, is_alone: bool) -> list[list[str]]:
     """Return the source files or package to pass to `go build`, as one or two alternatives to try in order.
 
     If ``is_alone`` is true, go.mod is looked for only in the program's folder, not in its parents.
@@ -183,7 +183,9 @@ def _patched_library_files(go: Toolchain) -> dict[str, str]:
     return files
 
 
-def _overlay_options(go: Toolchain, patched: Mapping[str, str], add: Callable[[str, str], str]) -> list[str]:
+def _write_build_overlay(
+    go: Toolchain, patched: Mapping[str, str], add: Callable[[str, str], str]
+) -> list[str]:
     """Write the patched files of Go's library, and return the `go build` options that overlay them.
 
     ``add(name, text)`` must write a file and return its path.
@@ -192,7 +194,7 @@ def _overlay_options(go: Toolchain, patched: Mapping[str, str], add: Callable[[s
     return ["-trimpath", "-buildvcs=false", "-overlay", add("overlay.json", json.dumps({"Replace": paths}))]
 
 
-def _external_link_targets(root: Path) -> list[Path]:
+def _symlink_targets_outside_goroot(root: Path) -> list[Path]:
     """Return the paths outside the Go installation ``root`` that its top-level symlinks point to.
 
     The Go packages of Linux distributions contain such symlinks.
@@ -224,7 +226,7 @@ def shared_cache(go: Toolchain) -> Path:
                 command_output(
                     go.go_command_path,
                     "build",
-                    *_overlay_options(go, patched, add),
+                    *_write_build_overlay(go, patched, add),
                     *USUAL_PACKAGES,
                     environment=environment,
                 )

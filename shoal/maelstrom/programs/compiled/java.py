@@ -66,7 +66,7 @@ REAL_TIME_ONLY = re.compile(
 """Matches the members that start a thread, wait in real time, or bypass the shim's clock or rng."""
 
 
-def toolchain() -> tuple[Path, str]:
+def find_toolchain() -> tuple[Path, str]:
     """Return the folder and the version of the JDK. Raises StartError."""
     remedy = install_command("default-jdk-headless")
     if (javac := find_command("javac")) is None:
@@ -89,7 +89,7 @@ def build(builder: CompilerRunner, place: Path) -> ProgramInvocation:
 
     The jar includes the classes from the program's folder that the main class uses.
     """
-    home, program = toolchain()[0], builder.program
+    home, program = find_toolchain()[0], builder.program
     # A JDK from conda or a distribution has links to libraries beside it.
     needed = tuple(
         sorted(

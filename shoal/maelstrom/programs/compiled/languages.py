@@ -16,7 +16,7 @@ from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.compiled.builder import BuildError, CompilerRunner
 from shoal.maelstrom.programs.jails import program_folder_for_jail
 from shoal.maelstrom.programs.launcher import StartError
-from shoal.node.text import NotText, check_utf8, decode_text
+from shoal.node.text import TextDecodeError, check_utf8, decode_text
 
 SOURCE_BYTES_MAX = 16 << 20
 """The encoding of a larger file is not checked."""
@@ -59,7 +59,7 @@ def _copy_in_utf8(program: Path, folder: Path) -> Path:
     Return the path of the copied program. Raises StartError.
     """
     for source in program_folder_for_jail(program, folder, trusts=False).rglob(f"*{program.suffix}"):
-        with suppress(NotText):  # the build names that file if it needs it
+        with suppress(TextDecodeError):  # the build names that file if it needs it
             source.write_text(decode_text(source.read_bytes()), "utf-8")
     return (folder / program.name).resolve(strict=True)
 
@@ -86,7 +86,7 @@ def _check_encodings(program: Path, errors: str) -> None:
                 and source.stat().st_size <= SOURCE_BYTES_MAX
             ):
                 check_utf8(source.read_bytes(), allows_bom=program.suffix != ".java")
-        except NotText as error:
+        except TextDecodeError as error:
             raise WrongEncoding(f"{Path(name)}: {error}") from None
         except OSError:  # the compiler's own message stands
             continue

@@ -42,7 +42,7 @@ SECTION, SYMBOL, DYNAMIC_SYMBOLS = struct.Struct("<4xI16xQQI20x"), struct.Struct
 """The type, offset, size and link fields of Elf64_Shdr; the name field of Elf64_Sym; and SHT_DYNSYM."""
 
 
-def toolchain() -> tuple[Path, str]:
+def find_toolchain() -> tuple[Path, str]:
     """Return the sysroot and the version of rustc. Raises StartError."""
     if (rustc := find_command("rustc")) is None:
         raise StartError(f"Rust source needs rustc, which is not installed: {install_command('rustc')}")
@@ -61,7 +61,7 @@ def build(builder: CompilerRunner, place: Path) -> ProgramInvocation:
 
     The program can use only the standard library.
     """
-    root, program, work = toolchain()[0], builder.program, builder.seen_work
+    root, program, work = find_toolchain()[0], builder.program, builder.seen_work
     rustc, needed = [str(root / "bin/rustc"), *OPTIONS], [] if root.is_relative_to("/usr") else [root]
     shim = builder.add_file(SHIM.name, SHIM.read_text())
     builder.run([*rustc, "--crate-type=lib", "--emit=obj", "-o", f"{work}/shim.o", shim], needed, is_own=True)

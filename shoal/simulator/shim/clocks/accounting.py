@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 from ..threads.scheduler import TICK_S, Threads, count_busy_poll
-from .clock import in_nanoseconds, monotonic
+from .clock import monotonic, seconds_to_nanoseconds
 
 
 def cpu_time() -> float:
@@ -20,7 +20,7 @@ def cpu_time() -> float:
     return Threads.ticks * TICK_S
 
 
-def _times() -> os.times_result:
+def _virtual_os_times() -> os.times_result:
     """Replace os.times, with virtual CPU and elapsed time."""
     return os.times_result((cpu_time(), 0.0, 0.0, 0.0, monotonic()))
 
@@ -29,7 +29,7 @@ def install() -> None:
     """Patch the resource usage functions of time, os and resource."""
     for name in ("process_time", "thread_time"):
         setattr(time, name, cpu_time)
-        setattr(time, f"{name}_ns", lambda: in_nanoseconds(cpu_time()))
+        setattr(time, f"{name}_ns", lambda: seconds_to_nanoseconds(cpu_time()))
     real_gettime = time.clock_gettime
 
     def gettime(clock: int) -> float:
@@ -39,11 +39,11 @@ def install() -> None:
         return real_gettime(clock)
 
     time.clock_gettime = gettime
-    time.clock_gettime_ns = lambda clock: in_nanoseconds(gettime(clock))
+    time.clock_gettime_ns = lambda clock: seconds_to_nanoseconds(gettime(clock))
     time.pthread_getcpuclockid = lambda thread_id: (
         time.CLOCK_THREAD_CPUTIME_ID
     )  # the C function would treat a virtual thread ID as a pointer
-    os.times = _times
+    os.times = _virtual_os_times
     os.getloadavg = lambda: (0.0, 0.0, 0.0)
     try:
         import resource

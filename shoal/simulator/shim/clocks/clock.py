@@ -36,14 +36,14 @@ def sleep(seconds: float) -> None:
     wait_for(Clock.now + seconds)
 
 
-def in_nanoseconds(seconds: float) -> int:
+def seconds_to_nanoseconds(seconds: float) -> int:
     """Convert seconds to integer nanoseconds, without the rounding error of multiplying a float by 1e9."""
     whole, rest = divmod(seconds, 1)
     return int(whole) * NANOSECONDS + round(rest * NANOSECONDS)
 
 
 def _nanosecond_clock(clock: Callable[[], float]) -> Callable[[], int]:
-    return lambda: in_nanoseconds(clock())
+    return lambda: seconds_to_nanoseconds(clock())
 
 
 def _default_to_virtual_time(function: Callable[[float], Any]) -> Callable[..., Any]:
@@ -51,7 +51,7 @@ def _default_to_virtual_time(function: Callable[[float], Any]) -> Callable[..., 
     return lambda seconds=None: function(wall_time() if seconds is None else seconds)
 
 
-def _gettime(clock: int) -> float:
+def _virtual_clock_gettime(clock: int) -> float:
     return wall_time() if clock in WALL_CLOCKS else monotonic()
 
 
@@ -71,8 +71,8 @@ def install() -> None:
     time.clock_settime = time.clock_settime_ns = _refuse_clock_settime  # type: ignore[assignment]
     time.sleep = sleep  # type: ignore[assignment]
     os.sched_yield = lambda: sleep(0)
-    time.clock_gettime = _gettime
-    time.clock_gettime_ns = lambda clock: in_nanoseconds(_gettime(clock))
+    time.clock_gettime = _virtual_clock_gettime
+    time.clock_gettime_ns = lambda clock: seconds_to_nanoseconds(_virtual_clock_gettime(clock))
     for name in ("localtime", "gmtime", "ctime"):
         setattr(time, name, _default_to_virtual_time(getattr(time, name)))
     time.strftime = lambda form, time_tuple=None: strftime(form, time_tuple or time.localtime())

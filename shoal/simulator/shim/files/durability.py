@@ -17,7 +17,7 @@ from typing import Any
 
 from ....linux import syscalls
 from ..link import simulation
-from ..link.simulation import queue_call
+from ..link.simulation import queue_syscall
 from ..threads.scheduler import count_busy_poll
 from ..virtual_fds.descriptors import fd_of, fd_table, os_error
 from . import file_locks, file_times, file_writes
@@ -52,7 +52,7 @@ def sync_path(path: str) -> None:
     if simulation.connection >= 0:
         count_busy_poll()  # so time passes for a program that only syncs
         report_pending_writes()
-        simulation.call_and_wait("synced", encode_path(path))
+        simulation.send_syscall_and_wait("synced", encode_path(path))
 
 
 def sync_file(path: str, status: os.stat_result) -> None:
@@ -64,15 +64,15 @@ def sync_file(path: str, status: os.stat_result) -> None:
         return  # it is not on the simulated disk
     count_busy_poll()
     report_pending_writes()
-    if not _is_file_at(path, status):
+    if not _is_same_file(path, status):
         path = _find_path_by_inode(status) if status.st_nlink else ""
     if path:
-        simulation.call_and_wait("synced", encode_path(path))
+        simulation.send_syscall_and_wait("synced", encode_path(path))
     else:
         _remember_inode(_nameless, status.st_ino)
 
 
-def _is_file_at(path: str, status: os.stat_result) -> bool:
+def _is_same_file(path: str, status: os.stat_result) -> bool:
     try:
         return os.path.samestat(posix.lstat(path), status)
     except OSError:
@@ -98,7 +98,7 @@ def fsync(fd: Any) -> None:
     """Replace os.fsync and os.fdatasync: report the sync to the simulation."""
     fileno = fd_of(fd)
     if fileno not in fd_table:
-        sync_file(file_times.path_of(fileno), posix.fstat(fileno))
+        sync_file(file_times.path_of_fd(fileno), posix.fstat(fileno))
     elif fileno > 2:  # programs sync their output, too, which may be a file on a real host
         raise os_error(errno.EINVAL)
 
@@ -110,7 +110,7 @@ def sync() -> None:
 
 def mark_always_synced(path: str) -> None:
     """Treat all later writes as synced, for every file whose path starts with ``path``."""
-    queue_call(json.dumps(["syncs_itself", encode_path(path)]))
+    queue_syscall(json.dumps(["syncs_itself", encode_path(path)]))
 
 
 def report_pending_writes() -> bool:
@@ -118,19 +118,19 @@ def report_pending_writes() -> bool:
 
     Return True if there were such writes, and so a message was exchanged with the simulator.
     """
-    file_times.stamp_modified_files()
+    file_times.timestamp_modified_files()
     if not _written:
         return False
     while _written:  # queued calls take no virtual time: the program may have acknowledged the writes
-        queue_call(json.dumps(["synced", encode_path(_written.popitem()[0])]))
-    simulation.call_and_wait("nothing")
+        queue_syscall(json.dumps(["synced", encode_path(_written.popitem()[0])]))
+    simulation.send_syscall_and_wait("nothing")
     return True
 
 
-def _on_write(path: str, status: os.stat_result) -> None:
+def _record_synchronous_write(path: str, status: os.stat_result) -> None:
     if path and status.st_ino in _synchronous:
         fd = posix.open(path, os.O_RDONLY | syscalls.O_PATH)
-        _written[file_times.path_of(fd) or os.path.normpath(path)] = None  # with symlinks resolved
+        _written[file_times.path_of_fd(fd) or os.path.normpath(path)] = None  # with symlinks resolved
         posix.close(fd)
 
 
@@ -151,7 +151,7 @@ def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = N
     if simulation.connection >= 0:
         file_locks.forget_stale_lock(fd)
         if flags & (file_times.WRITING | os.O_CREAT):
-            file_times.note_open_for_writing(absolute_path(path, dir_fd))
+            file_times.record_open_for_writing(absolute_path(path, dir_fd))
         if flags & SYNCED_WRITES:
             _remember_inode(_synchronous, posix.fstat(fd).st_ino)
     return fd
@@ -188,5 +188,5 @@ def install() -> None:
     os.open, os.link, os.pwritev = _os_open, _link, pwritev
     os.fsync = os.fdatasync = fsync
     os.sync = sync
-    ModifiedPaths.on_write = _on_write
+    ModifiedPaths.on_write = _record_synchronous_write
     simulation.settle = report_pending_writes

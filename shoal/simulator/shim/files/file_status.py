@@ -40,7 +40,7 @@ def inode_number(device: int, inode: int) -> int:
             del _inodes[next(iter(_inodes))]
         _last_inode += 1
         _inodes[key] = (
-            simulation.call_and_wait("inode", key[1]) if device == ModifiedPaths.disk else _last_inode
+            simulation.send_syscall_and_wait("inode", key[1]) if device == ModifiedPaths.disk else _last_inode
         )
     return _inodes[key]
 
@@ -64,7 +64,7 @@ def _virtual_timestamps(path: Any, real_status: os.stat_result, how: dict[str, A
     if not is_own and _is_read_only(path, how):
         return MACHINE_NS, MACHINE_NS, MACHINE_NS
     if ModifiedPaths.relabelled or (not is_own and is_real_timestamp(real_status.st_mtime_ns)):
-        file_times.stamp_modified_files()
+        file_times.timestamp_modified_files()
         real_status = posix.stat(path, **how)
     if is_own and is_real_timestamp(real_status.st_mtime_ns):
         with suppress(OSError):  # it is on a read-only mount, or the jail setup created it

@@ -20,7 +20,7 @@ from fcntl import F_GETFL
 from fcntl import fcntl as _control
 from typing import Any
 
-from ..clocks.clock import NANOSECONDS, in_nanoseconds
+from ..clocks.clock import NANOSECONDS, seconds_to_nanoseconds
 from ..link import simulation
 from ..link.simulation import Clock
 from ..threads.scheduler import count_busy_poll
@@ -43,7 +43,7 @@ class ModifiedPaths:
     """The st_dev of the container's own files."""
     has_proc = False
     written: dict[str, None] = {}  # noqa: RUF012 - one program, one table
-    """Files that are open for writing, or were since the last `stamp_modified_files`."""
+    """Files that are open for writing, or were since the last `timestamp_modified_files`."""
     touched: dict[str, None] = {}  # noqa: RUF012
     """Directories and links that have changed."""
     relabelled: dict[str, None] = {}  # noqa: RUF012
@@ -72,7 +72,7 @@ def virtual_ctime(status: os.stat_result) -> int:
     return changed if modified == status.st_mtime_ns else status.st_mtime_ns
 
 
-def path_of(fd: int) -> str:
+def path_of_fd(fd: int) -> str:
     """Return the path of a file descriptor; "" if the file is unlinked, or if there is no /proc."""
     try:
         path = posix.readlink(f"/proc/self/fd/{fd}")
@@ -95,10 +95,10 @@ def _working_directory() -> str:
 def absolute_path(path: Any, dir_fd: int | None = None) -> str:
     """Return the absolute path of a path or file descriptor; "" if it has none."""
     if isinstance(path, int):
-        return path_of(path)
+        return path_of_fd(path)
     name = os.fsdecode(bytes(path) if isinstance(path, (bytearray, memoryview)) else path)
     if not name.startswith("/"):
-        directory = _working_directory() if dir_fd is None or dir_fd < 0 else path_of(dir_fd)
+        directory = _working_directory() if dir_fd is None or dir_fd < 0 else path_of_fd(dir_fd)
         if not directory:
             return ""
         name = f"{directory.rstrip('/')}/{name}"
@@ -107,26 +107,26 @@ def absolute_path(path: Any, dir_fd: int | None = None) -> str:
 
 def set_virtual_mtime(path: Any, status: os.stat_result, **how: Any) -> None:
     """Set a file's mtime to the current virtual time. ``how`` is passed to utime. Raises OSError."""
-    now = in_nanoseconds(Clock.wall)
+    now = seconds_to_nanoseconds(Clock.wall)
     posix.utime(path, ns=(now if is_real_timestamp(status.st_atime_ns) else status.st_atime_ns, now), **how)
     if stat.S_ISREG(status.st_mode):
         ModifiedPaths.on_write(absolute_path(path, how.get("dir_fd")), status)
 
 
-def stamp_modified_files() -> None:
+def timestamp_modified_files() -> None:
     """Set the timestamps of all newly modified files to the current virtual time.
 
     Call this before virtual time advances.
     """
-    _stamp_written_files()
+    _timestamp_written_files()
     if ModifiedPaths.is_stale:
         ModifiedPaths.is_stale = False
-        _stamp_metadata_changes()
+        _timestamp_metadata_changes()
         ModifiedPaths.written = _paths_open_for_writing()
-        _stamp_written_files()  # now including unlinked files
+        _timestamp_written_files()  # now including unlinked files
 
 
-def _stamp_written_files() -> None:
+def _timestamp_written_files() -> None:
     for path in ModifiedPaths.written:
         try:
             status = posix.stat(path)
@@ -136,7 +136,7 @@ def _stamp_written_files() -> None:
             continue  # it is gone, or could not be opened
 
 
-def _stamp_metadata_changes() -> None:
+def _timestamp_metadata_changes() -> None:
     for path in ModifiedPaths.touched:
         with suppress(OSError):
             status = posix.lstat(path)
@@ -145,7 +145,10 @@ def _stamp_metadata_changes() -> None:
     for path in ModifiedPaths.relabelled:
         with suppress(OSError):
             status = posix.stat(path)
-            _change_times[status.st_dev, status.st_ino] = status.st_mtime_ns, in_nanoseconds(Clock.wall)
+            _change_times[status.st_dev, status.st_ino] = (
+                status.st_mtime_ns,
+                seconds_to_nanoseconds(Clock.wall),
+            )
         if len(_change_times) > CHANGE_TIMES_MAX:
             del _change_times[next(iter(_change_times))]
     ModifiedPaths.touched.clear()
@@ -162,7 +165,7 @@ def _paths_open_for_writing() -> dict[str, None]:
         return dict.fromkeys(list(ModifiedPaths.written)[-WATCHED_MAX // 16 :])
     # The names of the shim's own pipe and socket differ from run to run, and would move objects in memory.
     own = [fd for fd in map(int, fds) if fd > 2 and fd != simulation.connection]
-    return {path_of(fd) or f"/proc/self/fd/{fd}": None for fd in own if _is_writable(fd)}
+    return {path_of_fd(fd) or f"/proc/self/fd/{fd}": None for fd in own if _is_writable(fd)}
 
 
 def _is_writable(fd: int) -> bool:
@@ -172,53 +175,53 @@ def _is_writable(fd: int) -> bool:
         return False
 
 
-def _watch_path(table: dict[str, None], path: str) -> None:
+def _mark_path_modified(table: dict[str, None], path: str) -> None:
     if path:
         table[path] = None
         ModifiedPaths.is_stale = True
 
 
-def note_directory_entry_change(path: str) -> None:
+def record_directory_entry_change(path: str) -> None:
     """Note that an absolute path is being created or removed, so its directory gets a virtual mtime later."""
-    _watch_path(ModifiedPaths.touched, path and f"{path.rpartition('/')[0]}/.")
+    _mark_path_modified(ModifiedPaths.touched, path and f"{path.rpartition('/')[0]}/.")
 
 
-def note_open_for_writing(path: str) -> None:
+def record_open_for_writing(path: str) -> None:
     """Note that an absolute path is being opened for writing, so that it gets a virtual mtime later."""
-    _watch_path(ModifiedPaths.written, path)
-    note_directory_entry_change(path)
+    _mark_path_modified(ModifiedPaths.written, path)
+    record_directory_entry_change(path)
 
 
 def _on_create(path: Any, dir_fd: int | None) -> None:
-    note_directory_entry_change(made := absolute_path(path, dir_fd))
-    _watch_path(ModifiedPaths.touched, made)
+    record_directory_entry_change(made := absolute_path(path, dir_fd))
+    _mark_path_modified(ModifiedPaths.touched, made)
 
 
 def _on_metadata_change(path: Any, dir_fd: int | None) -> None:
-    _watch_path(ModifiedPaths.relabelled, absolute_path(path, dir_fd))
+    _mark_path_modified(ModifiedPaths.relabelled, absolute_path(path, dir_fd))
 
 
 def _on_rename(source: Any, target: Any, source_dir: int, target_dir: int) -> None:
     simulation.settle()  # while the paths are still right
-    note_directory_entry_change(absolute_path(source, source_dir))
-    note_open_for_writing(absolute_path(target, target_dir))
+    record_directory_entry_change(absolute_path(source, source_dir))
+    record_open_for_writing(absolute_path(target, target_dir))
     _on_metadata_change(target, target_dir)
 
 
 def _on_open(path: Any, mode: str | None, flags: int) -> None:
     if flags & WRITING and mode is not None:  # the event of os.open lacks dir_fd: see durability.py
-        note_open_for_writing(absolute_path(path))
+        record_open_for_writing(absolute_path(path))
 
 
 _EVENTS: dict[str, Callable[..., None]] = {
     "open": _on_open,
-    "os.truncate": lambda path, length: note_open_for_writing(absolute_path(path)),
+    "os.truncate": lambda path, length: record_open_for_writing(absolute_path(path)),
     "os.rename": _on_rename,
     "os.link": _on_rename,
     "os.mkdir": lambda path, mode, dir_fd: _on_create(path, dir_fd),
     "os.symlink": lambda target, path, dir_fd: _on_create(path, dir_fd),
-    "os.remove": lambda path, dir_fd: note_directory_entry_change(absolute_path(path, dir_fd)),
-    "os.rmdir": lambda path, dir_fd: note_directory_entry_change(absolute_path(path, dir_fd)),
+    "os.remove": lambda path, dir_fd: record_directory_entry_change(absolute_path(path, dir_fd)),
+    "os.rmdir": lambda path, dir_fd: record_directory_entry_change(absolute_path(path, dir_fd)),
     "os.chmod": lambda path, mode, dir_fd: _on_metadata_change(path, dir_fd),
     "os.chown": lambda path, user, group, dir_fd: _on_metadata_change(path, dir_fd),
 }
@@ -232,15 +235,15 @@ def _audit_hook(event: str, arguments: tuple[Any, ...]) -> None:
             len(ModifiedPaths.written) + len(ModifiedPaths.touched) + len(ModifiedPaths.relabelled)
             > WATCHED_MAX
         ):
-            stamp_modified_files()
+            timestamp_modified_files()
         _EVENTS[event](*arguments)
 
 
 def _utime(path: Any, times: Any = None, **named: Any) -> None:
     """Replace os.utime, with the virtual time as the default."""
     if times is None and "ns" not in named:
-        named["ns"] = (in_nanoseconds(Clock.wall),) * 2
-    stamp_modified_files()  # the new time would hide a write
+        named["ns"] = (seconds_to_nanoseconds(Clock.wall),) * 2
+    timestamp_modified_files()  # the new time would hide a write
     posix.utime(path, times, **named)
     _on_metadata_change(path, named.get("dir_fd"))
 
@@ -250,7 +253,7 @@ def install() -> None:
     os.utime = _utime
 
 
-def start_tracking() -> None:
+def start_tracking_file_changes() -> None:
     """Start tracking the program's file changes. The working directory must be the container's root."""
     ModifiedPaths.disk = posix.stat(".").st_dev
     ModifiedPaths.has_proc = posix.access("/proc/self", os.F_OK)

@@ -40,7 +40,7 @@ def stat_if_regular(file: Any, dir_fd: int | None = None) -> os.stat_result | No
 def report_resize(status: os.stat_result, before: int, size: int, written: int = 0) -> None:
     """Report to the simulation that a write or truncation took a file from ``before`` to ``size`` bytes."""
     if (written or size != before) and status.st_dev == ModifiedPaths.disk and simulation.connection >= 0:
-        simulation.queue_call(
+        simulation.queue_syscall(
             f'["resized",{status.st_ino + PADDING},{before},{max(0, size - written)},{size}]'
         )
 
@@ -51,11 +51,11 @@ def _write_limit_on_full_disk(fd: int, _data: Any = None, offset: int = -1, *_fl
         offset = posix.fstat(fd).st_size
     elif offset < 0:
         offset = posix.lseek(fd, 0, os.SEEK_CUR)
-    return offset + reserved_space.bytes_that_fit(fd, offset, ANY_SIZE)
+    return offset + reserved_space.bytes_writable_without_allocating(fd, offset, ANY_SIZE)
 
 
 def _fallocate_limit_on_full_disk(fd: int, offset: int, length: int) -> int:
-    if reserved_space.bytes_that_fit(fd, offset, length) < length:
+    if reserved_space.bytes_writable_without_allocating(fd, offset, length) < length:
         raise full_disk.count_write_error()
     return ANY_SIZE
 

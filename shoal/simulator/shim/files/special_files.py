@@ -24,7 +24,7 @@ from ..link.simulation import READABLE, WRITABLE, Clock
 from ..process import randomness
 from ..threads.scheduler import count_busy_poll
 from ..virtual_fds import kernel_pipes
-from ..virtual_fds.descriptors import FileDescription, RawFile, allocate_fd, fd_table, raise_unsupported
+from ..virtual_fds.descriptors import FileDescription, VirtualFileIO, allocate_fd, fd_table, raise_unsupported
 from .file_times import ModifiedPaths, absolute_path
 from .file_writes import TrackedFileIO
 
@@ -151,14 +151,16 @@ class FileIO(TrackedFileIO, metaclass=_FileIOMeta):
 
     def __new__(cls, *arguments: Any, **named: Any) -> Any:
         """Create the file object, using a substitute class for emulated files such as /dev/urandom."""
-        raw = _open_raw(*arguments, **named) if cls is FileIO else None
+        raw = _open_special_file_unbuffered(*arguments, **named) if cls is FileIO else None
         return super().__new__(cls) if raw is None else raw
 
 
-def _open_raw(file: Any, mode: str = "r", closefd: bool = True, opener: Any = None) -> Any:
+def _open_special_file_unbuffered(
+    file: Any, mode: str = "r", closefd: bool = True, opener: Any = None
+) -> Any:
     fd = file if isinstance(file, int) else _open_special_file(file, _open_flags(mode))
     if fd in fd_table:
-        return RawFile(fd, mode, closes=closefd)
+        return VirtualFileIO(fd, mode, closes=closefd)
     return None if fd is None or fd is file else TrackedFileIO(fd, mode)
 
 
@@ -198,7 +200,7 @@ def _is_named_pipe(path: Any) -> bool:
         return False
 
 
-def set_up_for_program(seed: str) -> None:
+def set_start_time_and_boot_id(seed: str) -> None:
     """Set the start time and the boot ID that the program's emulated /proc files show.
 
     The boot ID comes from ``seed`` up to its first "/", a prefix that all programs on a host share.

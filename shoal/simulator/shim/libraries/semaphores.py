@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..link.simulation import Clock
-from ..support.after_import import after_import
+from ..support.after_import import patch_after_import
 from ..threads.scheduler import Thread, Threads, count_busy_poll_if_threaded, wait_for
 from ..virtual_fds.descriptors import raise_unsupported
 
@@ -80,6 +80,6 @@ def _refuse_shared_memory(*_: Any, **__: Any) -> None:
 
 def install() -> None:
     """Replace the parts of multiprocessing that are in C."""
-    after_import("_multiprocessing", lambda module: setattr(module, "SemLock", SemLock))
-    after_import("_posixshmem", lambda module: setattr(module, "shm_open", _refuse_shared_memory))
-    after_import("multiprocessing.heap", lambda module: setattr(module.Arena, "_dir_candidates", []))
+    patch_after_import("_multiprocessing", lambda module: setattr(module, "SemLock", SemLock))
+    patch_after_import("_posixshmem", lambda module: setattr(module, "shm_open", _refuse_shared_memory))
+    patch_after_import("multiprocessing.heap", lambda module: setattr(module.Arena, "_dir_candidates", []))

@@ -18,7 +18,7 @@ from ..clocks import clock
 from ..files import durability, file_times
 from ..link import simulation
 from ..process import randomness
-from ..support.after_import import after_import
+from ..support.after_import import patch_after_import
 from ..support.c_types import replace_methods
 from ..threads.scheduler import Thread, Threads, count_busy_poll, defer_signal_handlers, wait_for
 
@@ -79,7 +79,7 @@ _users: dict[Any, Thread] = {}
 
 
 def _vfs_randomness(vfs: int, size: int, target: int) -> int:
-    ctypes.memmove(target, randomness.bytes_for_c_library(size), size)
+    ctypes.memmove(target, randomness.random_bytes_for_c_library(size), size)
     return size
 
 
@@ -129,7 +129,7 @@ def _wrap_vfs_open(real: Any) -> Any:
                 _methods[table.value].sync = _WithNumber(_vfs_sync)
             table.value = ctypes.addressof(_methods[table.value])
             _paths[file] = os.fsdecode(ctypes.string_at(name))
-            file_times.note_open_for_writing(_paths[file])
+            file_times.record_open_for_writing(_paths[file])
         return code
 
     return _Open(open_file)
@@ -138,12 +138,12 @@ def _wrap_vfs_open(real: Any) -> Any:
 def _wrap_vfs_delete(real: Any) -> Any:
     def delete(vfs: int, name: bytes, syncs_directory: int) -> int:
         code, path = int(real(vfs, name, 0)), os.fsdecode(name)
-        file_times.note_directory_entry_change(path)
+        file_times.record_directory_entry_change(path)
         if code == OK and path in _synced:
             # Only synchronous=EXTRA syncs the directory now. Otherwise the journal could come back, and undo
             # a commit. Make the unlink durable, so that programs with SQLite's defaults do not fail on that.
             _synced.remove(path)
-            simulation.call_and_wait("unlinked", durability.encode_path(path))
+            simulation.send_syscall_and_wait("unlinked", durability.encode_path(path))
         if code == OK and syncs_directory:
             return _sync_path(os.path.dirname(path), DIRECTORY_SYNC_ERROR)
         return code
@@ -225,4 +225,4 @@ def _patch_sqlite_module(module: Any) -> None:
 
 def install() -> None:
     """Patch SQLite when a program imports it."""
-    after_import("_sqlite3", _patch_sqlite_module)
+    patch_after_import("_sqlite3", _patch_sqlite_module)

@@ -7,7 +7,7 @@ import posix
 from typing import Any
 
 from ..files import durability, file_times, file_writes
-from ..support.after_import import after_import
+from ..support.after_import import patch_after_import
 
 NDBM_SUFFIXES = (".db", ".dir", ".pag")
 
@@ -25,7 +25,7 @@ def _patch_mmap(module: Any) -> None:
             given = {**dict(zip(("flags", "prot", "access"), arguments)), **named}  # noqa: B905
             is_private = given.get("flags", 0) & module.MAP_PRIVATE
             if fileno >= 0 and not is_private and given.get("access") != module.ACCESS_COPY:
-                self._file = file_times.path_of(fileno), posix.fstat(fileno)
+                self._file = file_times.path_of_fd(fileno), posix.fstat(fileno)
             return self
 
         def flush(self, *arguments: Any, **named: Any) -> None:
@@ -119,7 +119,7 @@ def _patch_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
         names = [os.path.realpath(os.fsdecode(filename) + suffix) for suffix in suffixes]
         paths = [path for path in names if os.access(path, os.F_OK)]
         for path in paths:
-            file_times.note_open_for_writing(path)
+            file_times.record_open_for_writing(path)
         return SyncReportingDbm(real, paths, syncs_writes="s" in flags)
 
     module.open = open_database
@@ -127,6 +127,6 @@ def _patch_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
 
 def install() -> None:
     """Patch mmap, dbm.gnu and dbm.ndbm when a program imports them."""
-    after_import("mmap", _patch_mmap)
-    after_import("_gdbm", lambda module: _patch_dbm(module, ("",)))
-    after_import("_dbm", lambda module: _patch_dbm(module, NDBM_SUFFIXES))
+    patch_after_import("mmap", _patch_mmap)
+    patch_after_import("_gdbm", lambda module: _patch_dbm(module, ("",)))
+    patch_after_import("_dbm", lambda module: _patch_dbm(module, NDBM_SUFFIXES))

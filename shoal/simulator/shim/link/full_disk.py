@@ -22,7 +22,7 @@ in a row are coalesced.
 """
 
 
-def take_failed_write_count() -> int:
+def pop_failed_write_count() -> int:
     """Return how many file writes have failed on a disk fault, and reset the count.
 
     The count may be too low, because consecutive failures in C code can be seen as one.
@@ -40,7 +40,7 @@ def set_write_error(number: int) -> None:
     """Make all writes fail with the errno ``number``, by setting RLIMIT_FSIZE. 0 lets them work again."""
     global error_number
     error_number = number
-    take_failed_write_count()
+    pop_failed_write_count()
     _set_file_size_limit(0 if number else None)
 
 

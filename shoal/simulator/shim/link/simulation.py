@@ -29,7 +29,7 @@ PENDING_BYTES_MAX = 60_000
 KILLED_CODE = 137
 
 
-class ChannelState:
+class CachedIoChannelState:
     """The program's cached state of a channel in the simulation: a socket, standard input or a DNS lookup."""
 
     __slots__ = ("data", "has_more", "number", "ready", "room")
@@ -51,7 +51,7 @@ class ChannelState:
         """Note that the program has read all buffered data, and tell the simulator that it may send more."""
         self.data = None
         self.ready = self.ready & ~READABLE | self.has_more
-        queue_call(f'["taken",{self.number}]')
+        queue_syscall(f'["taken",{self.number}]')
 
 
 class _Clock:
@@ -70,7 +70,7 @@ Clock = _Clock()
 """The program's clock. It is an instance, since writing to a class attribute clears Python's type caches."""
 connection = -1
 """The descriptor of the socket to the simulation; below 0 while no program runs."""
-channels: dict[int, ChannelState] = {}
+channels: dict[int, CachedIoChannelState] = {}
 signals: list[int] = []
 """Signals that have arrived and are not handled yet."""
 settle: Callable[[], bool] = lambda: False  # noqa: E731 - durability.py replaces it
@@ -87,7 +87,7 @@ def encode_base64(data: bytes) -> str:
     return binascii.b2a_base64(data, newline=False).decode()
 
 
-def queue_call(call: str, size: int = 0) -> None:
+def queue_syscall(call: str, size: int = 0) -> None:
     """Queue a JSON-encoded system call that needs no response, to go out with the next blocking call.
 
     A full queue is sent at once. ``size`` is the number of data bytes that the call carries.
@@ -96,12 +96,12 @@ def queue_call(call: str, size: int = 0) -> None:
     _pending.append(call)
     _pending_bytes += size
     if len(_pending) > PENDING_CALLS_MAX or _pending_bytes > PENDING_BYTES_MAX:
-        call_and_wait("nothing")
+        send_syscall_and_wait("nothing")
 
 
-def call_and_wait(name: str, *arguments: object) -> Any:
+def send_syscall_and_wait(name: str, *arguments: object) -> Any:
     """Make a blocking call to the simulation, and return its result. Raises OSError if the call fails."""
-    return _send_call_and_read_response(json.dumps((name, *arguments)))
+    return _send_syscall_and_read_response(json.dumps((name, *arguments)))
 
 
 def wait(until: float | None) -> None:
@@ -111,20 +111,20 @@ def wait(until: float | None) -> None:
     """
     if settle():
         return  # the response may have carried events
-    _send_call_and_read_response('["wait",null]' if until is None else f'["wait",{until!r}]')
+    _send_syscall_and_read_response('["wait",null]' if until is None else f'["wait",{until!r}]')
 
 
 def exit_program(code: int) -> None:
     """Report the exit code. The simulation then kills this process, so the call does not return."""
     settle()
-    call_and_wait("exit", code)
+    send_syscall_and_wait("exit", code)
 
 
-def _send_call_and_read_response(call: str) -> Any:
+def _send_syscall_and_read_response(call: str) -> Any:
     global _pending_bytes
     gc_was_enabled = gc.isenabled()
     gc.disable()  # a collection could close a socket, which would nest a call in this one
-    if full_disk.error_number and (refused := full_disk.take_failed_write_count()):
+    if full_disk.error_number and (refused := full_disk.pop_failed_write_count()):
         _pending.append(f'["writes_refused",{refused}]')
     _write(connection, f"[[{','.join(_pending)}],{call}]".encode())
     _pending.clear()

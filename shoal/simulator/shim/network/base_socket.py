@@ -149,7 +149,7 @@ class BaseSocket:
             raise os_error(errno.EBADF)
         if self._family == UNIX:
             raise os_error(errno.EOPNOTSUPP)
-        return simulation.call_and_wait(call, self._file.channel.number, *arguments)
+        return simulation.send_syscall_and_wait(call, self._file.channel.number, *arguments)
 
     def _pending_errno(self) -> int:
         """Return the socket's pending errno (SO_ERROR), or 0."""

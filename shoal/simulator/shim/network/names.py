@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 from ..link import simulation
-from ..link.simulation import READABLE, ChannelState
+from ..link.simulation import READABLE, CachedIoChannelState
 from ..threads.scheduler import wait_for
 
 INET = int(real.AF_INET)
@@ -36,11 +36,11 @@ def _run_lookup(what: str, about: str) -> Any:
     """
     global _queries
     _queries += 1
-    query = ChannelState(-_queries)
-    simulation.queue_call(json.dumps([what, query.number, about]))
+    query = CachedIoChannelState(-_queries)
+    simulation.queue_syscall(json.dumps([what, query.number, about]))
     wait_for(None, lambda: query.ready & READABLE)
     del simulation.channels[query.number]
-    simulation.queue_call(f'["close",{query.number},false]')
+    simulation.queue_syscall(f'["close",{query.number},false]')
     return query.data
 
 

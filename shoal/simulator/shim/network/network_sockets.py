@@ -1,6 +1,6 @@
 """The program's side of IPv4 TCP and UDP sockets, whose state is in the simulation.
 
-Received data is buffered here (ChannelState.data), so most reads need no call to the simulation.
+Received data is buffered here (CachedIoChannelState.data), so most reads need no call to the simulation.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from ..link.simulation import (
     FINISHED,
     READABLE,
     WRITABLE,
-    ChannelState,
+    CachedIoChannelState,
     encode_base64,
-    queue_call,
+    queue_syscall,
 )
 from ..virtual_fds.descriptors import CLOSED, FileDescription, allocate_fd
 
@@ -37,7 +37,7 @@ class NetworkSocket(FileDescription):
     def __init__(self, kind: int) -> None:
         super().__init__()
         self.kind = kind
-        self.channel = ChannelState(allocate_fd(self), 0 if kind == STREAM else WRITABLE)
+        self.channel = CachedIoChannelState(allocate_fd(self), 0 if kind == STREAM else WRITABLE)
         self.is_closed = False
         self.aborts = False
         self.known: set[tuple[str, int]] = set()
@@ -47,7 +47,7 @@ class NetworkSocket(FileDescription):
 
     def open(self) -> None:
         """Ask the simulator to create this socket, without waiting for a response."""
-        queue_call(f'["socket",{self.channel.number},{self.kind}]')
+        queue_syscall(f'["socket",{self.channel.number},{self.kind}]')
 
     @property
     def ready(self) -> int:
@@ -56,12 +56,12 @@ class NetworkSocket(FileDescription):
     def read(self, count: int, flags: int = 0) -> bytes:
         """Return up to ``count`` bytes, or b"" at EOF. Raises EAGAIN, or the connection's OSError."""
         if self.kind == DATAGRAM:
-            return self.read_from(count, flags)[0]
+            return self.receive_datagram(count, flags)[0]
         channel = self.channel
         if channel.data is None:
             if channel.ready & FINISHED and not channel.ready & ENDED:
                 return b""
-            data: bytes = simulation.call_and_wait("receive", channel.number)
+            data: bytes = simulation.send_syscall_and_wait("receive", channel.number)
             if not data:
                 return b""
             # The same response may have delivered the bytes that follow.
@@ -74,11 +74,11 @@ class NetworkSocket(FileDescription):
                 channel.mark_consumed()
         return data
 
-    def read_from(self, count: int, flags: int) -> tuple[bytes, tuple[str, int]]:
+    def receive_datagram(self, count: int, flags: int) -> tuple[bytes, tuple[str, int]]:
         """Return the oldest datagram, cut to ``count`` bytes, and its sender."""
         channel = self.channel
         if channel.data is None:
-            first = [simulation.call_and_wait("receive_from", channel.number)]
+            first = [simulation.send_syscall_and_wait("receive_from", channel.number)]
             channel.data = first if channel.data is None else first + channel.data
         data, host, port = channel.data[0]
         if not flags & real.MSG_PEEK:
@@ -99,21 +99,21 @@ class NetworkSocket(FileDescription):
                 channel.room -= len(data)
                 if not channel.room:
                     channel.ready &= ~WRITABLE
-                queue_call(f'["send",{channel.number},"{encode_base64(data)}"]', len(data))
+                queue_syscall(f'["send",{channel.number},"{encode_base64(data)}"]', len(data))
                 return len(data)
-        taken: int = simulation.call_and_wait("send", channel.number, encode_base64(data))
+        taken: int = simulation.send_syscall_and_wait("send", channel.number, encode_base64(data))
         return taken
 
-    def write_to(self, data: bytes, to: tuple[str, int]) -> int:
+    def send_datagram(self, data: bytes, to: tuple[str, int]) -> int:
         """Send a UDP datagram to the address ``to``, and return its length.
 
         For a new address or a large datagram, this waits for the simulator, so that errors can be raised.
         """
         number = self.channel.number
         if to in self.known and len(data) <= DATAGRAM_BYTES_MAX:
-            queue_call(f'["send_to",{number},"{encode_base64(data)}","{to[0]}",{to[1]}]', len(data))
+            queue_syscall(f'["send_to",{number},"{encode_base64(data)}","{to[0]}",{to[1]}]', len(data))
         else:
-            simulation.call_and_wait("send_to", number, encode_base64(data), *to)
+            simulation.send_syscall_and_wait("send_to", number, encode_base64(data), *to)
             self.known.add(to)
         return len(data)
 
@@ -122,6 +122,6 @@ class NetworkSocket(FileDescription):
         channel = self.channel
         del simulation.channels[channel.number]
         aborts = self.aborts or (self.kind == STREAM and channel.data is not None)
-        queue_call(f'["close",{channel.number},{"true" if aborts else "false"}]')
+        queue_syscall(f'["close",{channel.number},{"true" if aborts else "false"}]')
         self.is_closed = True
         channel.ready = CLOSED

@@ -16,7 +16,7 @@ from ..virtual_fds.descriptors import allocate_fd, fd_table, os_error, raise_uns
 from .base_socket import BaseSocket
 from .names import resolve_socket_address
 from .network_sockets import DATAGRAM, STREAM, NetworkSocket
-from .unix_sockets import UNIX, UnixStreamSocket, connected_pair
+from .unix_sockets import UNIX, UnixStreamSocket, create_socket_pair
 
 Address = Any
 """A (host, port) pair in any of its accepted forms, or the address of a Unix socket."""
@@ -132,7 +132,7 @@ class Socket(BaseSocket):
         count = arguments.buffer_size(count, "recvfrom")
         if self._type == STREAM:
             return self.recv(count, flags), None
-        data, sender = self._wait_until_ready(READABLE, flags).read_from(count, flags)
+        data, sender = self._wait_until_ready(READABLE, flags).receive_datagram(count, flags)
         return data, sender
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
@@ -191,10 +191,10 @@ class Socket(BaseSocket):
         sent: int
         if self._family == UNIX:
             timeout = 0.0 if flags & real.MSG_DONTWAIT else self._timeout
-            sent = self._file.write_to(bytes(data), rest[-1], timeout)
+            sent = self._file.send_datagram(bytes(data), rest[-1], timeout)
             return sent
         to = resolve_socket_address(rest[-1], "sendto")
-        sent = self._wait_until_ready(WRITABLE, flags).write_to(bytes(data), to)
+        sent = self._wait_until_ready(WRITABLE, flags).send_datagram(bytes(data), to)
         return sent
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
@@ -202,7 +202,7 @@ class Socket(BaseSocket):
         data = b"".join(bytes(arguments.byte_view(buffer)) for buffer in buffers)
         flags = arguments.c_int(flags)
         if ancdata:
-            arguments.check_ancillary(ancdata)
+            arguments.validate_ancillary_data(ancdata)
             raise_unsupported("ancillary data is not supported")
         if address is not None:
             return self.sendto(data, flags, address)
@@ -211,5 +211,5 @@ class Socket(BaseSocket):
 
 def socketpair(family: int = 1, type: int = 1, proto: int = 0) -> tuple[Socket, Socket]:
     """Replace socket.socketpair. Both ends are in this process, so the simulation is not involved."""
-    first, second = (Socket(fileno=allocate_fd(end)) for end in connected_pair(type & 15))
+    first, second = (Socket(fileno=allocate_fd(end)) for end in create_socket_pair(type & 15))
     return first, second

@@ -84,7 +84,7 @@ def _wrap_socket(
 
 
 def _fill_with_random_bytes(target: int, size: int) -> int:
-    ctypes.memmove(target, randomness.bytes_for_c_library(size), size)
+    ctypes.memmove(target, randomness.random_bytes_for_c_library(size), size)
     return 1
 
 
@@ -99,7 +99,7 @@ def _random_bytes(n: int, /) -> bytes:
     """Replace ssl.RAND_bytes: return bytes from the seeded rng."""
     if n < 0:
         raise ValueError("num must be positive")
-    return randomness.bytes_for_c_library(n)
+    return randomness.random_bytes_for_c_library(n)
 
 
 def install() -> None:

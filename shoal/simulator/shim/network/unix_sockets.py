@@ -219,9 +219,9 @@ class UnixDatagramSocket(FileDescription):
         self.remote = self._peer.local
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        return self.read_from(count, flags)[0]
+        return self.receive_datagram(count, flags)[0]
 
-    def read_from(self, count: int, flags: int) -> tuple[bytes, Address]:
+    def receive_datagram(self, count: int, flags: int) -> tuple[bytes, Address]:
         """Return the oldest datagram, truncated to ``count`` bytes, and its sender (None if unbound)."""
         if not self._received:
             raise os_error(errno.EAGAIN)
@@ -234,7 +234,7 @@ class UnixDatagramSocket(FileDescription):
             raise os_error(errno.ENOTCONN)
         return self._send(data, self._peer, 0.0)
 
-    def write_to(self, data: bytes, address: Any, timeout: float | None) -> int:
+    def send_datagram(self, data: bytes, address: Any, timeout: float | None) -> int:
         """Send a datagram to a name. Raises OSError ENOENT, ECONNREFUSED, EAGAIN, TimeoutError."""
         return self._send(data, _find_bound_socket(address, UnixDatagramSocket), timeout)
 
@@ -255,7 +255,7 @@ class UnixDatagramSocket(FileDescription):
         self.is_closed = True
 
 
-def connected_pair(kind: int) -> tuple[FileDescription, FileDescription]:
+def create_socket_pair(kind: int) -> tuple[FileDescription, FileDescription]:
     """Return two connected Unix sockets of the type ``kind``."""
     if kind == UnixDatagramSocket.kind:
         left, right = UnixDatagramSocket(), UnixDatagramSocket()

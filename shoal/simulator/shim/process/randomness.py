@@ -20,7 +20,7 @@ def urandom(size: int) -> bytes:
     return _rng.getrandbits(8 * size).to_bytes(size, "big") if size else b""
 
 
-def bytes_for_c_library(size: int) -> bytes:
+def random_bytes_for_c_library(size: int) -> bytes:
     """Return seeded random bytes for a C library."""
     return _library_rng.getrandbits(8 * size).to_bytes(size, "big")
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from ..link import simulation
-from ..link.simulation import Clock, queue_call
+from ..link.simulation import Clock, queue_syscall
 from ..threads.scheduler import wait_for
 
 blocked: set[int] = set()
@@ -32,10 +32,10 @@ def _as_signal_enums(signums: Iterable[int]) -> set[Any]:
     return {known.get(signum, signum) for signum in signums}
 
 
-def _block(signums: set[int]) -> None:
+def _block_signals(signums: set[int]) -> None:
     for signum in signums - blocked - {signal.SIGKILL, signal.SIGSTOP}:
         blocked.add(signum)
-        queue_call(f'["handles",{int(signum)},true]')
+        queue_syscall(f'["handles",{int(signum)},true]')
 
 
 def pthread_sigmask(how: int, mask: Iterable[int]) -> set[Any]:
@@ -44,13 +44,13 @@ def pthread_sigmask(how: int, mask: Iterable[int]) -> set[Any]:
     if how not in (signal.SIG_BLOCK, signal.SIG_UNBLOCK, signal.SIG_SETMASK):
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
     if how != signal.SIG_UNBLOCK:
-        _block(signums)
+        _block_signals(signums)
     freed = signums & blocked if how == signal.SIG_UNBLOCK else blocked - signums
     if how != signal.SIG_BLOCK and freed:
         blocked.difference_update(freed)
         for signum in freed:
             is_handled = signal.getsignal(signum) != signal.SIG_DFL
-            queue_call(f'["handles",{int(signum)},{"true" if is_handled else "false"}]')
+            queue_syscall(f'["handles",{int(signum)},{"true" if is_handled else "false"}]')
         arrived = [signum for signum in pending if signum in freed]
         pending[:] = [signum for signum in pending if signum not in freed]
         for signum in arrived:
@@ -78,7 +78,7 @@ def _wait_for_signal(wanted: set[int], until: float | None) -> int | None:
         return next((signum for signum in [*pending, *simulation.signals] if signum in wanted), 0)
 
     before = set(blocked)
-    _block(wanted)
+    _block_signals(wanted)
     try:
         signum = int(find_arrived_signal() or wait_for(until, find_arrived_signal) or 0)
     finally:

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..link import simulation
-from ..link.simulation import Clock, queue_call
+from ..link.simulation import Clock, queue_syscall
 from ..threads.scheduler import Threads, wait_for
 from ..virtual_fds.descriptors import fd_table, os_error, raise_unsupported
 from . import signal_sets
@@ -46,7 +46,7 @@ def set_handler(signalnum: int, handler: Handler) -> Handler:
         raise os_error(errno.EINVAL)
     before, _handlers[signum] = _handler_of(signum), handler
     if simulation.connection >= 0:
-        queue_call(f'["handles",{signum},{"false" if handler == signal.SIG_DFL else "true"}]')
+        queue_syscall(f'["handles",{signum},{"false" if handler == signal.SIG_DFL else "true"}]')
     return before
 
 
@@ -160,6 +160,6 @@ def install() -> None:
     Threads.handle_signals = run_pending_handlers
 
 
-def report_default_handlers() -> None:
+def report_default_sigint_handler() -> None:
     """Report to the simulation that SIGINT is handled, as it is by default in Python."""
-    queue_call(f'["handles",{int(signal.SIGINT)},true]')
+    queue_syscall(f'["handles",{int(signal.SIGINT)},true]')

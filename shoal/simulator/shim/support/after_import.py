@@ -43,7 +43,7 @@ class _PatchingFinder:
         return None
 
 
-def after_import(name: str, patch: Callable[[Any], None]) -> None:
+def patch_after_import(name: str, patch: Callable[[Any], None]) -> None:
     """Call ``patch`` with the module ``name`` once it is imported, or now if it already is."""
     if not _patches:
         sys.meta_path.insert(0, _PatchingFinder)

@@ -38,7 +38,7 @@ def byte_view(data: Any) -> memoryview:
         raise TypeError(f"a bytes-like object is required, not '{type(data).__name__}'") from None
 
 
-def check_ancillary(items: Any) -> None:
+def validate_ancillary_data(items: Any) -> None:
     """Raise TypeError unless each item is valid ancillary data: a tuple (level, type, data)."""
     for item in items:
         if not isinstance(item, tuple) or len(item) != 3:

@@ -153,10 +153,10 @@ def _switch_thread(thread: Thread | None) -> None:
     Threads.current = chosen
     chosen.turn.release()
     if thread is not None:
-        _take_turn(thread)
+        _wait_until_scheduled(thread)
 
 
-def _take_turn(thread: Thread) -> None:
+def _wait_until_scheduled(thread: Thread) -> None:
     """Block until the scheduler lets ``thread`` run.
 
     If the previous thread has just finished, also wait until its OS thread has exited. Otherwise the two
@@ -213,7 +213,7 @@ def start_new_thread(
     def run() -> None:
         begun.release()
         gone = _real_sentinel().acquire if _real_sentinel is not None else handles[0].join
-        _take_turn(thread)
+        _wait_until_scheduled(thread)
         try:
             function(*args, **(kwargs or {}))
         except SystemExit:
@@ -298,7 +298,7 @@ def start_joinable_thread(
     return handle
 
 
-def join_all() -> None:
+def join_non_daemon_threads() -> None:
     """Wait for all non-daemon threads."""
     while ThreadHandle.running:
         next(iter(ThreadHandle.running)).join()
@@ -319,7 +319,7 @@ def install() -> None:
             "start_joinable_thread": start_joinable_thread,
             "_ThreadHandle": ThreadHandle,
             "_make_thread_handle": ThreadHandle,
-            "_shutdown": join_all,
+            "_shutdown": join_non_daemon_threads,
         }
     for name, value in replaced.items():
         setattr(_thread, name, value)

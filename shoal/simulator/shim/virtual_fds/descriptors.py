@@ -250,7 +250,7 @@ def _ttyname(file: FileDescription) -> str:
     return "/dev/pts/0"
 
 
-class RawFile(io.RawIOBase):
+class VirtualFileIO(io.RawIOBase):
     """The equivalent of io.FileIO for a virtual descriptor."""
 
     def __init__(self, fd: int, mode: str, *, closes: bool) -> None:
@@ -304,7 +304,7 @@ def open_stream(
     opener: object = None,
 ) -> Any:
     """Return a file object for a virtual descriptor, as io.open does."""
-    raw = RawFile(fd, mode, closes=closefd)
+    raw = VirtualFileIO(fd, mode, closes=closefd)
     if buffering == 0:
         return raw
     size = buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE

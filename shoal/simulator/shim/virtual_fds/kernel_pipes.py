@@ -20,7 +20,7 @@ from .descriptors import CLOSED, FileDescription, allocate_fd, raise_unsupported
 _real_poll = select.poll
 
 
-class KernelPipe(FileDescription):
+class RealPipeWrapper(FileDescription):
     """Wraps a real, non-blocking named pipe or eventfd, so that threads wait for it on virtual time."""
 
     def __init__(self, fd: int, *, is_blocking: bool) -> None:
@@ -72,7 +72,7 @@ def open_named_pipe(path: Any, flags: int, dir_fd: int | None) -> int:
             if error.errno != errno.ENXIO or not is_blocking:
                 raise
         sleep(POLL_S)
-    pipe = KernelPipe(fd, is_blocking=is_blocking)
+    pipe = RealPipeWrapper(fd, is_blocking=is_blocking)
     Threads.polled.add(pipe)
     return allocate_fd(pipe)
 
@@ -80,7 +80,7 @@ def open_named_pipe(path: Any, flags: int, dir_fd: int | None) -> int:
 def _eventfd(initval: int, flags: int = os.O_CLOEXEC) -> int:
     """Replace os.eventfd: return a virtual descriptor."""
     fd = posix.eventfd(initval, flags | os.O_NONBLOCK)
-    return allocate_fd(KernelPipe(fd, is_blocking=not flags & os.O_NONBLOCK))
+    return allocate_fd(RealPipeWrapper(fd, is_blocking=not flags & os.O_NONBLOCK))
 
 
 def _eventfd_write(fd: int, value: int) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..link import simulation, unsent_output
-from ..link.simulation import READABLE, WRITABLE, encode_base64, queue_call
+from ..link.simulation import READABLE, WRITABLE, encode_base64, queue_syscall
 from .descriptors import FileDescription, fd_table, open_stream
 
 
@@ -18,7 +18,7 @@ class StdinFile(FileDescription):
 
     def __init__(self) -> None:
         super().__init__()
-        self._channel = simulation.ChannelState(0)
+        self._channel = simulation.CachedIoChannelState(0)
 
     @property
     def ready(self) -> int:
@@ -27,7 +27,7 @@ class StdinFile(FileDescription):
     def read(self, count: int, flags: int = 0) -> bytes:
         channel = self._channel
         if channel.data is None and channel.has_more == READABLE:
-            simulation.call_and_wait("nothing")  # the response delivers the remaining data
+            simulation.send_syscall_and_wait("nothing")  # the response delivers the remaining data
         if channel.data is None:
             if channel.has_more:
                 if self.is_terminal:  # more can come after ^D
@@ -42,7 +42,7 @@ class StdinFile(FileDescription):
         return data
 
 
-class OutputFile(FileDescription):
+class StdoutOrStderrFile(FileDescription):
     """Standard output or error. Writes reach the container's log with their virtual time."""
 
     ready = WRITABLE
@@ -56,9 +56,9 @@ class OutputFile(FileDescription):
         piece = data[: simulation.DATA_BYTES_MAX]
         call = f'["output",{self._fd},"{encode_base64(piece)}"]'
         unsent_output.add(call)
-        queue_call(call, len(piece))
+        queue_syscall(call, len(piece))
         if self._is_stepped and b"\n" in piece:
-            simulation.call_and_wait("step", "line")
+            simulation.send_syscall_and_wait("step", "line")
         return len(piece)
 
 
@@ -70,17 +70,21 @@ def _terminal_size(fd: int = 1) -> os.terminal_size:
     return os.terminal_size((int(os.environ.get("COLUMNS", "80")), int(os.environ.get("LINES", "24"))))
 
 
-def _with_crash_point(rename: Callable[..., None]) -> Callable[..., None]:
+def _wrap_rename_with_crash_point(rename: Callable[..., None]) -> Callable[..., None]:
     def rename_and_report(*arguments: object, **keywords: object) -> None:
         rename(*arguments, **keywords)
-        simulation.call_and_wait("step", "write")
+        simulation.send_syscall_and_wait("step", "write")
 
     return rename_and_report
 
 
 def open_standard_streams(*, is_terminal: bool, is_stepped: bool) -> None:
     """Create the virtual descriptors 0, 1 and 2, and point sys.stdin, sys.stdout and sys.stderr to them."""
-    files: tuple[FileDescription, ...] = (StdinFile(), OutputFile(1, is_stepped=is_stepped), OutputFile(2))
+    files: tuple[FileDescription, ...] = (
+        StdinFile(),
+        StdoutOrStderrFile(1, is_stepped=is_stepped),
+        StdoutOrStderrFile(2),
+    )
     for fd, file in enumerate(files):
         file.is_terminal = is_terminal
         fd_table[fd] = file
@@ -95,4 +99,7 @@ def open_standard_streams(*, is_terminal: bool, is_stepped: bool) -> None:
         setattr(sys, f"__{name}__", opened)
     os.get_terminal_size = _terminal_size
     if is_stepped:
-        os.rename, os.replace = _with_crash_point(os.rename), _with_crash_point(os.replace)
+        os.rename, os.replace = (
+            _wrap_rename_with_crash_point(os.rename),
+            _wrap_rename_with_crash_point(os.replace),
+        )

@@ -10,10 +10,10 @@ import pytest
 
 from shoal.advice.packages import install_command
 from shoal.node.edge.builtin_images import programs
-from shoal.node.edge.builtin_images.programs import DebianPackageCache, find_or_download
+from shoal.node.edge.builtin_images.programs import DebianPackageCache, find_or_download_program
 from shoal.node.edge.builtin_images.root_trees import RootFileSystemProvider
 from shoal.node.errors import Unavailable
-from shoal.node.model.image import ImageFiles
+from shoal.node.model.image import ImageBaseAndLayers
 from tests.support.apt_archive import use_archive, write_package
 
 pytestmark = pytest.mark.slow
@@ -50,22 +50,22 @@ def cache(tmp_path: Path) -> Path:
 
 
 def test_a_program_comes_with_the_packages_that_it_needs(archive: Path, cache: Path) -> None:
-    program = find_or_download("greeter", "greeter", DebianPackageCache(cache))
+    program = find_or_download_program("greeter", "greeter", DebianPackageCache(cache))
     assert sorted(path.name for path in program.path.parent.iterdir()) == ["greeter", "greeter-words"]
 
 
 def test_a_program_that_cannot_be_had_is_named_with_its_package(archive: Path, cache: Path) -> None:
     with pytest.raises(Unavailable, match=r"needs no-such-program, .*Unable to locate package") as raised:
-        find_or_download("no-such-program", "no-such-package", DebianPackageCache(cache))
+        find_or_download_program("no-such-program", "no-such-package", DebianPackageCache(cache))
     assert str(raised.value).endswith(install_command("no-such-package"))
 
 
 def test_without_downloads_only_an_earlier_one_is_used(archive: Path, cache: Path) -> None:
     offline = DebianPackageCache(cache, downloads=False)
     with pytest.raises(Unavailable, match=r"needs greeter, .*this cluster has no internet"):
-        find_or_download("greeter", "greeter", offline)
-    downloaded = find_or_download("greeter", "greeter", DebianPackageCache(cache))
-    assert find_or_download("greeter", "greeter", offline) == downloaded
+        find_or_download_program("greeter", "greeter", offline)
+    downloaded = find_or_download_program("greeter", "greeter", DebianPackageCache(cache))
+    assert find_or_download_program("greeter", "greeter", offline) == downloaded
 
 
 async def test_the_images_of_a_node_without_the_internet_download_nothing(
@@ -75,10 +75,10 @@ async def test_the_images_of_a_node_without_the_internet_download_nothing(
     trees = RootFileSystemProvider(cache, None)
     trees.downloads = False
     with pytest.raises(Unavailable, match="needs busybox") as raised:
-        await trees.for_image_files(ImageFiles("alpine"))
+        await trees.for_image_files(ImageBaseAndLayers("alpine"))
     assert str(raised.value).endswith(install_command("busybox-static"))
     trees.downloads = True
-    [layer] = (await trees.for_image_files(ImageFiles("alpine"))).layers
+    [layer] = (await trees.for_image_files(ImageBaseAndLayers("alpine"))).layers
     assert (layer / "usr/bin/sh").exists()
 
 

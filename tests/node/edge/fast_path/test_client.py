@@ -48,7 +48,7 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
         messages.send(far, {"number": 1}, ())
         statement, _ = await asyncio.to_thread(messages.receive, far)
         assert statement["nodes"] == {"app": ["127.0.0.2"]}
-        policy.set_faults_bypassed.assert_called_once_with(True)
+        policy.set_frames_may_escape_faults.assert_called_once_with(True)
         direct.close()
 
     with far:

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from shoal.node.edge.fast_path.pairs import (
     ForwardingRequest,
     Port,
-    RequestedForwarding,
-    permitted_plain_entries,
+    RequestedForwardingEntry,
+    permitted_lossless_entries,
 )
 
 ONE, TWO, THREE = "127.0.0.2", "127.0.0.3", "127.0.0.4"
@@ -23,7 +23,7 @@ def statement(node: str, *others: str) -> ForwardingRequest:
         number=1,
         ports={PORT[node]: Port("app", MAC[node])},
         nodes={"app": others},
-        wanted=tuple(RequestedForwarding(PORT[node], MAC[other], other) for other in others),
+        wanted=tuple(RequestedForwardingEntry(PORT[node], MAC[other], other) for other in others),
     )
 
 
@@ -32,12 +32,12 @@ BOTH = {(PORT[ONE], MAC[TWO]): PORT[TWO], (PORT[TWO], MAC[ONE]): PORT[ONE]}
 
 
 def test_two_nodes_that_permit_it_have_a_pair_each_way() -> None:
-    assert permitted_plain_entries(SAID) == BOTH
+    assert permitted_lossless_entries(SAID) == BOTH
 
 
 def test_a_frame_goes_directly_although_nobody_answers() -> None:
     silent = replace(SAID[TWO], wanted=())
-    assert permitted_plain_entries({ONE: SAID[ONE], TWO: silent}) == {(PORT[ONE], MAC[TWO]): PORT[TWO]}
+    assert permitted_lossless_entries({ONE: SAID[ONE], TWO: silent}) == {(PORT[ONE], MAC[TWO]): PORT[TWO]}
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_a_frame_goes_directly_although_nobody_answers() -> None:
     ids=["a-fault-on-the-way", "somebody-looks-on", "another-network"],
 )
 def test_one_node_that_does_not_permit_it_is_enough(changed: ForwardingRequest) -> None:
-    assert permitted_plain_entries({ONE: SAID[ONE], TWO: changed}) == {}
+    assert permitted_lossless_entries({ONE: SAID[ONE], TWO: changed}) == {}
 
 
 def test_a_broken_pair_leaves_the_others_alone() -> None:
@@ -59,14 +59,14 @@ def test_a_broken_pair_leaves_the_others_alone() -> None:
         TWO: statement(TWO, ONE, THREE),
         THREE: statement(THREE, ONE, TWO),
     }
-    senders = {(one, two) for (_, two), one in permitted_plain_entries(said).items()}
+    senders = {(one, two) for (_, two), one in permitted_lossless_entries(said).items()}
     assert senders == {(PORT[a], MAC[a]) for a in (ONE, TWO, THREE)}
-    assert (PORT[TWO], MAC[ONE]) not in permitted_plain_entries(said)
+    assert (PORT[TWO], MAC[ONE]) not in permitted_lossless_entries(said)
 
 
 def test_frames_go_only_where_the_switchboard_would_send_them() -> None:
     """The sender's node believes that the address is on another node: there the frame would be lost."""
     mistaken = replace(
-        SAID[ONE], nodes={"app": (TWO, THREE)}, wanted=(RequestedForwarding(PORT[ONE], MAC[TWO], THREE),)
+        SAID[ONE], nodes={"app": (TWO, THREE)}, wanted=(RequestedForwardingEntry(PORT[ONE], MAC[TWO], THREE),)
     )
-    assert (PORT[ONE], MAC[TWO]) not in permitted_plain_entries({ONE: mistaken, TWO: SAID[TWO]})
+    assert (PORT[ONE], MAC[TWO]) not in permitted_lossless_entries({ONE: mistaken, TWO: SAID[TWO]})

@@ -15,10 +15,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("namespaces")]
 BEGIN = """
 import socket
 from shoal.node.edge.fast_path.pairs import Loss
-from shoal.node.edge.fast_path.rules import ForwardingRules
+from shoal.node.edge.fast_path.rules import ForwardingRuleManager
 from shoal.node.edge.fast_path.ways import NatRewrite, FastPathEntry
 from shoal.node.edge.keeper.interfaces import run_ip_batch
-from shoal.node.edge.keeper.nftables import Nftables
+from shoal.node.edge.keeper.nftables import NftCommandRunner
 
 for name in ("client", "task"):
     run_ip_batch([f"link add {name} up type veth peer name {name}-peer", f"link set {name}-peer up"])
@@ -27,7 +27,7 @@ way = FastPathEntry(task, rewrite=NatRewrite("02:42:0a:00:01:03", "10.0.1.9", "1
 ways = {(client, "10.0.1.7", "10.0.1.2", 5000, 80): way}
 
 def count():
-    print(Nftables().run_commands("list map netdev shoal connections").count("goto"))
+    print(NftCommandRunner().run_commands("list map netdev shoal connections").count("goto"))
 """
 
 
@@ -41,7 +41,7 @@ def in_namespaces(script: str) -> list[str]:
 
 def test_a_way_ends_with_its_interface_although_its_node_has_not_said_so_yet() -> None:
     script = """
-rules = ForwardingRules()
+rules = ForwardingRuleManager()
 rules.replace_entries({}, ways)
 count()
 run_ip_batch(["link delete task"])
@@ -55,12 +55,12 @@ rules.replace_entries({}, {})
 def test_the_kernel_takes_every_rate_and_as_many_losses_as_a_node_can_have() -> None:
     script = f"""
 losses = (Loss(0, 1e-15), *(Loss(number, 1.0) for number in range(1, {FAULTS_MAX})))
-rules = ForwardingRules()
+rules = ForwardingRuleManager()
 rules.replace_entries({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): FastPathEntry(task, (losses, losses), 1450)}})
 with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
     packets.sendto(bytes([255] * 60), ("client-peer", 0))
 for asked in ([0], [1, 2], [1]):
-    print(*rules.take_loss_counts(asked), sep="\\n")
+    print(*rules.read_and_reset_loss_counts(asked), sep="\\n")
 """
     assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)", "(1, 0, 0)"]
 
@@ -68,13 +68,13 @@ for asked in ([0], [1, 2], [1]):
 def test_connections_share_the_rules_of_their_losses() -> None:
     """With rules for each, a fault took seconds to reach 1,000 connections, and its counts came late."""
     script = """
-rules = ForwardingRules()
+rules = ForwardingRuleManager()
 for losses in ((), ((Loss(1, 0.1),),)):
     lossy = way._replace(losses=losses, mtu=1450)
     flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in range(5000, 5300)]
     rules.replace_entries({}, {flow: lossy._replace(replaced=flow) for flow in flows})
 count()
-print(Nftables().run_commands("list table netdev shoal").count("numgen"))
+print(NftCommandRunner().run_commands("list table netdev shoal").count("numgen"))
 """
     assert in_namespaces(script) == ["300", "1"]
 
@@ -83,8 +83,8 @@ def test_flows_that_nat_makes_alike_get_conntrack_zones_of_their_own() -> None:
     """In one zone, NAT would give the second flow another source port."""
     script = """
 flows = [(client, source, "10.0.1.2", 5000, 80) for source in ("10.0.1.7", "10.0.1.8")]
-ForwardingRules().replace_entries({}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
-print(Nftables().run_commands("list map ip shoal_services destinations").count("10.0.1.3"))
+ForwardingRuleManager().replace_entries({}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
+print(NftCommandRunner().run_commands("list map ip shoal_services destinations").count("10.0.1.3"))
 """
     assert in_namespaces(script) == ["2"]
 
@@ -102,7 +102,7 @@ def send(mac, prefix, protocol, header):
     packets.sendto(bytes([2, 0, 0, 0, 0, mac]) + bytes(6) + ethertype(packet) + packet, ("client-peer", 0))
 
 recent_flows.FLOWS_MAX = 2
-rules = ForwardingRules()
+rules = ForwardingRuleManager()
 lossy = FastPathEntry(task, ((Loss(0, 1e-15),),), 1450)
 rules.replace_entries({(client, "02:00:00:00:00:01"): task}, {(client, "02:00:00:00:00:02"): lossy})
 packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)

@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from shoal.node.edge.fast_path.pairs import (
     ForwardingRequest,
+    LoadBalancedConnection,
     Loss,
     LossyLink,
-    RequestedForwarding,
-    ServiceConnection,
+    RequestedForwardingEntry,
     TcpPeer,
 )
 from shoal.node.edge.fast_path.ways import FastPathEntry, NatRewrite, permitted_loss_and_nat_entries
@@ -26,10 +26,10 @@ PEERS = (
 )
 CLIENT = replace(
     SAID[ONE],
-    wanted=(RequestedForwarding(PORT[ONE], BALANCER, ONE),),
-    connections=(ServiceConnection("app", TWO, PEERS),),
+    wanted=(RequestedForwardingEntry(PORT[ONE], BALANCER, ONE),),
+    connections=(LoadBalancedConnection("app", TWO, PEERS),),
 )
-TASK = replace(SAID[TWO], wanted=(RequestedForwarding(PORT[TWO], BALANCER, ONE),))
+TASK = replace(SAID[TWO], wanted=(RequestedForwardingEntry(PORT[TWO], BALANCER, ONE),))
 
 
 def lossy(
@@ -71,7 +71,7 @@ def test_a_port_that_is_used_again_meets_no_entry_of_its_earlier_connection(
 ) -> None:
     """Conntrack would give the responses of the new task another source port. Each way has its own zone."""
     peers = tuple(replace(peer, **change) if place == end else peer for place, peer in enumerate(PEERS))
-    later = replace(CLIENT, connections=(ServiceConnection("app", TWO, peers),))
+    later = replace(CLIENT, connections=(LoadBalancedConnection("app", TWO, peers),))
     before, after = (
         set(permitted_loss_and_nat_entries({ONE: one, TWO: TASK}).values()) for one in (CLIENT, later)
     )

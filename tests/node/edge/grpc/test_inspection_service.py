@@ -11,7 +11,7 @@ from shoal.kvstore.errors import StoreUnavailable
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.grpc.messages import protobuf_to_struct, struct_to_protobuf
 from shoal.node.errors import NotFound
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.status import (
     BackEndRow,
@@ -104,7 +104,7 @@ async def test_drops_are_told(bench: Bench) -> None:
 async def test_whoever_captures_hears_when_the_node_goes(bench: Bench) -> None:
     async with asyncio.timeout(TIMEOUT_S), bench.client.capture_packets(CaptureFilter()) as answers:
         await bench.server.stop(0)
-        with pytest.raises(Unreachable):
+        with pytest.raises(NodeUnreachable):
             async for _ in answers:
                 pass
 
@@ -117,9 +117,9 @@ async def test_a_capture_speaks_up_also_when_nothing_moves(bench: Bench) -> None
 async def test_a_node_that_is_not_there_is_unreachable() -> None:
     address = some_address()
     async with NodeClient(f"{address}:{free_port(address, socket.SOCK_STREAM)}", timeout_s=0.5) as client:
-        with pytest.raises(Unreachable, match=f"no node answers at {address}"):
+        with pytest.raises(NodeUnreachable, match=f"no node answers at {address}"):
             await client.fetch_status()
-        with pytest.raises(Unreachable):
+        with pytest.raises(NodeUnreachable):
             async with client.capture_packets(CaptureFilter()):
                 pass
 
@@ -137,5 +137,5 @@ async def test_checker_state_is_returned_and_an_unreadable_store_raises_unreacha
     )
     assert await bench.client.checker_state() == bench.shown.shown_state
     bench.shown.unreadable = StoreUnavailable("state.db is locked")
-    with pytest.raises(Unreachable, match=r"state\.db is locked"):
+    with pytest.raises(NodeUnreachable, match=r"state\.db is locked"):
         await bench.client.checker_state()

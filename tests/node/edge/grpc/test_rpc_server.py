@@ -12,13 +12,13 @@ from google.protobuf.message import DecodeError
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shoal.node.chaos.control import CallDropped
+from shoal.node.chaos.control import RpcDroppedByFault
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.channels import CHANNELS_MAX, GrpcChannelPool
-from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import InvalidParameter, Unavailable
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
 from tests.contract.test_control import Answers
 from tests.support.rpc_nodes import Bench, serving
@@ -80,7 +80,7 @@ def test_no_bytes_of_a_request_make_an_unknown_error(noise: bytes) -> None:
 async def test_a_sender_without_a_proper_name_is_refused(bench: Bench, sender: str) -> None:
     answers = Answers()
     bench.control.serve_control_calls(answers)
-    with pytest.raises(Unreachable, match="invalid argument"):
+    with pytest.raises(NodeUnreachable, match="invalid argument"):
         await bench.control.measure_round_trip(bench.address, sender=sender, timeout_s=5.0)
     assert answers.probes == []
 
@@ -88,20 +88,20 @@ async def test_a_sender_without_a_proper_name_is_refused(bench: Bench, sender: s
 async def test_a_taken_port_is_named(bench: Bench) -> None:
     host, _, port = bench.address.partition(":")
     with pytest.raises(Unavailable, match=f"TCP port {port} of {host} is in use: stop what uses it"):
-        async with serving(host, int(port), GrpcControl(SystemClock())):
+        async with serving(host, int(port), GrpcControlTransport(SystemClock())):
             pass
 
 
 @pytest.mark.parametrize(
-    ("refusal", "waits"), [(CallDropped("swallowed"), True), (Unreachable("refused"), False)]
+    ("refusal", "waits"), [(RpcDroppedByFault("swallowed"), True), (NodeUnreachable("refused"), False)]
 )
 async def test_a_swallowed_call_takes_all_its_callers_time_and_a_refused_one_none(
-    bench: Bench, refusal: Unreachable, waits: bool
+    bench: Bench, refusal: NodeUnreachable, waits: bool
 ) -> None:
     await still_answers(bench)  # connected already
     bench.control.serve_control_calls(Answers(refusal=refusal))
     began = bench.control.clock.now()
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await bench.control.measure_round_trip(bench.address, sender="node-2", timeout_s=0.4)
     assert (bench.control.clock.now() - began >= 0.39) is waits
 
@@ -113,7 +113,7 @@ async def test_a_node_that_comes_back_is_found_again(bench: Bench) -> None:
     bench.control.serve_control_calls(Answers())
     await still_answers(bench)
     await bench.server.stop(0)
-    with pytest.raises(Unreachable):
+    with pytest.raises(NodeUnreachable):
         await bench.control.measure_round_trip(bench.address, sender="node-2", timeout_s=0.2)
     await bench.server.start()
     async with asyncio.timeout(TIMEOUT_S):
@@ -121,7 +121,7 @@ async def test_a_node_that_comes_back_is_found_again(bench: Bench) -> None:
             try:
                 await bench.control.measure_round_trip(bench.address, sender="node-2", timeout_s=0.5)
                 return
-            except Unreachable:
+            except NodeUnreachable:
                 await asyncio.sleep(0.05)
 
 

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.authority import issue_certificate, make_authority
-from shoal.node.edge.tls.x509 import Part, Subject
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
+from shoal.node.edge.tls.x509 import CertificateSubject, Part
 from tests.support.addresses import free_port, some_address
 from tests.support.waiting import TIMEOUT_S
 
@@ -62,10 +62,10 @@ def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker
 @pytest.mark.long
 def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, docker_cli: str) -> None:
     now, address = time.time(), some_address()
-    make_authority(tmp_path, "test", now)
+    create_certificate_authority(tmp_path, "test", now)
 
     def certificate(name: str, part: Part) -> Path:
-        return issue_certificate(tmp_path, Subject(name, part, (), (address,)), now)
+        return issue_certificate(tmp_path, CertificateSubject(name, part, (), (address,)), now)
 
     own, client = certificate("node-1", "manager"), certificate("bench", "client")
     with node(tmp_path, docker_cli, address, "--certificates", str(own)) as docker:
@@ -78,9 +78,9 @@ def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, doc
 def test_attached_output_arrives_over_tls(tmp_path: Path, docker_cli: str) -> None:
     """Without -i, the docker command closes its sending side before the program has printed anything."""
     now, address = time.time(), some_address()
-    make_authority(tmp_path, "test", now)
-    own = issue_certificate(tmp_path, Subject("node-1", "manager", (), (address,)), now)
-    client = issue_certificate(tmp_path, Subject("bench", "client", (), (address,)), now)
+    create_certificate_authority(tmp_path, "test", now)
+    own = issue_certificate(tmp_path, CertificateSubject("node-1", "manager", (), (address,)), now)
+    client = issue_certificate(tmp_path, CertificateSubject("bench", "client", (), (address,)), now)
     with node(tmp_path, docker_cli, address, "--certificates", str(own)) as docker:
         done = docker("run", "--rm", "alpine", "sh", "-c", "sleep 0.3; echo hi", certificates=client)
     assert (done.returncode, done.stdout) == (0, "hi\n")

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from shoal.cluster.authority import issue_certificate, make_authority
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
 from shoal.node.api.http import RawClientConnection
 from shoal.node.edge.http.engine_server import HttpServer
-from shoal.node.edge.tls.x509 import Subject
+from shoal.node.edge.tls.x509 import CertificateSubject
 from tests.node.edge.http.bench import HEAD_101, UPGRADE, Bench
 from tests.support.addresses import free_port
 from tests.support.waiting import TIMEOUT_S, until
@@ -65,9 +65,9 @@ class Client:
 @contextlib.asynccontextmanager
 async def attached(app: Bench, directory: Path) -> AsyncIterator[Client]:
     now, port = time.time(), free_port(LOOPBACK, socket.SOCK_STREAM)
-    make_authority(directory, "test", now)
-    own = issue_certificate(directory, Subject("node-1", "manager", (), (LOOPBACK,)), now)
-    theirs = issue_certificate(directory, Subject("bench", "client", (), (LOOPBACK,)), now)
+    create_certificate_authority(directory, "test", now)
+    own = issue_certificate(directory, CertificateSubject("node-1", "manager", (), (LOOPBACK,)), now)
+    theirs = issue_certificate(directory, CertificateSubject("bench", "client", (), (LOOPBACK,)), now)
     context = ssl.create_default_context(cafile=theirs / "ca.pem")
     context.load_cert_chain(theirs / "cert.pem", theirs / "key.pem")
     server = HttpServer(app, directory / "tls.sock", f"{LOOPBACK}:{port}", own)

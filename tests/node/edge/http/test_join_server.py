@@ -16,15 +16,15 @@ import aiohttp
 import msgspec
 import pytest
 
-from shoal.cluster.authority import issue_certificate, make_authority
-from shoal.kvstore.store import Batch, Event, KeyValue, Put, Transaction
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
+from shoal.kvstore.store import KeyChangeEvent, KeyValue, Put, Transaction, WatchEventBatch
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http.join_client import ensure_joined
 from shoal.node.edge.http.join_server import REFUSALS_MAX, JoinServer
 from shoal.node.edge.tls import x509
 from shoal.node.errors import Unavailable
-from shoal.node.model.join_token import fingerprint
+from shoal.node.model.join_token import ca_certificate_fingerprint
 from shoal.node.model.member import Role
 from shoal.node.state.view import View
 from shoal.node.swarm import joining
@@ -43,15 +43,17 @@ class Doorkeeper:
         self.take(joining.ensure_join_tokens(self.view, authority, random.Random(1)))
 
     def validate_join_request(self, request: JoinRequest) -> Role:
-        return joining.check_request(self.view, request)
+        return joining.check_join_request(self.view, request)
 
     async def reserve_node_name(self, request: JoinRequest) -> None:
-        self.take(joining.reserve_name(self.view, request, 1))
+        self.take(joining.reserve_joining_node_name(self.view, request, 1))
 
     def take(self, transaction: Transaction) -> None:
         for put in transaction.operations:
             assert isinstance(put, Put)
-            self.view.apply_update(Batch(1, (Event(put.key, KeyValue(put.key, put.value, 1, 1)),)))
+            self.view.apply_update(
+                WatchEventBatch(1, (KeyChangeEvent(put.key, KeyValue(put.key, put.value, 1, 1)),))
+            )
 
 
 @dataclass
@@ -82,7 +84,7 @@ class Door:
     def request(self, name: str = "new", **changes: str) -> bytes:
         tokens = self.keeper.view.join_tokens
         assert tokens is not None
-        signing_request = x509.signing_request(x509.new_key(), name).decode()
+        signing_request = x509.new_certificate_signing_request(x509.new_private_key(), name).decode()
         request = JoinRequest(tokens.worker, name, "10.0.0.9", signing_request)
         return msgspec.json.encode(msgspec.structs.replace(request, **changes))
 
@@ -91,19 +93,21 @@ class Door:
 async def door(tmp_path: Path) -> AsyncIterator[Door]:
     host, now = some_address(), time.time()
     port = free_port(host, socket.SOCK_STREAM)
-    authority = make_authority(tmp_path, "classroom", now)
+    authority = create_certificate_authority(tmp_path, "classroom", now)
     config = NodeConfig(
         name="node-1",
         directory=tmp_path,
         underlay_address=host,
         join_port=port,
         store=("10.0.0.1:2379",),
-        certificates=issue_certificate(tmp_path, x509.Subject("node-1", "manager", (), (host,)), now),
+        certificates=issue_certificate(
+            tmp_path, x509.CertificateSubject("node-1", "manager", (), (host,)), now
+        ),
         authority=authority,
     )
     keeper, told = Doorkeeper(), Told()
     server = JoinServer(config, keeper, SystemClock(), told)
-    await keeper.ensure_join_tokens(fingerprint((authority / "ca.pem").read_bytes()))
+    await keeper.ensure_join_tokens(ca_certificate_fingerprint((authority / "ca.pem").read_bytes()))
     await server.start()
     yield Door(f"https://{host}:{port}", (authority / "ca.pem").read_bytes(), keeper, told)
     await server.stop()
@@ -113,21 +117,23 @@ async def test_a_secret_is_worth_a_certificate(door: Door) -> None:
     status, welcome = await door.post(door.request())
     assert (status, welcome["role"], welcome["store"]) == (200, "worker", ["10.0.0.1:2379"])
     shown = x509.certificate_info(welcome["certificate"].encode())
-    assert shown.subject == x509.Subject("new", "worker", (), ("10.0.0.9",))
+    assert shown.subject == x509.CertificateSubject("new", "worker", (), ("10.0.0.9",))
     status, said = await door.post(door.request())
     assert (status, "is joining at this moment" in said["message"]) == (409, True)
 
 
 def test_who_cannot_sign_does_not_begin(tmp_path: Path) -> None:
     mine = issue_certificate(
-        make_authority(tmp_path, "a", time.time()).parent, x509.Subject("n", "manager"), time.time()
+        create_certificate_authority(tmp_path, "a", time.time()).parent,
+        x509.CertificateSubject("n", "manager"),
+        time.time(),
     )
     config = NodeConfig(
         name="n", directory=tmp_path, store=("a:1",), certificates=mine, authority=tmp_path / "authority"
     )
     key = tmp_path / "authority" / "ca-key.pem"
     for content, reason in (
-        (x509.new_key(), "ca-key.pem is not the key of ca.pem"),
+        (x509.new_private_key(), "ca-key.pem is not the key of ca.pem"),
         (b"-", "no private key"),
     ):
         key.write_bytes(content)
@@ -143,10 +149,14 @@ async def test_only_a_manager_gets_to_see_the_secret(door: Door, tmp_path: Path)
     assert tokens is not None
     new = NodeConfig(name="new", directory=tmp_path, join=place, join_token=tokens.token_for_role("worker"))
     host = place.partition(":")[0]
-    issue_certificate(tmp_path, x509.Subject("node-1", "worker", (), (host,)), time.time(), replace=True)
+    issue_certificate(
+        tmp_path, x509.CertificateSubject("node-1", "worker", (), (host,)), time.time(), replace=True
+    )
     with pytest.raises(Unavailable, match="certificate is not valid for 'swarm-manager'"):
         await ensure_joined(new)
-    issue_certificate(tmp_path, x509.Subject("node-1", "manager", (), (host,)), time.time(), replace=True)
+    issue_certificate(
+        tmp_path, x509.CertificateSubject("node-1", "manager", (), (host,)), time.time(), replace=True
+    )
     config = await ensure_joined(new)
     assert (config.role, config.store, config.certificates) == (
         "worker",

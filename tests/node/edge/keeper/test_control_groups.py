@@ -14,11 +14,11 @@ def test_a_program_killed_for_memory_is_noticed(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(control_groups, "PLACE", str(tmp_path))
     events = tmp_path / "web" / "memory.events"
     events.parent.mkdir()
-    assert not control_groups.oom_kills("web"), "memory has no limit here"
+    assert not control_groups.oom_kill_count("web"), "memory has no limit here"
     events.write_text("low 0\nhigh 0\nmax 31\noom 1\noom_kill 0\noom_group_kill 0\n")
-    assert not control_groups.oom_kills("web"), "a program got no more memory, and went on"
+    assert not control_groups.oom_kill_count("web"), "a program got no more memory, and went on"
     events.write_text("low 0\nhigh 0\nmax 31\noom 1\noom_kill 1\noom_group_kill 0\n")
-    assert control_groups.oom_kills("web") == 1
+    assert control_groups.oom_kill_count("web") == 1
 
 
 @pytest.mark.usefixtures("crun")

@@ -7,14 +7,22 @@ from collections import Counter
 
 import pytest
 
-from shoal.node.model.crash_points import Call, CallSite, CrashPointChooser, Point, mask_variable_path_parts
+from shoal.node.model.crash_points import (
+    Call,
+    CrashPointChooser,
+    CrashPointSpec,
+    DiskCallPattern,
+    mask_variable_path_parts,
+)
 
 
-def crash(calls: list[tuple[Call, str]], wanted: Point, seed: int) -> tuple[int, Point] | None:
+def crash(
+    calls: list[tuple[Call, str]], wanted: CrashPointSpec, seed: int
+) -> tuple[int, CrashPointSpec] | None:
     chooser = CrashPointChooser(wanted, random.Random(seed), 0)
     for index, (call, path) in enumerate(calls):
         if point := chooser.crash_point_at(
-            CallSite(call, mask_variable_path_parts(path)), [path], len(calls) - index
+            DiskCallPattern(call, mask_variable_path_parts(path)), [path], len(calls) - index
         ):
             return index, point
     return None
@@ -26,7 +34,7 @@ def test_a_rare_rename_is_hit_as_often_as_a_sync_and_each_point_repeats() -> Non
         calls += [("sync", f"/data/{number}.log")] * 20 + [("rename", "/data/state")]
     hits = Counter()
     for seed in range(400):
-        index, point = crash(calls, Point(), seed)
+        index, point = crash(calls, CrashPointSpec(), seed)
         assert crash(calls, point, seed + 1) == (index, point)
         hits[point.when, point.call] += 1
     assert len(hits) == 4
@@ -36,14 +44,16 @@ def test_a_rare_rename_is_hit_as_often_as_a_sync_and_each_point_repeats() -> Non
 def test_each_call_of_a_recovery_is_reached() -> None:
     calls: list[tuple[Call, str]] = [("create", f"/data/{letter}") for letter in "abcdefgh"]
     calls += [("sync", "/data/log")] * 30
-    assert {crash(calls, Point(), seed)[1].file for seed in range(100)} == {path for _, path in calls}
-    assert crash(calls, Point(call="rename"), 0) is None
+    assert {crash(calls, CrashPointSpec(), seed)[1].file for seed in range(100)} == {
+        path for _, path in calls
+    }
+    assert crash(calls, CrashPointSpec(call="rename"), 0) is None
 
 
 def test_a_recovery_that_begins_late_is_not_always_hit_at_its_first_call() -> None:
     calls: list[tuple[Call, str]] = [("sync", "/data/log")] * 100
     calls += [("create", f"/data/{letter}") for letter in "wxyz"] + [("sync", "/data/log")] * 30
-    crashes = (crash(calls, Point(call="create"), seed) for seed in range(400))
+    crashes = (crash(calls, CrashPointSpec(call="create"), seed) for seed in range(400))
     hits = Counter(found[1].file for found in crashes if found)
     assert len(hits) == 4
     assert max(hits.values()) < 2 * min(hits.values()), hits

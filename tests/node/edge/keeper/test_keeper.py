@@ -12,7 +12,7 @@ import pytest
 
 from shoal.advice.packages import install_command
 from shoal.node.edge.keeper.user_ids import find
-from shoal.node.edge.keeper_client.start import KeeperStartFailure, explain_failure
+from shoal.node.edge.keeper_client.start import KeeperStartFailure, explain_keeper_start_failure
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 from tests.tools.machines import NOBODY, on
@@ -137,7 +137,7 @@ def test_every_refusal_says_what_helps(
     if setting:
         name, _, value = setting.partition("=")
         (tmp_path / name).write_text(f"{value}\n")
-    assert expected in explain_failure(failure, tmp_path)
+    assert expected in explain_keeper_start_failure(failure, tmp_path)
 
 
 def test_further_ids_are_asked_for_behind_those_of_others(tmp_path: Path) -> None:

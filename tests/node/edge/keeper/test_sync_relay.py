@@ -13,7 +13,7 @@ from shoal.node.edge.keeper.disk import sync_relay
 
 libc = ctypes.CDLL(None)
 assert libc.prctl(38, 1, 0, 0, 0) == 0  # PR_SET_NO_NEW_PRIVS
-listener = held_syncs.hold_sync_calls()
+listener = held_syncs.intercept_sync_syscalls()
 signal.signal(signal.SIGALRM, lambda *_: None)
 signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
 libc.sync()

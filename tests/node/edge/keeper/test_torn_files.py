@@ -19,7 +19,7 @@ OVERWRITTEN_AND_CUT: Case = (300, [("write", 0, 16), ("truncate", 16, 0), ("writ
 
 
 def synced_file(watched: folder.UndoableFolder, name: int, content: bytes) -> Inode:
-    watched.inodes.close_oldest()
+    watched.inodes.close_oldest_descriptors()
     file = watched.create_entry(watched.inodes.root, b"%d" % name, stat.S_IFREG | 0o600, (-1, -1), b"")
     watched.write(file, 0, content)
     watched.sync(file)

@@ -65,9 +65,9 @@ class Disk(ExitStack):
         self.log = undo_log.UndoLog(top, origin)
         self.callback(self.log.close)
 
-    def inodes(self) -> inodes.VolumeInodes:
-        made = inodes.VolumeInodes(self.root, self.trash)
-        self.callback(made.close_oldest, 0)
+    def inodes(self) -> inodes.VolumeInodeManager:
+        made = inodes.VolumeInodeManager(self.root, self.trash)
+        self.callback(made.close_oldest_descriptors, 0)
         return made
 
     def recover(self, rng: random.Random, model: DiskModel = "strict") -> list[str]:
@@ -153,15 +153,17 @@ def call(watched: folder.UndoableFolder, model: Model, rng: random.Random) -> No
     file = rng.choice([one for one in known if not one.is_directory] or [None])
     at, length = rng.randrange(20) * SECTOR, rng.randint(1, 10) * SECTOR
 
-    def is_below(directory, inode) -> bool:
-        return directory is not None and (directory is inode or is_below(directory.parent, inode))
+    def is_path_in_folders(directory, inode) -> bool:
+        return directory is not None and (directory is inode or is_path_in_folders(directory.parent, inode))
 
     model.last_call = rng.choice(CALLS)
     match model.last_call:
         case "create" if there is None:
             mode = rng.choice((stat.S_IFREG, stat.S_IFDIR)) | 0o700
             watched.create_entry(*place, mode, (os.getuid(), os.getgid()), b"")
-        case "rename" if there and not is_below(other[0], there) and not is_below(place[0], target):
+        case "rename" if (
+            there and not is_path_in_folders(other[0], there) and not is_path_in_folders(place[0], target)
+        ):
             if target is None or not (there.is_directory or target.is_directory):
                 watched.rename_entry(place, other, 0)
             else:
@@ -189,7 +191,7 @@ def call(watched: folder.UndoableFolder, model: Model, rng: random.Random) -> No
     for inode in known:  # the kernel forgets them
         inode.lookups = 0
         watched.release(inode.number)
-    table.close_oldest(2)
+    table.close_oldest_descriptors(2)
 
 
 @pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 40), marks=pytest.mark.further)])
@@ -297,7 +299,7 @@ def test_no_name_leads_out_of_the_folder(tmp_path: Path, name: bytes) -> None:
         ):
             with pytest.raises(OSError, match=rf"Errno ({errno.EINVAL}|{errno.ENOTDIR})"):
                 attempt()
-        watched.inodes.close_oldest(0)
+        watched.inodes.close_oldest_descriptors(0)
         (tmp_path / "data/a").unlink()
         (tmp_path / "data/a").symlink_to(tmp_path / "secret")
         with pytest.raises(OSError, match="symbolic links"):

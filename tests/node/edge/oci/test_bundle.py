@@ -12,10 +12,10 @@ from shoal.node.api.parse_container import parse_container_spec
 from shoal.node.edge.oci.confinement import allowed_capabilities, compute_security_settings
 from shoal.node.edge.oci.machine import MachineProperties
 from shoal.node.edge.oci.settings import (
+    build_oci_rlimits,
     cgroup_limits,
     device_mappings,
     pid_limit_hooks,
-    resource_limits,
     validated_sysctls,
 )
 from shoal.node.edge.oci.supported import drop_unsupported_options
@@ -155,9 +155,9 @@ def test_pids_limit_minus_one_lifts_the_default_limit() -> None:
 def test_processes_are_limited_by_their_numbers_or_for_all_containers_together() -> None:
     (hook,) = pid_limit_hooks({"PidsLimit": 5}, USERS)["createContainer"]
     assert "echo 305 >" in hook["args"][2]
-    assert resource_limits({}, USERS) == []
+    assert build_oci_rlimits({}, USERS) == []
     assert pid_limit_hooks({}, OLD) == {}
-    assert resource_limits({}, OLD) == [{"type": "RLIMIT_NPROC", "soft": 2048, "hard": 2048}]
+    assert build_oci_rlimits({}, OLD) == [{"type": "RLIMIT_NPROC", "soft": 2048, "hard": 2048}]
 
 
 def test_nobody_raises_the_limits_of_the_machine() -> None:
@@ -166,7 +166,7 @@ def test_nobody_raises_the_limits_of_the_machine() -> None:
     left, warnings = drop_unsupported_options(spec(Ulimits=wanted), machine)
     assert warnings == ["The limit nofile is 1000: this machine allows no more"]
     unlimited = 2**64 - 1
-    assert resource_limits(left.host_config, machine) == [
+    assert build_oci_rlimits(left.host_config, machine) == [
         {"type": "RLIMIT_NOFILE", "soft": 100, "hard": 1000},
         {"type": "RLIMIT_CORE", "soft": unlimited, "hard": unlimited},
     ]

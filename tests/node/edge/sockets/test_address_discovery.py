@@ -18,8 +18,8 @@ from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.config import ConfigError
 from shoal.node.edge.sockets import address_discovery
 from shoal.node.edge.sockets.address_discovery import (
+    discover_node_address,
     lan_address,
-    own_address,
     resolve_auto_settings,
     wait_for_address_change,
 )
@@ -98,9 +98,9 @@ def test_what_was_given_stays_as_it_is() -> None:
 
 
 def test_the_address_is_the_one_towards_the_first_store_that_has_a_name() -> None:
-    assert own_address(["nobody.invalid:2379", "127.0.0.9:2379"]) == CONTAINER
+    assert discover_node_address(["nobody.invalid:2379", "127.0.0.9:2379"]) == CONTAINER
     with pytest.raises(ConfigError, match=r"no address from which nobody\.invalid:2379 can be reached"):
-        own_address(["nobody.invalid:2379"])
+        discover_node_address(["nobody.invalid:2379"])
 
 
 def test_a_node_without_a_store_has_the_address_towards_the_manager_that_it_joins() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from shoal.node.edge.telemetry.metrics import Collector
+from shoal.node.edge.telemetry.metrics import PrometheusSnapshotCollector
 from shoal.node.model.metrics import LATENCY_BOUNDS_S, Latency
 from shoal.node.model.status import DropCount
 from tests.support.snapshots import snapshot
@@ -23,7 +23,7 @@ FULL = snapshot(
 def read() -> dict[str, float]:
     """Every sample by its name and the values of its labels, in the order of their names."""
     registry = CollectorRegistry(auto_describe=False)
-    registry.register(Collector(FULL))
+    registry.register(PrometheusSnapshotCollector(FULL))
     return {
         " ".join((sample.name, *(value for _, value in sorted(sample.labels.items())))): sample.value
         for family in text_string_to_metric_families(generate_latest(registry).decode())
@@ -47,7 +47,7 @@ def test_figures_arrive_as_they_are() -> None:
 
 
 def test_names_follow_the_conventions_of_prometheus() -> None:
-    for family in Collector(FULL).collect():
+    for family in PrometheusSnapshotCollector(FULL).collect():
         assert family.name.startswith("shoal_")
         assert family.documentation.endswith(".")
         assert not family.name.endswith(("_total", "_count", "_sum", "_bucket")), "the exposition adds these"

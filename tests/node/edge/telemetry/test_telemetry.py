@@ -14,12 +14,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shoal.cluster.log_files import LogFile
+from shoal.cluster.log_files import NodeLogFollower
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.telemetry.event_log import LEVEL_OF, LogTelemetry
-from shoal.node.edge.telemetry.log_lines import UNREADABLE, json_line, read, text_line
-from shoal.node.edge.telemetry.log_output import STANDARD_OUTPUT, LogOutput
+from shoal.node.edge.telemetry.event_log import LEVEL_OF, TelemetryEventLogger
+from shoal.node.edge.telemetry.log_lines import UNREADABLE, format_json_log_line, format_text_log_line, read
+from shoal.node.edge.telemetry.log_output import STANDARD_OUTPUT, LogLineWriter
 from shoal.node.errors import InvalidParameter
 from tests.support.waiting import TIMEOUT_S
 
@@ -31,8 +31,8 @@ class Clock(SystemClock):
         return 1_767_225_600.25
 
 
-def log(path: Path, bytes_max: int = 10_000, **settings: str) -> LogTelemetry:
-    return LogTelemetry("node-1", LogOutput(path, bytes_max), Clock(), **settings)
+def log(path: Path, bytes_max: int = 10_000, **settings: str) -> TelemetryEventLogger:
+    return TelemetryEventLogger("node-1", LogLineWriter(path, bytes_max), Clock(), **settings)
 
 
 def test_an_event_is_a_line_that_a_person_can_read(tmp_path: Path) -> None:
@@ -104,7 +104,7 @@ def test_a_log_goes_on_where_an_earlier_life_of_the_node_stopped(tmp_path: Path)
 
 def test_the_log_stays_within_its_bound_and_is_read_without_a_gap(tmp_path: Path) -> None:
     telemetry = log(tmp_path / "node.log")
-    reader = LogFile(NodeConfig(name="node-1", directory=tmp_path))
+    reader = NodeLogFollower(NodeConfig(name="node-1", directory=tmp_path))
     seen: list[str] = []
     for number in range(2_000):
         telemetry.emit("something", number=number)
@@ -129,8 +129,8 @@ def test_a_field_is_cut_off_before_it_floods_the_log(tmp_path: Path) -> None:
 def test_telling_never_fails_and_what_is_lost_is_counted(tmp_path: Path) -> None:
     full = tmp_path / "node.log"
     full.symlink_to("/dev/full")
-    output = LogOutput(full)
-    telemetry = LogTelemetry("node-1", output, Clock())
+    output = LogLineWriter(full)
+    telemetry = TelemetryEventLogger("node-1", output, Clock())
     telemetry.emit("nobody.hears")
     telemetry.close()
     assert output.lost == 1
@@ -156,8 +156,8 @@ def test_once_there_is_room_again_the_log_says_how_much_it_lacks(tmp_path: Path)
 def test_a_reader_of_standard_output_that_stands_still_stops_nobody(tmp_path: Path) -> None:
     program = f"""
 from pathlib import Path
-from shoal.node.edge.telemetry.log_output import LogOutput
-output = LogOutput(Path("{STANDARD_OUTPUT}"))
+from shoal.node.edge.telemetry.log_output import LogLineWriter
+output = LogLineWriter(Path("{STANDARD_OUTPUT}"))
 while not output.lost:
     output.write("x" * 1000)
 """
@@ -177,7 +177,7 @@ VALUES = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) 
 @given(st.dictionaries(st.sampled_from(["network", "revision", "reason"]), VALUES))
 def test_whatever_is_told_is_one_line_of_printable_ascii_and_read_again(fields: dict[str, object]) -> None:
     line = {"timestamp": "2026-01-01T00:00:00.250Z", "level": "info", "event": "a.b", **fields}
-    for text in (text_line(line), json_line(line)):
+    for text in (format_text_log_line(line), format_json_log_line(line)):
         assert text.isascii()
         assert text.isprintable()
         assert read(text) == line

@@ -13,7 +13,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from shoal.cluster.authority import issue_certificate, make_authority
+from shoal.cluster.authority import create_certificate_authority, issue_certificate
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.errors import StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
@@ -22,13 +22,13 @@ from shoal.kvstore.store import Put, Transaction
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc import server
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.edge.tls.authorization import AuthorizationInterceptor
-from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import diagnose_handshake
-from shoal.node.edge.tls.x509 import DAY_S, Subject
+from shoal.node.edge.tls.x509 import DAY_S, CertificateSubject
 from shoal.node.errors import Failed
-from shoal.node.interfaces import Unreachable
+from shoal.node.interfaces import NodeUnreachable
 from tests.contract.test_control import Answers
 from tests.support.addresses import free_port, some_address
 from tests.support.real_etcd import some_member
@@ -40,15 +40,17 @@ from tests.support.waiting import TIMEOUT_S
 def authority(tmp_path: Path) -> Path:
     """A directory with an authority."""
     directory = tmp_path / "certificates"
-    make_authority(directory, "classroom", time.time())
+    create_certificate_authority(directory, "classroom", time.time())
     return directory
 
 
-def node(authority: Path, name: str, address: str = "127.0.0.1", age_days: float = 0) -> Credentials:
+def node(
+    authority: Path, name: str, address: str = "127.0.0.1", age_days: float = 0
+) -> ReloadingTlsCredentials:
     """A certificate for a node, made so many days ago."""
     made = time.time() - age_days * DAY_S
-    return Credentials(
-        issue_certificate(authority, Subject(name, "manager", (), (address,)), made, replace=True)
+    return ReloadingTlsCredentials(
+        issue_certificate(authority, CertificateSubject(name, "manager", (), (address,)), made, replace=True)
     )
 
 
@@ -60,13 +62,13 @@ class Served:
     told: Told
     answers: Answers
 
-    async def refuses(self, caller: Credentials | None, sender: str) -> str:
+    async def refuses(self, caller: ReloadingTlsCredentials | None, sender: str) -> str:
         """Let somebody call it: "" if it was heard, else what the caller's log says of the refusal."""
         told = Told()
-        control = GrpcControl(SystemClock(), caller, told)
+        control = GrpcControlTransport(SystemClock(), caller, told)
         try:
             await control.measure_round_trip(self.address, sender=sender, timeout_s=TIMEOUT_S)
-        except Unreachable:
+        except NodeUnreachable:
             assert self.answers.probes == []
             reasons = [str(fields["reason"]) for event, fields in told.events if event == "call.refused"]
             return " ".join(reasons) or "refused without a word"
@@ -77,10 +79,10 @@ class Served:
 
 
 @asynccontextmanager
-async def served(credentials: Credentials, address: str = "") -> AsyncIterator[Served]:
+async def served(credentials: ReloadingTlsCredentials, address: str = "") -> AsyncIterator[Served]:
     host = address or some_address()
     port = free_port(host, socket.SOCK_STREAM)
-    control, answers, told = GrpcControl(SystemClock()), Answers(), Told()
+    control, answers, told = GrpcControlTransport(SystemClock()), Answers(), Told()
     control.serve_control_calls(answers)
     async with serving(host, port, control, admission=AuthorizationInterceptor(credentials, told)):
         yield Served(f"{host}:{port}", told, answers)
@@ -96,13 +98,13 @@ async def test_a_caller_without_a_good_certificate_is_refused_and_told_why(
     authority: Path, tmp_path: Path
 ) -> None:
     host, elsewhere = some_address(), tmp_path / "elsewhere"
-    make_authority(elsewhere, "somebody", time.time())
+    create_certificate_authority(elsewhere, "somebody", time.time())
     alien = node(elsewhere, "node-2").directory
     (alien / "ca.pem").write_bytes((authority / "authority" / "ca.pem").read_bytes())
     async with served(node(authority, "node-1", host), host) as one:
         begin = f"{one.address} refuses the certificate"
         assert await one.refuses(None, "node-2") == "refused without a word"
-        reason = await one.refuses(Credentials(alien), "node-2")
+        reason = await one.refuses(ReloadingTlsCredentials(alien), "node-2")
         assert reason.startswith(f'{begin} {alien}/cert.pem: it was signed by "somebody"')
         reason = await one.refuses(node(authority, "node-2", age_days=91), "node-2")
         assert reason.startswith(f"{begin} {authority}/node-2/cert.pem: it has expired on")
@@ -112,7 +114,7 @@ async def test_a_node_without_a_good_certificate_is_refused_by_its_callers(
     authority: Path, tmp_path: Path
 ) -> None:
     host, caller, elsewhere = some_address(), node(authority, "node-2"), tmp_path / "elsewhere"
-    make_authority(elsewhere, "somebody", time.time())
+    create_certificate_authority(elsewhere, "somebody", time.time())
     for credentials, reason in (
         (node(elsewhere, "node-1", host), "unable to get local issuer certificate"),
         (node(authority, "node-1", host, age_days=91), "certificate has expired"),
@@ -151,7 +153,9 @@ async def test_a_node_cannot_pose_as_a_host_by_its_name(authority: Path, name: s
 
 async def test_only_the_bench_breaks_and_inspects_nodes(authority: Path) -> None:
     host = some_address()
-    bench = Credentials(issue_certificate(authority, Subject("bench", "client"), time.time()))
+    bench = ReloadingTlsCredentials(
+        issue_certificate(authority, CertificateSubject("bench", "client"), time.time())
+    )
     async with served(node(authority, "node-1", host), host) as one:
         async with NodeClient(one.address, TIMEOUT_S, bench) as client:
             assert await client.list_active_faults() == ()
@@ -169,11 +173,11 @@ async def test_new_files_count_without_a_restart(authority: Path) -> None:
     host = some_address()
     mine, theirs = node(authority, "node-1", host, age_days=91), node(authority, "node-2", age_days=91)
     async with served(mine, host) as one:
-        control = GrpcControl(SystemClock(), theirs, Told())
-        with pytest.raises(Unreachable):
+        control = GrpcControlTransport(SystemClock(), theirs, Told())
+        with pytest.raises(NodeUnreachable):
             await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-1", host)
-        with pytest.raises(Unreachable):  # the caller's own has still ended
+        with pytest.raises(NodeUnreachable):  # the caller's own has still ended
             await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-2")
         await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
@@ -183,7 +187,9 @@ async def test_new_files_count_without_a_restart(authority: Path) -> None:
 async def test_nobody_else_is_blamed_for_spoilt_files(authority: Path) -> None:
     credentials = node(authority, "node-1")
     (credentials.directory / "cert.pem").write_text("-")
-    said = await diagnose_handshake("127.0.0.1:1", Credentials(credentials.directory), time.time())
+    said = await diagnose_handshake(
+        "127.0.0.1:1", ReloadingTlsCredentials(credentials.directory), time.time()
+    )
     assert said == f"the files in {credentials.directory} are of no use: this is no certificate in PEM form"
 
 
@@ -202,7 +208,7 @@ async def test_half_of_a_new_pair_does_not_count(authority: Path) -> None:
 async def test_the_store_is_reached_with_new_certificates_and_watches_go_on(
     authority: Path, tmp_path: Path
 ) -> None:
-    subject = Subject("etcd-1", "store", (SERVER_NAME,), ("127.0.0.1",))
+    subject = CertificateSubject("etcd-1", "store", (SERVER_NAME,), ("127.0.0.1",))
     member = replace(some_member(tmp_path), certificates=issue_certificate(authority, subject, time.time()))
     etcd, mine = EtcdProcess(member), node(authority, "node-1")
     store = EtcdStore([member.client_endpoint], credentials=mine.grpc_channel_credentials)

@@ -10,11 +10,11 @@ from cryptography import x509 as fields
 from cryptography.x509.verification import PolicyBuilder, Store, VerificationError
 
 from shoal.node.edge.tls import x509
-from shoal.node.edge.tls.x509 import DAY_S, BadCertificate, Subject
+from shoal.node.edge.tls.x509 import DAY_S, BadCertificate, CertificateSubject
 
 NOW = 1_800_000_000.0
-AUTHORITY = x509.new_authority("classroom", NOW)
-SUBJECT = Subject("node-1", "worker", ("laptop",), ("10.0.0.1",))
+AUTHORITY = x509.new_certificate_authority("classroom", NOW)
+SUBJECT = CertificateSubject("node-1", "worker", ("laptop",), ("10.0.0.1",))
 
 
 def test_a_certificate_says_for_whom_it_is() -> None:
@@ -45,7 +45,7 @@ def test_a_strict_verifier_takes_it_for_its_names_and_its_time_only() -> None:
 
 
 def test_a_client_cannot_pretend_to_be_a_node() -> None:
-    bench = x509.issue_key_pair(AUTHORITY, Subject("bench", "client"), NOW)
+    bench = x509.issue_key_pair(AUTHORITY, CertificateSubject("bench", "client"), NOW)
     store = Store([fields.load_pem_x509_certificate(AUTHORITY.certificate)])
     policy = PolicyBuilder().store(store).time(datetime.fromtimestamp(NOW, UTC))
     with pytest.raises(VerificationError):
@@ -55,14 +55,14 @@ def test_a_client_cannot_pretend_to_be_a_node() -> None:
 
 
 def test_nobody_outlives_the_authority() -> None:
-    brief = x509.new_authority("brief", NOW, days=10)
+    brief = x509.new_certificate_authority("brief", NOW, days=10)
     assert (
         x509.certificate_info(x509.issue_key_pair(brief, SUBJECT, NOW).certificate).ends == NOW + 10 * DAY_S
     )
 
 
 def test_the_authority_alone_decides_what_it_vouches_for() -> None:
-    request = x509.signing_request(x509.new_key(), "authority")
+    request = x509.new_certificate_signing_request(x509.new_private_key(), "authority")
     shown = x509.certificate_info(x509.sign_certificate(AUTHORITY, request, SUBJECT, NOW))
     assert shown.name == "node-1"
 
@@ -74,17 +74,20 @@ def test_what_is_no_request_is_refused(request_: bytes) -> None:
 
 
 def test_why_a_certificate_is_no_good() -> None:
-    good, alien = x509.issue_key_pair(AUTHORITY, SUBJECT, NOW), x509.new_authority("somebody", NOW)
+    good, alien = (
+        x509.issue_key_pair(AUTHORITY, SUBJECT, NOW),
+        x509.new_certificate_authority("somebody", NOW),
+    )
 
     def trouble(key_pair: x509.KeyPair, now: float = NOW) -> str:
-        return x509.describe_defect(AUTHORITY.certificate, key_pair, now)
+        return x509.certificate_rejection_reason(AUTHORITY.certificate, key_pair, now)
 
     assert trouble(good) == ""
     assert trouble(good, NOW + 91 * DAY_S) == "has expired on 2027-04-15 08:00 UTC"
     assert "is the clock of this machine right?" in trouble(good, NOW - DAY_S)
-    assert "does not belong to the key" in trouble(x509.KeyPair(good.certificate, x509.new_key()))
+    assert "does not belong to the key" in trouble(x509.KeyPair(good.certificate, x509.new_private_key()))
     assert 'was signed by "somebody"' in trouble(x509.issue_key_pair(alien, SUBJECT, NOW))
-    namesake = x509.new_authority("classroom", NOW)  # the same name is not the same key
+    namesake = x509.new_certificate_authority("classroom", NOW)  # the same name is not the same key
     assert 'was signed by "classroom"' in trouble(x509.issue_key_pair(namesake, SUBJECT, NOW))
 
 
@@ -94,13 +97,13 @@ def test_why_a_certificate_is_no_good() -> None:
 )
 def test_impossible_subjects_are_refused(name: str, dns_names: tuple[str], addresses: tuple[str]) -> None:
     with pytest.raises(BadCertificate):
-        Subject(name, "worker", dns_names, addresses)
+        CertificateSubject(name, "worker", dns_names, addresses)
 
 
 @pytest.mark.parametrize("days", [0, 10**6, 10**12])
 def test_impossible_lives_are_refused(days: int) -> None:
     with pytest.raises(BadCertificate, match="a certificate lives for 1 to"):
-        x509.new_authority("classroom", NOW, days)
+        x509.new_certificate_authority("classroom", NOW, days)
 
 
 def test_a_key_is_in_no_message() -> None:

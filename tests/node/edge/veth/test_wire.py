@@ -16,7 +16,7 @@ from scapy.layers.inet import IP, TCP, UDP
 from scapy.layers.l2 import Ether
 from scapy.packet import Packet
 
-from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.drops import DropReason
 from shoal.node.edge.keeper.offloads import unsupported_offload_prefixes
 from shoal.node.edge.veth.wire import VethFrameRelay
 from shoal.node.wire.super_frame import cut
@@ -70,7 +70,7 @@ class Pair:
     def __init__(self, containers: Containers, mtu: int) -> None:
         self.frames: list[bytes] = []
         self.whole: list[bytes] = []
-        self.drops: Counter[Drop] = Counter()
+        self.drops: Counter[DropReason] = Counter()
         self.one, self.two = (
             containers.add(f"{address}/24", f"02:42:0a:00:01:0{address[-1]}", mtu) for address in (ONE, TWO)
         )
@@ -88,7 +88,7 @@ class Pair:
         self.whole.append(frame)
         (self.to_one, self.to_two)[other].send_to_container(frame, now)
 
-    def _count(self, name: Drop) -> None:
+    def _count(self, name: DropReason) -> None:
         self.drops[name] += 1
 
 
@@ -141,13 +141,13 @@ async def test_a_stream_arrives_whole_in_super_frames(pair: Pair) -> None:
 
 async def test_answers_do_not_nest_on_a_slow_processor(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shoal.node.edge.veth.wire.CLOSE_S", -1.0)  # each frame seems alone
-    depths, carry = set(), pair.wires._finish_offloads
+    depths, carry = set(), pair.wires._complete_offloads_and_transmit
 
     def measured(*arguments: object) -> None:
         depths.add(sum(one.f_code.co_name == "measured" for one, _ in traceback.walk_stack(sys._getframe())))
         carry(*arguments)
 
-    monkeypatch.setattr(pair.wires, "_finish_offloads", measured)
+    monkeypatch.setattr(pair.wires, "_complete_offloads_and_transmit", measured)
     await carry_a_stream(pair)
     assert max(depths) <= 2  # one read of a ring, inside one of ARP
 
@@ -164,7 +164,7 @@ async def test_a_full_window_waits_for_the_node_in_its_order(pair: Pair) -> None
 async def test_a_container_cannot_have_a_frame_cut_into_single_bytes(pair: Pair) -> None:
     assert await output(pair.one, sys.executable, "-c", BURST, "1", "1") == ""
     await until(lambda: pair.whole)
-    assert (list(map(len, pair.whole)), pair.drops) == ([64], {Drop.MALFORMED_PACKET: 1})
+    assert (list(map(len, pair.whole)), pair.drops) == ([64], {DropReason.MALFORMED_PACKET: 1})
 
 
 @pytest.mark.parametrize(("pair", "mtu"), [(9000, 9000), (65_535, 65_535)], indirect=["pair"])
@@ -206,7 +206,7 @@ async def test_what_an_interface_refuses_is_counted_and_goes_to_nobody_else(pair
     assert await output(pair.one, "ip", "link", "set", "eth0", "down") == ""
     for _ in range(3):
         pair.to_one.send_to_container(bytes(64), 0.0)
-    await until(lambda: pair.drops == {Drop.INTERFACE_REFUSED: 3})
+    await until(lambda: pair.drops == {DropReason.INTERFACE_REFUSED: 3})
     before = await frames_of(pair.two, RECEIVED)
     pair.to_two.send_to_container(bytes(64), time.monotonic() + 1)  # alone, so it leaves at once
     assert await frames_of(pair.two, RECEIVED) == before + 1
@@ -220,7 +220,7 @@ async def test_what_a_node_cannot_read_in_time_is_counted(pair: Pair) -> None:
     pair.one.start("ping", "-f", "-l", "5000", "-c", "5000", "-w", "1", TWO).communicate()
     assert "ttl=64" in await output(pair.one, *ping)
     sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
-    await until(lambda: pair.drops[Drop.INTERFACE_OVERRUN] + len(pair.frames) >= sent)
+    await until(lambda: pair.drops[DropReason.INTERFACE_OVERRUN] + len(pair.frames) >= sent)
     now_sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
-    assert pair.drops[Drop.INTERFACE_OVERRUN] > 0
-    assert sent <= pair.drops[Drop.INTERFACE_OVERRUN] + len(pair.frames) <= now_sent
+    assert pair.drops[DropReason.INTERFACE_OVERRUN] > 0
+    assert sent <= pair.drops[DropReason.INTERFACE_OVERRUN] + len(pair.frames) <= now_sent

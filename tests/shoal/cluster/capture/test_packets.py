@@ -6,7 +6,7 @@ from scapy.layers.inet import ICMP, IP, UDP
 from scapy.layers.l2 import Dot1Q, Ether
 from scapy.layers.vxlan import VXLAN
 
-from shoal.cluster.capture.packets import ANSWERED, FrameConverter, Packet, PacketSorter
+from shoal.cluster.capture.packets import ANSWERED, FrameToPacketConverter, Packet, PacketSorter
 from shoal.node.model.capture import CapturedFrames, CapturePoint, Outer
 from shoal.node.model.times import NANOSECONDS
 
@@ -31,7 +31,7 @@ def caught(*seen: tuple[float, CapturePoint], frame: bytes = PING, cut: int = 0)
 
 
 def test_a_frame_in_a_tunnel_stands_in_its_outer_headers() -> None:
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.5, TUNNEL)))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.5, TUNNEL)))
     assert packet.interface == "node-1 tunnel app"
     assert packet.at_ns == 101.5 * NANOSECONDS
     assert packet.length == len(packet.data) == len(PING) + 50
@@ -45,35 +45,37 @@ def test_a_frame_in_a_tunnel_stands_in_its_outer_headers() -> None:
 
 
 def test_what_was_cut_off_still_counts() -> None:
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.5, TUNNEL), cut=20))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.5, TUNNEL), cut=20))
     assert packet.data.endswith(PING[:20])
     assert packet.length == len(PING) + 50
     assert Ether(packet.data)[IP].len == len(PING) + 36
 
 
 def test_next_to_nothing_is_left_of_a_frame() -> None:
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.5, TUNNEL), cut=1))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.5, TUNNEL), cut=1))
     assert packet.data.endswith(PING[:1])
     assert packet.length == len(PING) + 50
 
 
 def test_a_datagram_that_was_no_vxlan_is_shown_as_it_came() -> None:
     drop = CapturePoint(interface="tunnel", stage="drop", outer=OUTER, verdict="malformed_vxlan")
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.0, drop), frame=b"hello"))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.0, drop), frame=b"hello"))
     seen = Ether(packet.data)[UDP]
     assert (seen.len, bytes(seen.payload)) == (8 + 5, b"hello")
 
 
 def test_a_frame_of_a_vlan_has_its_tag_on_the_lan() -> None:
     lan = CapturePoint(interface="lan.10", stage="receive", vlan=10)
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.0, lan)))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.0, lan)))
     assert Ether(packet.data)[Dot1Q].vlan == 10
     assert packet.length == len(PING) + 4
 
 
 def test_a_drop_is_a_comment_on_the_packet_that_was_dropped() -> None:
     drop = CapturePoint(interface="web eth0", stage="drop", verdict="no_forwarding_entry")
-    first, second = FrameConverter("node-1").convert_frames(caught((1.0, WEB), (1.0, drop), (2.0, WEB)))
+    first, second = FrameToPacketConverter("node-1").convert_frames(
+        caught((1.0, WEB), (1.0, drop), (2.0, WEB))
+    )
     (comment,) = first.comments
     assert comment.startswith("dropped: no_forwarding_entry: the destination MAC address is unknown")
     assert first.is_outgoing
@@ -82,18 +84,18 @@ def test_a_drop_is_a_comment_on_the_packet_that_was_dropped() -> None:
 
 def test_a_drop_alone_is_a_packet_too() -> None:
     drop = CapturePoint(interface="web eth0", stage="drop", verdict="port_down")
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.0, drop)))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.0, drop)))
     assert packet.comments == ("dropped: port_down: its port is down or unplugged",)
 
 
 def test_two_copies_of_one_frame_are_two_packets() -> None:
-    assert len(FrameConverter("node-1").convert_frames(caught((1.0, WEB), (1.0, WEB)))) == 2
+    assert len(FrameToPacketConverter("node-1").convert_frames(caught((1.0, WEB), (1.0, WEB)))) == 2
 
 
 def test_an_answer_of_the_network_itself_says_so_once() -> None:
     answer = CapturePoint(interface="web eth0", stage="answer")
     arrival = CapturePoint(interface="web eth0", stage="deliver")
-    (packet,) = FrameConverter("node-1").convert_frames(caught((1.0, answer), (1.0, arrival)))
+    (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.0, answer), (1.0, arrival)))
     assert packet.comments == (ANSWERED,)
 
 

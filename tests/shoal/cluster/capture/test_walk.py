@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.cluster.capture.walk import PacketTraceStep, request_hop_names
+from shoal.cluster.capture.walk import PacketTraceStep, hop_names_on_request_path
 from shoal.node.model.address import parse_ipv4
 from shoal.node.model.capture import CapturePoint, Outer
 from shoal.node.wire import ethernet, ipv4
@@ -27,14 +27,18 @@ def test_the_way_through_a_tunnel_ends_at_the_container_that_is_reached() -> Non
         step("node-2", "far eth0", "deliver", there),
         step("node-2", "far eth0", "transmit", back),
     ]
-    assert request_hop_names(steps, "probe", parse_ipv4("10.0.1.2")) == [
+    assert hop_names_on_request_path(steps, "probe", parse_ipv4("10.0.1.2")) == [
         "probe",
         "node-1",
         "tunnel",
         "node-2",
         "far",
     ]
-    assert request_hop_names(steps[:2], "probe", parse_ipv4("10.0.1.2")) == ["probe", "node-1", "tunnel"]
+    assert hop_names_on_request_path(steps[:2], "probe", parse_ipv4("10.0.1.2")) == [
+        "probe",
+        "node-1",
+        "tunnel",
+    ]
 
 
 def test_a_host_that_answers_is_the_end_and_one_that_calls_itself_is_sent_on() -> None:
@@ -45,9 +49,9 @@ def test_a_host_that_answers_is_the_end_and_one_that_calls_itself_is_sent_on() -
         step("node-2", "host eth0", "deliver", "192.168.65.2 > 192.168.65.3"),
         step("node-2", "host eth0", "transmit", "192.168.65.3 > 192.168.65.2"),
     ]
-    assert request_hop_names(steps, "probe", host) == ["probe", "node-1", "LAN", "node-2"]
+    assert hop_names_on_request_path(steps, "probe", host) == ["probe", "node-1", "LAN", "node-2"]
     steps = [
         step("node-2", "host docker0", "transmit", "192.168.65.3 > 172.17.0.2"),
         step("node-2", "web eth0", "deliver", "192.168.65.3 > 172.17.0.2"),
     ]
-    assert request_hop_names(steps, "probe", host) == ["probe", "node-2", "web"]
+    assert hop_names_on_request_path(steps, "probe", host) == ["probe", "node-2", "web"]

@@ -5,10 +5,10 @@ from __future__ import annotations
 from shoal.node.state import keys
 from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,
+    ForwardingTablesSnapshot,
     NetworkSnapshot,
     NodeSnapshot,
     SwarmSnapshot,
-    TablesSnapshot,
 )
 
 WEB = NetworkSnapshot(
@@ -58,7 +58,7 @@ def node(mine: EndpointSnapshot, other: EndpointSnapshot, **changes: object) -> 
     return NodeSnapshot(**(fields | changes))  # type: ignore[arg-type]
 
 
-def tables(mine: EndpointSnapshot, other: EndpointSnapshot, **changes: object) -> TablesSnapshot:
+def tables(mine: EndpointSnapshot, other: EndpointSnapshot, **changes: object) -> ForwardingTablesSnapshot:
     """What the node of ``mine`` forwards by in the network."""
     fields: dict[str, object] = {
         "network": "web",
@@ -67,7 +67,7 @@ def tables(mine: EndpointSnapshot, other: EndpointSnapshot, **changes: object) -
         "remote": {other.mac: UNDERLAY[other.node]},
         "neighbors": {other.address: other.mac},
     }
-    return TablesSnapshot(**(fields | changes))  # type: ignore[arg-type]
+    return ForwardingTablesSnapshot(**(fields | changes))  # type: ignore[arg-type]
 
 
 def moment(at: float = 0.0, **changes: object) -> SwarmSnapshot:

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from shoal.node.datapath.hop import Hop, ObservationPoint
+from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.wire import ethernet
 from shoal.scenario.invariants import isolation
-from shoal.scenario.invariants.isolation import IsolationInvariant
-from shoal.scenario.invariants.partitions import PartitionInvariant
+from shoal.scenario.invariants.isolation import NetworkIsolationInvariant
+from shoal.scenario.invariants.partitions import PartitionBlocksFramesInvariant
 from shoal.scenario.invariants.snapshot import FaultSnapshot, NetworkSnapshot, SwarmSnapshot
 from tests.shoal.scenario.invariants.snapshots import UNDERLAY, WEB, moment
 
@@ -25,12 +25,14 @@ def frame(source: str, number: int = 0) -> bytes:
     return ethernet.emit(b"\x02" * 6, b"\x04" * 6, ethernet.TYPE_IPV4, packet)
 
 
-def hop(stage: str, segment: str, content: bytes, port: str = "1a2b/eth0", peer: str = "") -> Hop:
-    return Hop(1.0, ObservationPoint(stage, segment, port, peer), content)
+def hop(
+    stage: str, segment: str, content: bytes, port: str = "1a2b/eth0", peer: str = ""
+) -> ObservedFrameHop:
+    return ObservedFrameHop(1.0, ObservationPoint(stage, segment, port, peer), content)
 
 
-def watching(*networks: NetworkSnapshot) -> IsolationInvariant:
-    invariant = IsolationInvariant()
+def watching(*networks: NetworkSnapshot) -> NetworkIsolationInvariant:
+    invariant = NetworkIsolationInvariant()
     assert not list(invariant.find_violations(moment(networks=networks)))
     return invariant
 
@@ -100,7 +102,7 @@ def arrived(
     fault: FaultSnapshot, segment: str = "web", peer: str = "node-2", *, healed: bool = False
 ) -> list[str]:
     """What is told of one frame that arrives on node-1 while a fault is in force."""
-    invariant = PartitionInvariant()
+    invariant = PartitionBlocksFramesInvariant()
     faulty: SwarmSnapshot = moment(faults=(fault,))
     assert not list(invariant.find_violations(faulty))
     assert not invariant.check_frame_hop(

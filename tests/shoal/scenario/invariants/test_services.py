@@ -5,7 +5,7 @@ from __future__ import annotations
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.state import keys
 from shoal.scenario.invariants.invariant import StoreTransactionRecord
-from shoal.scenario.invariants.services import LeaderInvariant, ReplicaCountInvariant
+from shoal.scenario.invariants.services import NoStaleLeaderWritesInvariant, ReplicaCountInvariant
 from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot, TaskSnapshot
 from tests.shoal.scenario.invariants.snapshots import moment
 
@@ -39,7 +39,7 @@ def test_missing_double_and_misplaced_tasks_are_found() -> None:
 
 
 def test_who_changes_tasks_while_another_manager_leads_is_found() -> None:
-    invariant = LeaderInvariant()
+    invariant = NoStaleLeaderWritesInvariant()
 
     def told(client: str, start: float, transaction: Transaction, *, succeeded: bool = True) -> list[str]:
         operation = StoreTransactionRecord(client, "swarm", start, start + 0.1, transaction, succeeded)

@@ -6,11 +6,11 @@ from collections.abc import Awaitable, Callable
 
 from shoal.judge.verdict import Finding
 from shoal.node.agent import Agent
-from shoal.node.datapath.hop import Hop
+from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.worlds.exchanges import NodeRequestRecord, store_operation_of
 from shoal.simulator import loop
-from shoal.simulator.snapshots import WorldStateReader
+from shoal.simulator.snapshots import SimulationSnapshotter
 from shoal.simulator.world import World, WorldListener
 from tests.shoal.simulator.play import settle
 
@@ -27,7 +27,7 @@ class Watched(WorldListener):
     def __init__(self, world: World, names: tuple[str, ...] = ()) -> None:
         self.world = world
         self.violations: list[Finding] = []
-        self._state = WorldStateReader(world)
+        self._state = SimulationSnapshotter(world)
         self._invariants = create_invariants(names)
         world.listeners.append(self)
         for name in world.hosts:
@@ -35,13 +35,13 @@ class Watched(WorldListener):
 
     def on_agent_created(self, node: str, agent: Agent) -> None:
         """Check the hops of every agent."""
-        agent.switchboard.observers.add(lambda *moved: self._hop(node, Hop(*moved)))
+        agent.switchboard.observers.add(lambda *moved: self._hop(node, ObservedFrameHop(*moved)))
 
-    def _hop(self, node: str, hop: Hop) -> None:
+    def _hop(self, node: str, hop: ObservedFrameHop) -> None:
         for invariant in self._invariants:
             self.violations.extend(invariant.check_frame_hop(node, hop))
 
-    def on_exchange_ended(self, exchange: NodeRequestRecord) -> None:
+    def on_node_request_ended(self, exchange: NodeRequestRecord) -> None:
         """Check it if it is a transaction."""
         if (done := store_operation_of(exchange, self.world.clock.now())) is not None:
             for invariant in self._invariants:

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import Line
 from shoal.node.wire import ethernet, ipv4, tcp
-from shoal.scenario.compose.project import Project
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.observers.calls import FRAME_BYTES, ServiceCallTracker
-from shoal.scenario.planner.layout import base_scenario
+from shoal.scenario.planner.layout import scenario_for_compose_project
 from shoal.scenario.planner.new_lines import unusual_log_lines
 from shoal.scenario.planner.plan import plan_experiments
 from shoal.scenario.results.experiments import TESTS, CallGraph, CallGraphEdge
@@ -81,8 +81,8 @@ def planned(chosen=(), tester=""):
     services = {"web": plain | {"scale": 2}, "db": plain, "migrate": plain, "config": plain}
     services["agent"] = {"image": "alpine", "network_mode": "service:config"}
     model = {"name": "app", "services": services, "networks": {"default": {"name": "app_default"}}}
-    scenario = base_scenario(model, [Path("compose.yaml")])
-    project = Project.from_compose_model(model, scenario)
+    scenario = scenario_for_compose_project(model, [Path("compose.yaml")])
+    project = DeployableComposeProject.from_compose_model(model, scenario)
     links = (
         CallGraphEdge(caller=TESTS, callee="web", ports=(80,)),
         CallGraphEdge(caller="web", callee="db", ports=(5432,), writes=("COMMIT",), is_kept_open=True),

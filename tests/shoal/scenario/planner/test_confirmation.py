@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from shoal.report.experiment_formats import as_json, as_junit
-from shoal.report.experiment_table import result_lines
-from shoal.scenario.compose.project import Project
+from shoal.report.experiment_table import try_report_lines
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner import planner
-from shoal.scenario.planner.baseline import Baseline
-from shoal.scenario.planner.layout import base_scenario
+from shoal.scenario.planner.baseline import FaultFreeBaseline
+from shoal.scenario.planner.layout import scenario_for_compose_project
 from shoal.scenario.planner.trial import consecutive_passes_needed, error_exits_since
 from shoal.scenario.results.experiments import TESTS, CallGraphEdge, ExperimentResultRow, TryCommandResult
 from shoal.scenario.worlds.exits import ProgramExit
@@ -50,16 +50,18 @@ def tried(monkeypatch):
                 settle_s=settle_s,
             )
 
-        monkeypatch.setattr(planner, "FaultTrial", trial)
+        monkeypatch.setattr(planner, "FaultExperimentTrial", trial)
         monkeypatch.setattr(planner, "wait_until_tests_pass", AsyncMock())
         monkeypatch.setattr(
-            planner, "measure_baseline", AsyncMock(return_value=Baseline({}, 1, {}, links, set(), set(), ()))
+            planner,
+            "measure_baseline",
+            AsyncMock(return_value=FaultFreeBaseline({}, 1, {}, links, set(), set(), ())),
         )
-        scenario = base_scenario(MODEL, [Path("compose.yaml")])
+        scenario = scenario_for_compose_project(MODEL, [Path("compose.yaml")])
         made = planner.FaultExperimentRunner(
             scenario,
-            Project.from_compose_model(MODEL, scenario),
-            planner.TryOptions(command=("t",), **options),
+            DeployableComposeProject.from_compose_model(MODEL, scenario),
+            planner.TryCommandOptions(command=("t",), **options),
             Mock(),
         )
         await made.run(start)
@@ -72,7 +74,7 @@ async def test_damage_does_not_reach_the_next_row(tried):
     result, bad = await tried(lambda faults: "db: kill" in faults and "stays broken")
     assert bad == {"db: kill": 1}
     assert [row.effect for row in result.rows].count("unaffected") == 5
-    assert list(result_lines(result))[-1].startswith("FAILED: 1 of 6 experiments")
+    assert list(try_report_lines(result))[-1].startswith("FAILED: 1 of 6 experiments")
     assert 'tests="6" failures="1" errors="0"' in as_junit(result)
     assert "<system-out>unaffected" in as_junit(result)
 
@@ -80,7 +82,7 @@ async def test_damage_does_not_reach_the_next_row(tried):
 async def test_neither_does_damage_that_a_failover_hides(tried):
     result, _ = await tried(lambda faults: "db: kill" in faults[:-1] and "fails meanwhile", silent="db: kill")
     assert {row.effect for row in result.rows} == {"unaffected"}
-    printed = list(result_lines(result))
+    printed = list(try_report_lines(result))
     assert "  the tests pass, but web has not called db again since the fault" in printed
     assert printed[-1].endswith("; a service was not called again after 1")
 
@@ -113,7 +115,7 @@ async def test_stricter_runs(tried, fail_on, expected):
 async def test_a_spent_budget_is_no_pass(tried):
     result, _ = await tried(lambda _: "", budget_s=1)
     assert result.verdict.exit_code == 3
-    assert "  db: freeze, kill, lose host" in result_lines(result)
+    assert "  db: freeze, kill, lose host" in try_report_lines(result)
     assert 'errors="1" skipped="6"' in as_junit(result)
 
 
@@ -130,7 +132,7 @@ def test_the_table_names_a_container_that_exits_and_comes_back():
     row = ExperimentResultRow(
         service="db", fault="kill", effect="unaffected", exits=error_exits_since([api, killed], 5)
     )
-    printed = "\n".join(result_lines(TryCommandResult(title="app", command=("t",), rows=(row,))))
+    printed = "\n".join(try_report_lines(TryCommandResult(title="app", command=("t",), rows=(row,))))
     assert "unaffected; api exited" in printed
     assert 'api, first under "db: kill": Error: ECONNRESET' in printed
 

@@ -13,26 +13,26 @@ from pathlib import Path
 import pytest
 
 from shoal.node.model.mount import MountPoint
-from shoal.node.programs.archive import SimulatedFiles
+from shoal.node.programs.archive import InMemoryContainerFileSystem
 from shoal.node.programs.files import InMemoryFileSystem
 from shoal.simulator.kernel import container_files
-from shoal.simulator.kernel.container_files import ContainerDirectories
+from shoal.simulator.kernel.container_files import ContainerDirectoryManager
 
 IMAGE = {"/etc/passwd": "root:x:0:0\n", "/etc/os-release": "NAME=x\n"}
 
 
 @pytest.fixture
-def folders() -> Iterator[ContainerDirectories]:
+def folders() -> Iterator[ContainerDirectoryManager]:
     """The folders of a host."""
     made = Path(tempfile.mkdtemp(dir="/dev/shm"))
-    yield ContainerDirectories(made / "host", hidden=["/opt/python"])
+    yield ContainerDirectoryManager(made / "host", hidden=["/opt/python"])
     shutil.rmtree(made)
 
 
 @pytest.fixture
-def files() -> SimulatedFiles:
+def files() -> InMemoryContainerFileSystem:
     """The files of a container that has run simulated programs only."""
-    files = SimulatedFiles(IMAGE)
+    files = InMemoryContainerFileSystem(IMAGE)
     files.given = {"/etc/hosts": "127.0.0.1 localhost\n"}
     files.write("/data/old", b"before")
     files.remove("/etc/os-release")
@@ -40,7 +40,7 @@ def files() -> SimulatedFiles:
 
 
 async def test_programs_and_the_engine_see_the_same_files(
-    folders: ContainerDirectories, files: SimulatedFiles
+    folders: ContainerDirectoryManager, files: InMemoryContainerFileSystem
 ) -> None:
     before = await files.changes_from_image()
     root, _ = folders.move_files_to_disk("c1", (), files)
@@ -72,7 +72,7 @@ DELETED = {"/etc": "changed", "/etc/os-release": "deleted"}
 
 
 def test_the_engine_writes_its_files_anew_at_each_start(
-    folders: ContainerDirectories, files: SimulatedFiles
+    folders: ContainerDirectoryManager, files: InMemoryContainerFileSystem
 ) -> None:
     root, _ = folders.move_files_to_disk("c1", (), files)
     files.given = {"/etc/hosts": "10.0.0.2 web\n"}
@@ -86,10 +86,10 @@ def test_the_engine_writes_its_files_anew_at_each_start(
 
 
 def test_volumes_outlive_containers_and_a_tmpfs_no_start(
-    folders: ContainerDirectories, tmp_path: Path
+    folders: ContainerDirectoryManager, tmp_path: Path
 ) -> None:
     (tmp_path / "kv.py").write_text("print()")
-    volume = SimulatedFiles(None, directories=("/",))
+    volume = InMemoryContainerFileSystem(None, directories=("/",))
     mounts = (
         MountPoint(type="bind", destination="/app", source=str(tmp_path), read_only=True),
         MountPoint(type="tmpfs", destination="/scratch"),
@@ -98,11 +98,11 @@ def test_volumes_outlive_containers_and_a_tmpfs_no_start(
 
     def files_of(mount: MountPoint) -> InMemoryFileSystem:
         if mount.type == "bind":
-            return container_files.files_of_real_path(Path(mount.source))
+            return container_files.file_system_from_real_path(Path(mount.source))
         return volume if mount.type == "volume" else InMemoryFileSystem(directories=("/",))
 
     for turn in range(2):
-        files = SimulatedFiles(IMAGE)
+        files = InMemoryContainerFileSystem(IMAGE)
         files.mount(mounts, files_of)
         _, (app, scratch, data) = folders.move_files_to_disk(f"c{turn}" if turn else "c0", mounts, files)
         assert files.read("/app/kv.py") == b"print()"
@@ -119,7 +119,7 @@ def test_volumes_outlive_containers_and_a_tmpfs_no_start(
 
 
 def test_no_link_of_a_program_leads_out(
-    folders: ContainerDirectories, files: SimulatedFiles, tmp_path: Path
+    folders: ContainerDirectoryManager, files: InMemoryContainerFileSystem, tmp_path: Path
 ) -> None:
     (tmp_path / "secret").write_text("of the machine")
     root, _ = folders.move_files_to_disk("c1", (), files)
@@ -135,7 +135,7 @@ def test_no_link_of_a_program_leads_out(
 
 
 def test_a_power_failure_takes_what_was_not_synced(
-    folders: ContainerDirectories, files: SimulatedFiles
+    folders: ContainerDirectoryManager, files: InMemoryContainerFileSystem
 ) -> None:
     root, _ = folders.move_files_to_disk("c1", (), files)
     (root / "data" / "synced").write_bytes(b"x" * 100)
@@ -144,7 +144,7 @@ def test_a_power_failure_takes_what_was_not_synced(
         (root / "data" / f"lost{number}").write_bytes(b"x" * 100)
     folders.simulate_power_failure(random.Random(1))
 
-    again = SimulatedFiles(IMAGE)
+    again = InMemoryContainerFileSystem(IMAGE)
     assert folders.has_container_files("c1")
     folders.move_files_to_disk("c1", (), again)
     assert (again.read("/data/old"), again.read("/data/synced")) == (b"before", b"x" * 100)

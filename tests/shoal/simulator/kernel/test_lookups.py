@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 import shoal
-from shoal.simulator.kernel.channel_table import ChannelTable
-from shoal.simulator.kernel.channels import LookupChannel
+from shoal.simulator.kernel.channel_table import IoChannelTable
+from shoal.simulator.kernel.channels import DnsLookupChannel
 
 CONNECTS = """
 import asyncio
@@ -34,12 +34,12 @@ def test_many_lookups_run_at_once(program: str) -> None:
 
 
 def test_addresses_that_do_not_fit_into_an_answer_come_with_the_next() -> None:
-    table, addresses = ChannelTable(lambda: None), [f"10.0.0.{number}" for number in range(200)]
+    table, addresses = IoChannelTable(lambda: None), [f"10.0.0.{number}" for number in range(200)]
     for number in range(100):
-        table.add(number, LookupChannel(table.change_callback(number))).set_result(addresses)
-    first = table.take_events()
+        table.add(number, DnsLookupChannel(table.make_readiness_callback(number))).set_result(addresses)
+    first = table.pop_readiness_events()
     assert table.has_events
-    assert [data for _, _, _, data in first + table.take_events()] == [addresses] * 100
+    assert [data for _, _, _, data in first + table.pop_readiness_events()] == [addresses] * 100
 
 
 def test_a_name_that_is_too_long_has_no_address(box: shoal.Container) -> None:

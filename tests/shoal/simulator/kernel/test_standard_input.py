@@ -8,7 +8,7 @@ import textwrap
 import pytest
 
 from shoal.node.model.container import ContainerSpec
-from shoal.node.model.output import AttachSpec
+from shoal.node.model.output import DockerAttachOptions
 from tests.shoal.simulator.kernel.conftest import Computers, Play
 from tests.shoal.simulator.play import Outcome
 
@@ -78,7 +78,9 @@ async def talk(computers: Computers, command: tuple[str, ...], *typed: bytes, te
     )
     agent = computers.world.running_agent("node-1")
     identity, _ = await agent.containers.create("", spec)
-    attached = agent.programs.attach(identity, AttachSpec(stream=True, stdin=True, stdout=True, stderr=True))
+    attached = agent.programs.attach(
+        identity, DockerAttachOptions(stream=True, stdin=True, stdout=True, stderr=True)
+    )
     ended = agent.programs.wait_for_exit(identity, "next-exit")
     await agent.containers.start(identity)
 
