@@ -31,8 +31,8 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
     """If the output matches this pattern, the operation is known to have had no effect."""
     values: str = ""
     """A pattern that extracts the values from the output of a read. Each match is one value; if the pattern
-    has a group, only the group is used. Output without any match counts as an empty result only if it is
-    blank or matches `ok`."""
+    has a group, only the group is used. If nothing matches, the read counts as empty, provided that the
+    output is blank or matches the `ok` pattern."""
 
     @property
     def command_words(self) -> tuple[str, ...]:
@@ -87,7 +87,11 @@ else:
 
 
 class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
-    """A request that is sent at a regular interval or, with `model`, a workload of commands."""
+    """Sends a request at a regular interval.
+
+    If you set `model`, the entry is a workload instead: clients run your read and write commands, and Shoal
+    checks the results.
+    """
 
     source: str | tuple[str, ...] = msgspec.field(name="from")
     """The container that sends the requests. A workload can have a list of containers."""
@@ -95,7 +99,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The target of the requests: a container, a service, or any name or address."""
     every: Seconds | None = None
     """The minimum time between two requests. The default is 1s. In a workload, the interval applies to each
-    client, and defaults to 100ms, or to 5ms if `client` is set."""
+    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The kind of request to send: a ping, a DNS query (`resolve`), or an HTTP request (`fetch`)."""
     method: Method | None = None
@@ -119,7 +123,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     clients: int | None = None
     """The number of clients in each container. The default is 2, or 5 for list-append."""
     client: tuple[str, ...] | ScenarioClient | None = None
-    """A client program that stays alive. The model's commands are then statements sent to its stdin."""
+    """A long-running client program, such as `psql`. Shoal then sends each operation to the program's stdin,
+    instead of starting a new command."""
     keys: int | None = None
     """How many different keys the workload uses at a time for the `{key}` placeholder. The default for
     list-append is 5. A register workload can also use several keys."""
@@ -135,13 +140,13 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     reads: float | None = None
     """The share of reads among the operations.
 
-    The default is 0.5, and 0.05 for a log. By default, a set is read only at the end.
+    The default is 0.5, or 0.05 with the model `log`. By default, a set is read only at the end.
     """
     settle: Seconds | None = None
     """How long the traffic may take to work again after the timeline.
 
-    Missing writes count as lost once none has reappeared in the final reads for this long. The default is the
-    scenario's `settle`, or 30s.
+    At the end of a workload, Shoal keeps reading to look for missing writes. If none of them appears for this
+    long, they count as lost. The default is the scenario's `settle`, or 30s.
     """
     may_stay_broken: bool = False
     """With true, this traffic need not work again after the faults."""
@@ -252,6 +257,7 @@ class ScenarioWatch(Struct, frozen=True, kw_only=True):
     timeout: Seconds = seconds(5.0)
     """After this time, the container counts as having given no answer."""
     same_at_end: bool = False
-    """With true, all running containers must give the same answer at the end, within `settle`."""
+    """With true, all running containers must give the same answer at the end of the run. They have the
+    scenario's recovery time (`settle`) to reach agreement."""
     never_falls: bool = False
     """With true, the answer must be a number, and the run fails if it ever decreases in a container."""

@@ -30,14 +30,16 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
     """The kinds of fault to draw from.
 
-    `auto` is the common recipe, which chooses the kinds, waits for confirmed writes, and varies the workload.
-    `partition` cuts some targets off from the others, and `one-way` drops only what they send. `kill` kills a
-    target, and starts it again later. `lose-files` replaces a container by a new container without its files.
-    `slow-disk` and `full-disk` are `disk` steps. `ring` and `bridge` are partitions of that `shape`. The
-    other kinds are named after their steps.
+    `auto` selects Shoal's default mix of faults, the common recipe. The recipe also waits for a successful
+    write between faults, and varies the workload. `partition` cuts some targets off from the others, and
+    `one-way` drops only what they send. `kill` kills a target, and starts it again later. `lose-files`
+    replaces a container by a new container without its files. `slow-disk` and `full-disk` make the target's
+    disk slow or full. `ring` and `bridge` are the two shapes of the `partition` step. Every other kind acts
+    like the step of the same name.
     """
     without: tuple[RecipeKind, ...] = ()
-    """The kinds that the common recipe leaves out, because your system does not claim to survive them."""
+    """The kinds of fault to leave out of the default mix (the common recipe). List the faults that your
+    system does not claim to survive."""
     every: tuple[Seconds, Seconds] = msgspec.field(default_factory=lambda: (Seconds(0.2), Seconds(2.0)))
     """The shortest and the longest time from one fault to the next; by default 200ms and 2s."""
     lasts: tuple[Seconds, Seconds] = msgspec.field(
@@ -48,16 +50,14 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """No fault begins before this time."""
     until: Seconds | None = None
     """The time by which all random faults must have ended. The default is the scenario's `lasts` if that is
-    set, and otherwise 15s after `from`. The common recipe extends this limit by the time it spends
-    waiting."""
+    set, and otherwise 15s after `from`. With the default mix of faults, time spent waiting for a successful
+    write does not count towards this limit."""
     pick: tuple[Pick, ...] | None = None
     """How many targets a kill, pause or restart hits. The seed chooses an entry from this list. By default, a
-    fault hits one target, except in the common recipe, where it can hit any number."""
+    fault hits one target. In the default mix of faults (the common recipe), it can hit any number."""
     command: tuple[str, ...] = ()
-    """The command that the kind `command` runs in a target container, such as a change of membership.
-
-    `{target}` is replaced by that container's name.
-    """
+    """Your own command to run as a fault, for example to remove a member from your cluster. Shoal replaces
+    `{target}` with the name of the target container. In `do`, this kind of fault is called `command`."""
     undo: tuple[str, ...] = ()
     """The command that ends a fault of the kind `command`."""
     runs_in: str = ""

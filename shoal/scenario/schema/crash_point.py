@@ -8,7 +8,7 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
 class CrashPoint(Struct, frozen=True, kw_only=True):
-    """A disk call in a data folder at which a container is killed.
+    """Kills a container at the moment of a certain disk call, such as renaming a file in its `data` folder.
 
     If you leave out a key that describes the call, the seed chooses its value.
     """
@@ -19,10 +19,10 @@ class CrashPoint(Struct, frozen=True, kw_only=True):
     """The kind of call."""
     file: str = ""
     """The absolute path of the file. It may contain the wildcards `*` and `?`. You can also copy a file
-    pattern that contains `#` from the summary of a run."""
+    pattern from the summary of a run, in which `#` stands for a number or a random name."""
     nth: int | None = None
-    """Which matching call triggers the kill, counted from the start of this step. If both `call` and `file`
-    are set, the default is 1."""
+    """Which matching call triggers the kill. For example, 3 means the third such call after the step begins.
+    If both `call` and `file` are set, the default is 1."""
     within: Seconds = seconds(10.0)
     """If the call does not come within this time, nothing is killed."""
 

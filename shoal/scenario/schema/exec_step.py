@@ -32,9 +32,11 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     background: bool = False
     """With true, later steps do not wait for the command. Only the end of the run waits for it."""
     blocks: bool = False
-    """If true, the timeline is paused until this step has finished, even if the step has `within`."""
+    """If true, the timeline is paused until this step has finished, including any retries that `within`
+    allows."""
     may_fail: bool = False
-    """With true, the result is not checked. Use it for tests that only make requests during a fault."""
+    """With true, the result is not checked. Use this if the command's only purpose is to generate requests
+    during a fault."""
 
 
 def is_local_exec_step(step: Step) -> bool:

@@ -26,12 +26,16 @@ Fraction: TypeAlias = Annotated[float, ChaosCliParameter(unit="fraction")]
 
 
 class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
-    """Cut the network between `groups`, or cut off the nodes in `on` from `peers` (by default, all)."""
+    """Cuts the network between nodes.
+
+    Either list the sides of the partition in `groups`, or list the nodes to isolate in `on`. Isolated nodes
+    lose contact with all other nodes, or only with those that you list in `peers`.
+    """
 
     groups: tuple[tuple[str, ...], ...] = ()
     """The sides of the partition, each as a list of nodes. No traffic passes from one side to another."""
     one_way: bool = False
-    """Only packets from the first group to the others are lost."""
+    """If true, only packets from the first group to the others are lost."""
     mode: Mode = Mode.DROP
     """With `drop`, packets are discarded silently. With `reject`, the sender gets an error."""
     flows: Flows = Flows.ALL
@@ -40,8 +44,9 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     flap: Seconds = seconds(0.0)
     """If set, the partition switches on and off, and each phase lasts this long. With 0s, it stays on."""
     shape: Literal["ring", "bridge"] | None = None
-    """In a `ring`, each node of `on` reaches only its neighbours in that list, and forms a majority with
-    them. In a `bridge`, the two halves of `on` or `containers` are connected only by the middle member."""
+    """Creates a partition whose sides overlap. With `ring`, the nodes listed in `on` form a circle. Each node
+    reaches just enough of its nearest neighbours to form a majority. With `bridge`, the list in `on` or
+    `containers` is split in half, and only its middle member reaches both halves."""
 
     def to_impairment(self) -> kinds.Partition:
         return kinds.Partition(self.mode, self.flows, self.flap)
@@ -57,9 +62,9 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
 
 
 class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets is lost.
+    """Drops a fraction of all packets.
 
-    With `burst` above 1, losses come in bursts of that mean length.
+    To drop several packets in a row, set `burst` to the average length of such a series.
     """
 
     rate: Fraction
@@ -104,7 +109,7 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
 
 
 class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets is reordered: each is held back for `hold`."""
+    """Reorders a fraction of all packets, by holding them back so that later packets arrive first."""
 
     rate: Fraction
     """The fraction of packets to reorder, from 0 to 1."""
@@ -160,7 +165,7 @@ class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
 
 
 class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
-    """Each peer gets at most this many bits per second. If the queue is full, packets are lost."""
+    """Limits the bandwidth to each peer. Excess packets wait in a queue, and are lost if it is full."""
 
     bits_per_second: Annotated[float, ChaosCliParameter(name="rate", unit="bandwidth")]
     """The bandwidth limit for the traffic to each peer."""
@@ -204,9 +209,10 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
 
 
 class LoseReplyStep(FaultStep, tag="lose-reply", frozen=True, kw_only=True):
-    """A request of `containers` is delivered, but its TCP connection is reset in place of the reply.
+    """Delivers a request to the server, but gives the client a TCP reset instead of the reply.
 
-    Every second such request is answered, so that a retry succeeds.
+    List the clients in `containers`. Only one in two matching requests loses its reply, so that a retry
+    succeeds.
     """
 
     request: str
@@ -230,7 +236,7 @@ class LoseReplyStep(FaultStep, tag="lose-reply", frozen=True, kw_only=True):
 
 
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
-    """Everything that the nodes send and receive is delayed, on all planes."""
+    """Delays everything that the nodes send and receive, including their calls to each other and to etcd."""
 
     delay: Seconds
     """The time that is added to each packet and call."""
@@ -255,7 +261,10 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
 
 
 class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
-    """The clocks of nodes, or of single `containers`, run `rate` times as fast, and are `offset` ahead."""
+    """Changes the clocks of nodes, or of individual containers.
+
+    `rate` makes a clock run faster or slower, and `offset` shifts its time of day.
+    """
 
     rate: float = 1.0
     """The speed of the clock, as a multiple of its normal speed. Only sleeps and timers that start during the
@@ -268,7 +277,7 @@ class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
 
 
 class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_only=True):
-    """The nodes cannot reach the store."""
+    """The nodes cannot reach the store, the etcd database that holds the swarm's shared state."""
 
     only_planes = (Plane.STORE,)
     text = "the store cannot be reached"
@@ -288,7 +297,7 @@ class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_o
 
 
 class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
-    """Requests to the store, and its responses, are delayed by `delay`."""
+    """Delays the nodes' requests to the store (the swarm's etcd database), and the store's responses."""
 
     delay: Seconds
     """The time that is added to each request, and to each response."""
@@ -310,7 +319,10 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
 
 
 class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_only=True):
-    """One etcd member of the store is lost. This needs a live cluster or the guest kernel."""
+    """Takes down one server of the etcd cluster that holds the swarm's shared state.
+
+    This step needs a live cluster or the guest kernel; it does not work in the simulator.
+    """
 
     member: int = 1
     """The number of the etcd member to take down."""
@@ -320,7 +332,7 @@ class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_on
 
 
 class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True):
-    """The store answers, but sends no watch events."""
+    """The nodes can still read and write the swarm's etcd store, but are no longer notified of changes."""
 
     only_planes = (Plane.STORE,)
     command = ChaosCommand(
@@ -337,7 +349,7 @@ class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True
 
 
 class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_only=True):
-    """The name servers of the nodes do not answer their containers."""
+    """The DNS server on each affected node stops answering queries from that node's containers."""
 
     only_planes = (Plane.NAMES,)
     text = "name servers are silent"
@@ -360,7 +372,7 @@ class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
 
 
 class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
-    """The connection tracking of the nodes keeps the connections of removed containers."""
+    """The nodes keep stale connection tracking (conntrack) entries for containers that have been removed."""
 
     only_planes = (Plane.TRACKING,)
     text = "connection tracking keeps removed containers"
@@ -383,7 +395,7 @@ class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
 
 
 class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
-    """The balancers of the nodes still send requests to tasks that have stopped."""
+    """The nodes' load balancers keep sending requests to service tasks that have stopped."""
 
     only_planes = (Plane.BALANCERS,)
     text = "balancers keep tasks that have stopped"

@@ -53,14 +53,17 @@ class LifecycleStep(Step, frozen=True, kw_only=True):
     container: str = ""
     """The target container."""
     nodes: tuple[str, ...] | Pick = ()
-    """The target nodes: either a list, or `one`, a `minority`, a `majority` or `all` of the scenario's nodes.
-    They are killed or paused at the same instant, but restarted one after the other."""
+    """The target nodes. List their names, or write `one`, `minority`, `majority` or `all` to select that many
+    of the scenario's nodes. A `kill` or `pause` step hits them at the same instant, whereas a `restart` step
+    handles one node at a time."""
     containers: tuple[str, ...] = ()
     """A list of target containers."""
     pick: Pick | None = None
-    """How many of the listed nodes or containers the seed picks; by default all."""
+    """Applies the step to a random subset of the listed nodes or containers, such as a majority. By default,
+    the step applies to all of them."""
     optional: bool = False
-    """If true, a refused step is reported as not done, and does not fail the run. `chaos` sets this key."""
+    """If true, the run does not fail when a host refuses this step; the step is only reported as not done.
+    The random steps that `chaos` generates use this option."""
 
     @property
     def target_name(self) -> str:
@@ -74,14 +77,15 @@ class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """The target starts again after this time. With 0s, it stays down."""
     new_address: bool = False
-    """If true, the container comes back with a new IP address, because placeholders take its old address."""
+    """If true, the container comes back with a new IP address. Shoal forces this by starting idle containers
+    that occupy the old address."""
     power: bool = False
     """If true, the container's data folders lose unsynced data, as in a power failure. Its host stays up."""
     disk: DiskModel = "strict"
     """How much unsynced data a power failure can destroy. With `strict`, any loss that POSIX allows can
     happen. With `ext4`, only the losses that are possible on that file system can happen."""
     point: CrashPoint | None = None
-    """Delays the kill until the container makes a certain disk call. Later steps do not wait for it."""
+    """Delays the kill until the container makes a certain disk call. Later steps do not wait for the kill."""
 
 
 class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):
@@ -103,9 +107,10 @@ class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
 
 
 class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
-    """The disk of a node, or of a single container, is slow, full or failing.
+    """Makes the disk of a node, or of a single container, slow, full or failing.
 
-    Real programs notice it in their `data` folders. In a simulation, Python programs do in all files.
+    For real programs, the fault affects only the folders listed in the container's `data` key. For Python
+    programs in the simulator, it affects all files.
     """
 
     node: str = ""
@@ -117,9 +122,9 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     delay: Seconds = seconds(0.0)
     """The delay that is added to each fsync."""
     full: bool = False
-    """Writes that need a new block fail with "No space left on device"."""
+    """If true, writes that need a new disk block fail with "No space left on device"."""
     failing: bool = False
-    """Each write and fsync fails with "Input/output error"."""
+    """If true, each write and fsync fails with "Input/output error"."""
 
     @property
     def injected_errno(self) -> int:
@@ -128,12 +133,17 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
 
 
 class DamageStep(Step, tag="damage", frozen=True, kw_only=True):
-    """Bits of a file in a data folder flip, or its end is cut off. Only for real programs."""
+    """Corrupts a file by flipping some of its bits, or by cutting off its end.
+
+    The file must be in a folder listed in the container's `data` key. This step works only with real
+    programs, not in the simulator.
+    """
 
     container: str
     """The container that owns the file. It may be stopped, but its host must be running."""
     file: str
-    """The file's absolute path. A pattern with `*` or `?` selects the last modified non-empty match."""
+    """The file's absolute path. It may contain the wildcards `*` and `?`. Shoal then ignores empty files, and
+    picks the matching file that was modified most recently."""
     flip: int = 0
     """The number of bits to flip. The seed determines their positions."""
     truncate: int = 0
@@ -155,11 +165,15 @@ class CommandStep(Step, tag="command", frozen=True, kw_only=True):
     """The time limit after which a command counts as failed. If no limit is set, a command that takes more
     than 60 seconds makes the run undecided."""
     optional: bool = False
-    """If true, a failed `command` is reported as not done, and does not fail the run. `chaos` sets this."""
+    """If true, the run does not fail when the command fails; the step is only reported as not done. The
+    random steps that `chaos` generates use this option."""
 
 
 class HealStep(Step, tag="heal", frozen=True, kw_only=True):
-    """Ends the faults in `ids` now, or all faults. This includes pauses, and kills that have a `for`."""
+    """Ends all active faults immediately, or only the faults listed in `ids`.
+
+    Paused targets resume. A killed target starts again if its `kill` step has a `for` duration.
+    """
 
     ids: tuple[str, ...] = ()
     """The `id` of each fault to end. By default, all faults end."""
@@ -260,7 +274,7 @@ class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
 
 
 class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
-    """The timeline stands still until a watch has an answer, such as `until: role=master`."""
+    """Pauses the timeline until a `watch` command gives a certain answer, as in `until: role=master`."""
 
     until: str
     """What to wait for. `WATCH=ANSWER` waits until the named watch gives that answer, and `write` waits until
@@ -272,23 +286,27 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
     within: Seconds = seconds(60.0)
     """How long to wait before the step fails."""
     optional: bool = False
-    """If true, a timeout does not fail the run, and the timeline continues. `chaos` sets this key."""
+    """If true, a timeout does not fail the run, and the timeline continues. The `wait` steps that `chaos`
+    generates use this option."""
 
 
 class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
-    """Something must be true at this time or, with `within`, become true within this duration."""
+    """Checks a condition, such as that one container can reach another.
+
+    With `within`, Shoal retries the check until it succeeds or that time is up.
+    """
 
     source: str = msgspec.field(name="from", default="")
     """The container that sends the ping, the DNS query or the HTTP request."""
     to: str = ""
-    """The container, service or address for `reachable` and `throughput`."""
+    """The container, service or address that a `reachable` or `throughput` check connects to."""
     reachable: bool | None = None
     """If true, the target `to` must answer a ping. If false, it must not answer."""
     resolves: str = ""
     """A name that the `from` container looks up in DNS."""
     addresses: tuple[str, ...] | None = None
-    """The addresses that `resolves` must give; an empty list means that the name does not exist. The name of
-    a container stands for its addresses."""
+    """The addresses that the DNS lookup in `resolves` must return. An empty list means that the name must not
+    exist. You can write a container's name in place of its addresses."""
     fetches: str = ""
     """An address or URL that the `from` container must be able to fetch over HTTP."""
     method: Method | None = None
@@ -310,12 +328,14 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     task_error: str = ""
     """A task of the service must have an error with this text, as `docker service ps` shows it."""
     converged: bool = False
-    """If true, all running nodes must agree with the store. If `service` is set, Shoal instead checks that
-    all tasks of that service are running and up to date."""
+    """If true, all running nodes must be up to date with the swarm's shared state in etcd. If `service` is
+    set, Shoal instead checks that all tasks of that service are running and up to date."""
     no_drops: tuple[str, ...] = ()
-    """A list of drop reasons. No frame may have been dropped for any of them since the start."""
+    """A list of reasons for dropping a packet, as `shoal drops` shows them. The step fails if a packet has
+    been dropped for any of these reasons since the start."""
     drops: tuple[str, ...] = ()
-    """A list of drop reasons. For each of them, a frame must have been dropped since the start."""
+    """A list of reasons for dropping a packet, as `shoal drops` shows them. For each reason, at least one
+    packet must have been dropped since the start."""
     within: Seconds = seconds(0.0)
     """How long Shoal keeps retrying the check before the step fails."""
 
@@ -371,16 +391,18 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     judge: tuple[ScenarioRule, ...] = ()
     """Rules for the output of containers, which are checked at the end."""
     invariants: tuple[str, ...] = ()
-    """The invariants to check. By default, all are checked. `shoal scenario list-invariants` lists them."""
+    """The consistency rules of Shoal's swarm to check, such as that no two containers have the same address.
+    By default, all are checked. `shoal scenario list-invariants` lists them."""
     lasts: Seconds = seconds(0.0)
-    """When the timeline ends and recovery begins. With 0s, it ends after the last step and fault."""
+    """The duration of the timeline, after which your system gets time to recover. With 0s, the timeline ends
+    once the last step and the last fault are over."""
     recovery: Seconds = seconds(15.0)
-    """How long the swarm may take to recover after the last fault. It has recovered when all nodes agree with
-    the store, and containers in the same overlay network reach each other. If a host stays down, the limit is
-    extended by the duration of its lease."""
+    """How long the swarm may take to recover after the last fault. The swarm has recovered when every node is
+    up to date with the shared state in etcd, and containers in the same overlay network reach each other. If
+    a host stays down, Shoal adds the time that the host's etcd lease takes to expire."""
     settle: Seconds | None = None
-    """How long your system gets to recover after the timeline: by default 30s, or the longest `settle` of its
-    traffic if that is longer."""
+    """How long your system gets to recover after the timeline. The default is 30s. If a `traffic` entry sets
+    a longer `settle` time, the longest such time becomes the default."""
     may_crash: Allowance = False
     """The containers or services that are allowed to die from a signal, or to exit with an error that no
     fault explains. Write true to allow this for all of them."""
@@ -390,7 +412,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     may_stay_down: Allowance = False
     """The containers or services that need not be up and healthy after the faults. True exempts them all."""
     settings: dict[str, str] = {}
-    """Settings for every node, such as `lease_s`, as text. `python -m shoal.node --help` lists them."""
+    """Settings that apply to every node. Write each value as a string, as in `{lease_s: "3"}`. `python -m
+    shoal.node --help` lists them."""
 
     @property
     def compose_files(self) -> tuple[Path, ...]:

@@ -30,7 +30,8 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
     counted: Literal["containers", "lines"] = "containers"
     """Whether `at_most` and `at_least` count containers or matching lines."""
     model: ModelName = ""
-    """The operations that clients print must be linearizable for one object of this kind."""
+    """The data type that your system should behave like. The operations that your clients print must be
+    linearizable, as if they all acted on a single object of this type."""
     containers: tuple[str, ...] = ()
     """The containers whose output is judged. By default, the rule applies to all containers."""
 

@@ -55,7 +55,7 @@ class RestartPolicy(Struct, frozen=True, kw_only=True):
     max_attempts: int = 0
     """The maximum number of times that a task is replaced. With 0, there is no limit."""
     window: Seconds = seconds(0.0)
-    """Only attempts within this time count for `max_attempts`. With 0s, all attempts count."""
+    """Only restart attempts within this period count towards `max_attempts`. With 0s, all attempts count."""
 
 
 class ScenarioService(ContainerOrServiceSpec, frozen=True, kw_only=True):

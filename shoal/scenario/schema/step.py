@@ -70,7 +70,8 @@ class FaultStep(Step, frozen=True, kw_only=True):
     """Limits the fault to these containers, wherever they run. The fault then also affects traffic between
     containers on the same node."""
     to: tuple[str, ...] = ()
-    """Only packets between `containers` and these containers are affected."""
+    """Limits the fault to packets between two groups of containers: those listed here, and those listed in
+    `containers`."""
     protocols: tuple[IpProtocol, ...] = ()
     """Only packets of these protocols are affected."""
     ports: tuple[int, ...] = ()

@@ -14,7 +14,7 @@ class SwarmStep(Step, frozen=True, kw_only=True):
     """The base class of steps that send a `docker service` or `docker node` command to a swarm manager."""
 
     on: str = ""
-    """The manager that gets the command; by default the first one that answers."""
+    """The swarm manager to which Shoal sends the command. The default is the first manager that answers."""
     fails: str = ""
     """If set, the command must fail with an error that contains this text. Otherwise it must succeed."""
 
@@ -44,7 +44,7 @@ class UpdateServiceStep(SwarmStep, tag="update-service", frozen=True, kw_only=Tr
     healthcheck: HealthCheck | None = None
     """The service's new health check."""
     force: bool = False
-    """All tasks are replaced, even if nothing has changed."""
+    """If true, all tasks are replaced, even if nothing has changed."""
 
 
 class ScaleStep(SwarmStep, tag="scale", frozen=True, kw_only=True):
