@@ -37,7 +37,7 @@ class LinearizabilityViolation:
 
     @property
     def before(self) -> tuple[Operation, ...]:
-        """The operations that may have taken effect before ``last``, whose response cannot be explained."""
+        """The operations that may have taken effect before the operation with the impossible response."""
         return tuple(
             operation
             for operation in self.operations

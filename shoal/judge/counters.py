@@ -110,11 +110,11 @@ def _running_total_of_started_adds(adds: Sequence[Operation]) -> Callable[[float
 def _find_impossible_monotonic_read(
     initial: int, adds: Sequence[Operation], reads: Sequence[Operation], sign: int
 ) -> Finding | None:
-    """Return a finding for the first read of a monotonic counter that no timing of the adds explains.
+    """Check the reads of a counter that only rises or only falls; return the first violation, or None.
 
-    The reads are ordered by value. Each increase is attributed to the adds that end first, which is optimal
-    (Glover's rule for convex matchings). An add may be split across increases, so None does not prove the
-    history correct.
+    The reads are sorted by value. Each change between two reads is attributed to the add operations that end
+    first, which is optimal (Glover's rule for convex matchings). The check lets one add's amount be split
+    across several changes, which a real counter cannot do. So None does not prove the history correct.
     """
     ordered = sorted(reads, key=lambda read: (sign * read.result, read.begin))
     deadlines = [*accumulate((read.end for read in reversed(ordered)), min)][::-1]

@@ -66,7 +66,7 @@ class Operation:
 
 
 def answered(operations: Iterable[Operation], function: str) -> list[Operation]:
-    """Return the successful operations with this function name."""
+    """Return the successful operations of one kind. ``function`` is that kind, such as "read"."""
     return [
         operation
         for operation in operations
@@ -178,10 +178,11 @@ class History:
     def operation(
         self, client: str, function: str, key: Hashable = "", argument: Any = None, *, server: str = ""
     ) -> Iterator[Call]:
-        """Record the body of a ``with`` block as one operation. Raises HistoryFull.
+        """Record the body of a ``with`` block as one client operation. Raises HistoryFull.
 
-        On normal exit, ``call.result`` is the response. On an exception the outcome is unknown, and the
-        exception propagates. If the block finishes the call itself, that outcome wins.
+        The block gets a Call, and should store the response in ``call.result``. If the block raises, the
+        outcome is recorded as unknown, and the exception propagates. The block can also set the outcome
+        explicitly, for example with ``call.fail()``.
         """
         call = self.begin(client, function, key, argument, server=server)
         try:

@@ -107,9 +107,9 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
 
 
 def read_run_metadata(text: str, name: str) -> Any:
-    """Return the note about the run that Shoal stores in a history's first event, or None.
+    """Return the run metadata that Shoal stores in the first event of an exported Jepsen history.
 
-    Raises BadHistory.
+    Return None if the history has no such metadata. Raises BadHistory if that event cannot be parsed.
     """
     first = next(_parse_events(text, name), None)
     return None if first is None else first[1].get("shoal")

@@ -57,7 +57,10 @@ def judge_logs(operations: Sequence[Operation]) -> tuple[Verdict, int]:
 def _undecided_reasons_for_unpolled_messages(
     known: dict[Place, Record], shown: set[Place]
 ) -> tuple[str, ...]:
-    """Return a reason for "undecided" if some messages were never polled: they may be late, or lost."""
+    """Return a reason for an undecided verdict if a log has messages that no poll returned; otherwise ().
+
+    The history cannot show whether such messages are lost or merely delayed.
+    """
     if not (hidden := [record for place, record in known.items() if place not in shown]):
         return ()
     first = hidden[0]

@@ -79,7 +79,7 @@ class Register(Model):
         raise self.unknown(operation)
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """Keep only the writes whose value some read returned."""
+        """Return the unanswered writes whose value was returned by some read."""
         seen = {operation.result for operation in answered if operation.function == "read"}
         return [operation for operation in unanswered if operation.argument in seen]
 
@@ -97,9 +97,10 @@ class CasRegister(Register):
         return _apply_compare_and_set(state, old, new, operation)
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """Return the unanswered writes whose value was read or compared.
+        """Return the unanswered writes whose value a read returned, or a compare-and-set expected.
 
-        If a cas has failed, return all unanswered writes, because any value could explain that failure.
+        If any compare-and-set has failed, return all unanswered writes, because any of them could have caused
+        the mismatch.
         """
         if any(operation.function == "cas" and operation.result is False for operation in answered):
             return unanswered

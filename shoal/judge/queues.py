@@ -83,10 +83,7 @@ def check_queue(model: Queue, operations: Sequence[Operation]) -> list[Finding] 
 def _first_surplus_dequeue(
     enqueues: dict[Hashable, list[Operation]], dequeues: dict[Hashable, list[Operation]]
 ) -> Operation | None:
-    """Find the earliest dequeue that returned an item of which no copy could be in the queue, or None.
-
-    Counting this dequeue, the item has been dequeued more often than it has been enqueued.
-    """
+    """Return the earliest dequeue that takes an item more often than it has been enqueued, or None."""
     surplus = (
         dequeue
         for value, found in dequeues.items()

@@ -110,9 +110,10 @@ class LinearizationSearch:
         """Some order explains all responses that arrived before this time."""
 
     def has_linearization(self, pause_at: float = math.inf) -> bool | None:
-        """Return whether a linearization exists from the model's initial state. Raises SearchLimitExceeded.
+        """Return whether the operations are linearizable, or None if the search was paused.
 
-        Returns None after about ``pause_at`` steps in all. The next call then resumes the search.
+        The search pauses once it has taken about ``pause_at`` steps in total. Call this method again with a
+        higher value to resume it. Raises SearchLimitExceeded at the step or memory limit.
         """
         if not self._tried:
             self._unanswered = self._model.relevant(self._unanswered, self._answered)

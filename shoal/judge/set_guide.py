@@ -119,9 +119,10 @@ class SetSearchHeuristic(LinearizationHeuristic):
     def _choose_writes_to_explain_read(
         self, state: State, read: int, writes: Sequence[int]
     ) -> tuple[int, list[int], int]:
-        """Choose the writes that bring the set closer to a read's result.
+        """Choose the adds and removes among ``writes`` that help turn ``state`` into what ``read`` saw.
 
-        Return the read, the chosen writes, and a bit mask of the elements that still differ.
+        Operations are given as indexes. Return ``read``, the chosen writes, and a bit mask of the elements in
+        which the set would still differ from the read's result.
         """
         members, rest, chosen = state[0], self._differing_elements(state[0], read), []
         for index in writes:

@@ -224,10 +224,10 @@ class _SetHistory:
             yield Finding("stale value", message, read.end, (proof, read))
 
     def find_order_conflict(self) -> Iterator[Finding]:
-        """Yield a finding if the reads disagree on the order in which never-removed elements were added.
+        """Yield a finding if the reads of a set disagree on the order in which elements were added.
 
-        Such elements only accumulate. So the reads are ordered by size, and each add takes effect between the
-        last read without its element and the first read with it.
+        Only elements that are never removed are considered, so a read with more of them must come later. Each
+        add must take effect between the last read without its element and the first read with it.
         """
         removed = frozenset(self.removes.by_element)
         contains: dict[Hashable, list[Operation]] = {}

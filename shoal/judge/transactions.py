@@ -183,7 +183,11 @@ def _find_lost_appends(writes: Writes, by_key: dict[Hashable, list[_Read]]) -> I
 
 
 def _index_writes(operations: Iterable[Operation], function: str) -> Writes:
-    """Index the writes by (key, value). Raises ValueError for a duplicate or an unknown function."""
+    """Map each (key, value) pair that a transaction writes to a record of that write.
+
+    ``function`` is the name of a write step: "w" or "append". Raises ValueError if a pair is written twice,
+    or if a step is neither a read nor such a write.
+    """
     writes: Writes = {}
     for transaction in operations:
         last = {key: index for index, (name, key, _) in enumerate(transaction.argument) if name == function}

@@ -72,7 +72,8 @@ class LinearizationHeuristic(ABC):
     def propose_next_operations(self, state: Any, window: Sequence[int]) -> Iterator[Move]:
         """Yield (operations to linearize next, resulting state), the most promising choice first.
 
-        Only the answered operations in ``window`` are used.
+        The operations are chosen from ``window``, which lists the answered operations whose start and end
+        times allow them to come next.
         """
 
     @abstractmethod
@@ -163,9 +164,10 @@ class _HeuristicLinearizationSearch:
         guide.charge_step_budget(2 + width // 8)
 
     def _enqueue_moves(self, place: _PartialLinearization, guesses: int) -> bool:
-        """Queue the ways to extend the partial linearization ``place``, unless it was seen before.
+        """Add the ways to extend the partial linearization ``place`` to the search's priority queue.
 
-        Return True if it already contains all operations.
+        Nothing is added if ``place`` was visited before. Return True if ``place`` is already a complete
+        linearization, which means that the search has succeeded.
         """
         begun, window, state = place
         if not window:

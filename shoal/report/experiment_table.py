@@ -76,7 +76,7 @@ def _output_excerpt(output: str, count: int) -> list[str]:
 
 
 def verdict_line(result: TryCommandResult) -> str:
-    """Return the verdict in one line."""
+    """Format the verdict of `shoal try` as one line, such as "FAILED: 2 of 9 experiments, in 40 s"."""
     verdict, made = result.verdict, counted(len(result.rows), "experiment")
     if verdict.findings:
         stopped = f"; then it stopped: {result.stopped}" if result.stopped else ""

@@ -217,8 +217,8 @@ def _first_line(text: str) -> str:
 def _swarm_health_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     """Yield summary lines on whether the emulated swarm recovered from faults and kept its invariants.
 
-    If the scenario tests the user's programs, only the swarm's problems are reported. A line about its
-    success could be mistaken for a statement about those programs.
+    If the scenario tests the user's programs, success messages such as "recovered in 2.0 s" are omitted,
+    because the user could mistake them for statements about those programs.
     """
     is_subject = not has_user_programs_under_test(scenario)
     for recovered in result.recoveries:

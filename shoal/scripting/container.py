@@ -146,7 +146,7 @@ class Container:
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """The container's IPv4 addresses, one for each network; none while its host is down."""
+        """The container's IP addresses in all its networks, IPv4 first; empty while its host is down."""
         return self._session.wait_for(self._session.docker.container_addresses(self.name))
 
     def connect(self, network: str) -> None:

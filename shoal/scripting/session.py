@@ -137,10 +137,10 @@ class ScriptSession:
         return answer
 
     def note(self, text: str, *, is_step: bool = False) -> None:
-        """Add an action of the script to the log that failure reports show.
+        """Add an action of the user's script to the log that failure reports show.
 
-        With ``is_step``, the entry is dated slightly earlier, so that it sorts before the output that it
-        causes.
+        Set ``is_step`` if the action is a scenario step. Its timestamp is then moved slightly back, so that
+        the step is listed before any container output that it causes.
         """
         at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))

@@ -82,9 +82,10 @@ class Workload:
         self._session.run.script.mark_findings_read(self._clients)
 
     def _on_with_block_exit(self) -> None:
-        """Keep a failed workload from failing the swarm's `with` block, if the script holds its result.
+        """Let the user's script inspect a failed workload's result after the swarm's `with` block has ended.
 
-        The script may still inspect the result after the block. If it never does, a warning is issued.
+        If the script still has a reference to the result, the failure is removed from the swarm's verdict. A
+        warning is issued if the result is later garbage-collected without having been inspected.
         """
         if (failed := self._handed_out()) is not None:
             self._session.run.script.mark_findings_read(self._clients)

@@ -68,7 +68,7 @@ class BaseShrinker(ABC, Generic[Case, Outcome]):
 
     @abstractmethod
     def _accept_candidate(self, candidate: Case, outcome: Outcome) -> None:
-        """Record that a candidate has reproduced the failure, and is now the smallest known case."""
+        """Record that a simplified test case has reproduced the failure, and is the smallest case so far."""
 
     @property
     def _is_budget_spent(self) -> bool:

@@ -254,10 +254,10 @@ def _filter_scenario_field(scenario: Scenario, field: str, spare: list[Any], kep
 
 
 def _is_unused(scenario: Scenario, name: str, part: object) -> bool:
-    """Return whether ``part`` is an unused network or container of the scenario.
+    """Return whether ``part`` is a network or container that the scenario defines, but never uses.
 
-    It is unused if its ``name`` appears nowhere else in the scenario. A container must also be idle, and have
-    no alias or fixed address.
+    Its ``name`` must appear nowhere else in the scenario. A container counts as unused only if, in addition,
+    it just runs `sleep infinity`, and has neither an alias nor a fixed address.
     """
     is_idle = (
         isinstance(part, ScenarioContainer)

@@ -71,9 +71,10 @@ class ClusterEventJournal:
 
     @property
     def records_for_initial_page_load(self) -> list[Record]:
-        """All records that a newly opened page needs.
+        """The records to send to a browser that has just opened the live page.
 
-        First come old records whose state still applies, then the recent records, and then the packets.
+        The list begins with the cluster's state at the start of the retained history. The events and state
+        changes since then follow, and the captured packets come last.
         """
         return [*self._before.values(), *self._records, *self._packets]
 

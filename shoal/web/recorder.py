@@ -40,7 +40,10 @@ class NodeStateRecorder:
         self._up_to_date_at: dict[str, float] = {}
 
     def advance_time(self, now: float) -> None:
-        """Advance the recording to the time ``now``: end expired faults, and update the packet rates."""
+        """Advance the live page's event log to the time ``now``, ending expired faults on the way.
+
+        The packet rate of each network is also recomputed at regular intervals.
+        """
         for key, fault in sorted(
             self.journal.latest_values_by_key("fault").items(), key=lambda entry: entry[1]["ends"]
         ):

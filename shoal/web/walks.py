@@ -92,7 +92,7 @@ class PacketPathRecorder:
                 self._open[frame].hops.append(_Hop(at + offset_s, node, point))
 
     def record_completed_paths(self, now: float) -> None:
-        """Write the paths of captured frames to the journal, once enough time has passed to see all hops."""
+        """Record the path of each captured frame for the live page, once no further hops are expected."""
         for frame, walk in list(self._open.items()):
             if now - walk.first_seen_at >= (SETTLE_S if walk.hops_at_stages("deliver", "drop") else TRAVEL_S):
                 self._record_frame_path(frame)

@@ -60,9 +60,10 @@ def missing_additions(history: Operations, read: Operation) -> MissingWrites:
 
 
 def missing_queue_items(history: Operations, _read: Operation) -> MissingWrites:
-    """Return the confirmed enqueues whose items no dequeue returned.
+    """Return the confirmed enqueues whose items were never dequeued.
 
-    Each dequeue with an unknown outcome may have taken an item, and so lowers the count by one.
+    A dequeue with an unknown outcome may have taken one of these items. If there are such dequeues, the
+    result holds only the number of missing items, reduced by one for each such dequeue.
     """
     seen = {dequeue.result for dequeue in answered(history, "dequeue")}
     writes = tuple(write for write in confirmed_writes(history) if write.argument not in seen)

@@ -18,7 +18,10 @@ AGAIN = "again"
 
 
 class _ReentrantLock(Lock):
-    """The model of a lock that its holder may acquire again, if the operation's argument is "again"."""
+    """The sequential model of a lock that can be acquired again by the client that already holds it.
+
+    Such a repeated acquire is marked by the operation argument "again".
+    """
 
     def step(self, state: Any, operation: Operation) -> Hashable:
         is_again = operation.argument == AGAIN and state == operation.client
@@ -43,7 +46,7 @@ def judge_counter(history: Operations, terms: JudgeOptions) -> ModelVerdict:
 
 
 def judge_set(history: Operations, terms: JudgeOptions) -> ModelVerdict:
-    """Judge the operations on a set."""
+    """Judge a set's operations: for linearizability, or for eventual consistency if so configured."""
     judged = (
         judge_eventual_set(history) if terms.is_eventual else _judge_linearizability(history, Set(), terms)
     )

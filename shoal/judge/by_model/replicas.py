@@ -94,9 +94,10 @@ def unwrap_single_read_transaction(operation: Operation) -> Operation:
 
 
 def find_order_conflicts(final: ReplicaReadComparison, names: Sequence[str]) -> Iterator[Finding]:
-    """Yield a finding wherever the final reads of two replicas have two values in opposite order.
+    """Yield a finding wherever two replicas list the same two values in opposite order.
 
-    Replication lag cannot explain such a difference. The replica that comes later in ``names`` is blamed.
+    The replicas' final reads are compared. A lagging replica may lack values, but cannot reorder them. The
+    finding's message first names the replica that comes later in ``names``.
     """
     for witness, name in itertools.combinations(names, 2):
         for key, read in final.answers[name].items():

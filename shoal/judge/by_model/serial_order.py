@@ -88,7 +88,10 @@ def _committed_reads(operations: Sequence[Operation]) -> Iterator[tuple[Operatio
 
 
 def _reword_finding_for_transactions(finding: Finding) -> Finding:
-    """Reword a linearizability finding in terms of the transactions that contradict each other."""
+    """Convert a linearizability finding into a "not strict-serializable" finding.
+
+    The new message lists the transactions that contradict each other.
+    """
     *others, last = finding.operations
     against = ", ".join(map(_describe_transaction, others[-NAMED_MAX:])) or "what was there before"
     if len(others) > NAMED_MAX:

@@ -45,7 +45,10 @@ class FinalState(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
 
 class MissingWrites(NamedTuple):
-    """The confirmed writes that a read lacks. ``writes`` is empty if only their number is known."""
+    """The confirmed writes that are missing from the result of a read.
+
+    Sometimes only their ``number`` is known, as with a counter. The tuple ``writes`` is then empty.
+    """
 
     number: int
     writes: tuple[Operation, ...] = ()

@@ -157,10 +157,10 @@ class _CycleSearch:
     def _outgoing_transitions(
         self, state: int, kinds: Collection[EdgeKind], *, is_apart: bool
     ) -> Iterator[tuple[Edge, int]]:
-        """Yield (edge, next state) for each edge of these ``kinds`` that leaves a search state.
+        """Yield (edge, next state) for each dependency edge that the cycle search may follow from ``state``.
 
-        A state is a graph node, plus whether a read-write edge led to it. With ``is_apart``, a read-write
-        edge may not follow another.
+        A state encodes a graph node, and whether a read-write edge led to that node. Only edges of the given
+        ``kinds`` are followed. ``is_apart`` forbids two read-write edges in a row.
         """
         node, after_rw = divmod(state, 2)
         for edge in self._edges[node]:

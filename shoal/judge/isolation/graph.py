@@ -41,9 +41,10 @@ class Edge(NamedTuple):
 
 
 class DependencyGraph:
-    """The dependency graph of transactions, stored as the outgoing edges of each node.
+    """A graph of transactions, in which an edge means that one transaction must precede another.
 
-    With ``by_session``, real-time edges connect only the transactions of the same session.
+    Edges come from reads and writes, and from one transaction ending before another begins. With
+    ``by_session``, the latter edges are added only within a session: a sequence of one client's transactions.
     """
 
     def __init__(

@@ -69,10 +69,11 @@ class Isolation:
         return [anomaly for anomaly in self.shown(level) if anomaly.name in LEVELS[level]]
 
     def shown(self, *levels: str) -> list[Anomaly]:
-        """Return the anomalies to report to a user who asked about these isolation levels.
+        """Return the anomalies to report to a user who asked about the isolation levels ``levels``.
 
-        An anomaly can violate both real-time order ("G0-realtime") and a client's own order ("G0-process").
-        The second form is then left out, unless ``levels`` has a "strong-session-..." level.
+        The same kind of anomaly may be found twice: as a violation of real-time order ("G0-realtime"), and of
+        one client's order ("G0-process"). The "-process" duplicate is reported only if the user asked about a
+        "strong-session-..." level.
         """
         is_asked = _SESSION_SERIAL in levels or _SESSION_SNAPSHOT in levels
         repeated = {

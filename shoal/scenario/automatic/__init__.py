@@ -1,1 +1,1 @@
-"""The checks that apply to every program of a user, without being asked for."""
+"""The crash and recovery checks that Shoal applies by default to every program under test."""

@@ -176,7 +176,10 @@ class ContainerRecoveryCheck:
     async def _run_health_check(
         self, facts: RecoveryCheckContext, program: MainProcessSummary, inspected: Mapping[str, Any]
     ) -> RecoveryStatus:
-        """Run a container's health check now. Its status in Docker can be minutes behind."""
+        """Run a container's health check command, and return whether the container has recovered.
+
+        The health status in `docker inspect` is not enough, because it can be minutes out of date.
+        """
         check, began = health_check_from_config(inspected["Config"]), self.testbed.now()
         if check is None:
             return RecoveryStatus("up")

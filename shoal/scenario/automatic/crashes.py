@@ -36,7 +36,7 @@ DEPENDENCY_ERROR = re.compile(
 
 
 class ErrorExit(NamedTuple):
-    """An exit with an error that the scenario has neither ordered nor expected."""
+    """A program's unexpected exit with an error, together with its likely cause."""
 
     end: ProgramExit
     cause: str

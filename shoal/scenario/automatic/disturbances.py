@@ -80,8 +80,8 @@ def disruption_from_command(step: model.ExecStep, began: float, ended: float) ->
 def did_disruption_take_effect(disturbance: DisruptiveAction, programs: Sequence[MainProcessSummary]) -> bool:
     """Return whether a fault or a disruptive command really affected the system.
 
-    A command that only looks like a shutdown (``needs_exit``) counts only if its target exited soon
-    afterwards. Every other disturbance always counts.
+    Some commands are only suspected of stopping a program, and have ``needs_exit`` set. For such a command,
+    the result is True only if its target exited soon afterwards. For everything else, it is always True.
     """
     if not disturbance.needs_exit:
         return True

@@ -51,7 +51,7 @@ class RecoveryCheckContext:
 
     @cached_property
     def last_disruption_end_time(self) -> float:
-        """The time at which the last temporary disturbance ended."""
+        """The time at which the last temporary fault or disruptive step ended, or 0 if there was none."""
         return max((disturbance.ended for disturbance in self.ended_disruptions), default=0.0)
 
     @cached_property

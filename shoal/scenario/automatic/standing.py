@@ -116,9 +116,10 @@ def _is_completed_one_off_job(facts: RecoveryCheckContext, program: MainProcessS
 
 
 def _has_never_been_up(facts: RecoveryCheckContext, program: MainProcessSummary) -> bool:
-    """Return whether a program is exempt from the recovery check because it never started successfully.
+    """Return whether to skip a program's recovery check, because the program never started successfully.
 
-    A server is exempt only if another check reports its failed start, so that the failure is never missed.
+    For a long-running server, the check is skipped only if the failed start already makes the run undecided.
+    Otherwise a server that never started could go unreported.
     """
     placed = facts.containers.get(program.container)
     if placed is not None and placed.service:  # Compose has seen it run

@@ -153,9 +153,10 @@ class TrafficRecoveryCheck:
             )
 
     def _judge_interrupted_recovery(self, name: str, attempts: Sequence[RequestAttempt]) -> Verdict:
-        """Return an undecided verdict if a permanent step, such as `stop`, came before traffic recovered.
+        """Return an undecided verdict if the scenario cut short the recovery of its traffic from a fault.
 
-        It is then unknown whether the traffic would have recovered from the earlier fault.
+        This happens if requests are still failing when a step such as `stop` disrupts the system for good. It
+        is then unknown whether the requests would have succeeded again.
         """
         facts, after = self.facts, self._attempts_after_faults(attempts)
         if not (facts.ended_disruptions and facts.permanent_disruptions and after) or any(

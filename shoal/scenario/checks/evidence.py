@@ -1,4 +1,4 @@
-"""Defines the input (Evidence) and the output (CheckResult) of the checks that decide a run's verdict."""
+"""Defines the input (RunObservations) and output (CheckResult) of the checks that decide a run's verdict."""
 
 from __future__ import annotations
 

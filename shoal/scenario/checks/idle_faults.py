@@ -69,9 +69,10 @@ def _has_no_successful_request(run: RunObservations, variant: ScenarioWithChange
 
 
 def check_random_faults_had_effect(drawn: Sequence[FaultEffectProtocol], source: str, remedy: str) -> Verdict:
-    """Return an undecided verdict unless a random fault had an effect.
+    """Return an undecided verdict unless at least one of the random faults ``drawn`` had an effect.
 
-    ``remedy`` is the advice for the case that the seed drew no fault at all.
+    ``source`` names the generator of the faults in the message. ``remedy`` is advice for the user, which is
+    shown if no fault was generated at all.
     """
     if not drawn:
         return _undecided_verdict([f"{source} drew no fault with this seed: {remedy}"])
@@ -84,7 +85,7 @@ def check_random_faults_had_effect(drawn: Sequence[FaultEffectProtocol], source:
 
 
 def check_unsupported_faults(run: RunObservations) -> Verdict:
-    """Return an undecided verdict if a fault cannot act in this world, or if its effect is unknown."""
+    """Return an undecided verdict if the engine could not apply a fault, or a fault's effect is unknown."""
     reasons = [
         f'"{fault.what}" cannot act here: {fault.unreached}' for fault in run.faults if fault.unreached
     ]

@@ -1,4 +1,4 @@
-"""Makes the result of a run from its evidence and its verdict."""
+"""Builds the Result of a run from the run's observations and its verdict."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from shoal.scenario.workload.traffic import SAMPLES_MAX, FinishedTrafficSamples,
 
 
 def check_traffic_limits(run: RunObservations) -> Verdict:
-    """Return whether each finished entry of `traffic` has kept its limits."""
+    """Return a verdict on whether each finished `traffic` entry met its error rate and latency limits."""
     return sum(
         (judge_error_rate_and_latency(traffic, run.parties) for traffic in run.traffic.finished), Verdict()
     )

@@ -42,7 +42,7 @@ def restart_policy(service: Service) -> str:
 
 
 def first_permitted_host(service: Service) -> str:
-    """Return the first host that meets the constraints of a service; node-1 if none does."""
+    """Return the first emulated host that meets a Compose service's placement constraints, or "node-1"."""
     known = _supported_constraints(service)
     named = (rule.value.lower() for rule in known if rule.is_equal and rule.key.lower() == "node.hostname")
     first = (f"node-{number}" for number in range(1, len(known) + 2))

@@ -1,4 +1,4 @@
-"""Rewrites a service of a Compose project for the host that starts it."""
+"""Rewrites Compose service definitions, so that `docker compose` can start them on an emulated host."""
 
 from __future__ import annotations
 

@@ -88,7 +88,11 @@ def replace_names_in_fields(
 
 
 def image_of(model: Model, service: str) -> str:
-    """Return a service's image name. Built images keep Compose's name, which other services may use."""
+    """Return the name of a Compose service's image.
+
+    A service without an `image` key gets Compose's default name, PROJECT-SERVICE. Shoal does not change that
+    name, because other services may refer to it.
+    """
     return str(model["services"][service].get("image") or f"{model['name']}-{service}")
 
 

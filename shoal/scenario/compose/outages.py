@@ -49,7 +49,10 @@ def with_updated_state_and_outages(service: ServiceResult, state: str, at: float
 
 
 class ContainerOutageRecorder:
-    """Polls the state of a project's containers. ``say`` gets a line of text for each change."""
+    """Polls the containers of a Compose project, and records when each goes down and comes back.
+
+    The callback ``say`` receives a progress message whenever a container's state changes.
+    """
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Chooses hosts for the services of a Compose project, and keeps together what must be together."""
+"""Assigns the services of a Compose project to emulated hosts, respecting which must share a host."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from shoal.scenario.compose.ties import same_host_requirements
 
 @dataclass(frozen=True, slots=True)
 class ColocationGroup:
-    """Services that belong on one host, with a sentence for each reason."""
+    """A group of Compose services that must run on the same emulated host, and the reasons why."""
 
     services: tuple[str, ...]
     reasons: tuple[str, ...] = ()

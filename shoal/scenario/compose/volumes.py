@@ -1,6 +1,7 @@
 """Defines the named volumes of a Compose project for a run.
 
-A volume that services on different hosts share lies on one of those hosts. The others bind its folder.
+If services on different emulated hosts share a volume, one of these hosts stores it. The other hosts
+bind-mount the volume's folder.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ def named_volumes(service: Service) -> list[str]:
 def volume_with_prefixed_name(key: str, volume: Volume) -> Volume:
     """Return a Compose volume definition renamed to `play_KEY`, unless the volume is external.
 
-    So a run never removes the volume in which the user keeps real data.
+    The separate name ensures that cleaning up after a run never deletes a volume with the user's real data.
     """
     return volume if volume.get("external") else {**volume, "name": run_name(key)}
 

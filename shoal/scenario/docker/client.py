@@ -1,4 +1,4 @@
-"""Creates and changes the networks and containers of a scenario through the Engine API, in either world."""
+"""Manages a scenario's networks and containers through the Engine API, on a live or simulated cluster."""
 
 from __future__ import annotations
 
@@ -74,7 +74,11 @@ class DockerClient(ContainerCommandRunner):
         return await self._testbed.request(node, "POST", "/networks/create", body)
 
     async def is_network_visible_on_node(self, node: str, name: str) -> bool:
-        """Return whether a node knows a network. Workers list unused overlays only with `scope=swarm`."""
+        """Return whether the network ``name`` can be inspected through the Engine API of a node.
+
+        A failed lookup is retried with `scope=swarm`, because a worker node otherwise hides the overlay
+        networks that it does not use.
+        """
         for query in ("", "?scope=swarm"):
             if (await self._testbed.request(node, "GET", f"/networks/{quote(name)}{query}")).code == 200:
                 return True
@@ -134,7 +138,7 @@ class DockerClient(ContainerCommandRunner):
         return outcome
 
     async def remove_container(self, name: str) -> Outcome:
-        """Remove a container, as `docker rm -f` does. Its data folders go with it."""
+        """Remove a container, as `docker rm -f` does, and delete the volumes of its data folders."""
         placed = self.containers.pop(name)
         query = "force=1&v=1" if placed.spec.data else "force=1"
         return await self._testbed.request(placed.node, "DELETE", f"/containers/{quote(name)}?{query}")

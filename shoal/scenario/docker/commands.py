@@ -150,7 +150,10 @@ class ContainerCommandRunner:
         return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S, is_own=True)
 
     async def send_http_request(self, source: str, request: HttpRequest, timeout_s: float = 2.0) -> Outcome:
-        """Send an HTTP request from container ``source``. The code is 0 if the response is as expected."""
+        """Send an HTTP request by running a command in the container ``source``.
+
+        The returned outcome has exit code 0 if the response has an expected HTTP status.
+        """
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
         command = ("timeout", self._format_timeout(timeout_s), *http_request_command(request))
         outcome = await self.execute(source, command, timeout_s + self._startup_grace_s, is_own=True)
@@ -184,11 +187,14 @@ class ContainerCommandRunner:
 
     @property
     def _startup_grace_s(self) -> float:
-        """The grace period beyond a command's own timeout. Slow process startup is not a failure."""
+        """The seconds added to a command's timeout to allow for a slow start of its process."""
         return TIMEOUT_S if self._testbed.world == "simulated" else STARTING_S
 
     def _format_timeout(self, timeout_s: float) -> str:
-        """Format a timeout as a command argument. Real BusyBox accepts only whole seconds."""
+        """Format a timeout in seconds as an argument for a command such as `timeout`.
+
+        Outside the simulator, the value is rounded up, because BusyBox accepts only whole seconds.
+        """
         return f"{timeout_s if self._testbed.world == 'simulated' else math.ceil(timeout_s):g}"
 
     async def measure_throughput(self, source: str, to: str, wanted: float) -> float:

@@ -16,7 +16,7 @@ NANOSECONDS = 1_000_000_000
 def service_create_request_body(
     name: str, spec: ScenarioService, secrets: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Return the body of POST /services/create. ``secrets`` are ids by name."""
+    """Return the request body for POST /services/create. ``secrets`` maps secret names to their ids."""
     body: dict[str, Any] = {
         "Name": name,
         "Labels": {},

@@ -24,7 +24,7 @@ class ServiceState:
 
     @property
     def is_converged(self) -> bool:
-        """Return whether all wanted tasks run, and no others."""
+        """Whether the service runs exactly its desired number of tasks, and has no outdated tasks."""
         return len(self.nodes) == self.wanted and not self.outdated
 
     def __str__(self) -> str:

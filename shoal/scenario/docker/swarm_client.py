@@ -107,7 +107,7 @@ class SwarmClient:
             raise StepFailed(str(state))
 
     async def _find_manager(self) -> str:
-        """Return a manager that answers; if there is none, the first node."""
+        """Return the name of a swarm manager that responds. If none does, fall back to the first node."""
         for node in self._living:
             try:
                 async with asyncio.timeout(ANSWER_S):

@@ -1,6 +1,7 @@
-"""Generates a scenario's random faults from a seed, as ordinary timeline steps.
+"""Generates a scenario's random faults from a seed.
 
-So they are reported like any other step, and a failing run can be shrunk.
+The faults become ordinary timeline steps, so they are reported like any other step, and can be removed one by
+one to shrink a failing scenario.
 """
 
 from __future__ import annotations

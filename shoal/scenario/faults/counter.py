@@ -98,7 +98,11 @@ class FaultEffectCounter:
                     self._record.close(fault, "host")
 
     def _is_fault_applied_by_node(self, step: model.AnyStep, node: str) -> bool:
-        """Return whether a node enforces a fault. Faults between containers act only on their hosts."""
+        """Return whether ``node`` takes part in applying the fault of a step.
+
+        A fault between specific containers is applied only by the nodes that run those containers. For any
+        other fault, the result is True.
+        """
         if not (isinstance(step, FaultStep) and step.containers and step.to):
             return True
         placed = (self._docker.containers.get(name) for name in (*step.containers, *step.to))
@@ -247,7 +251,7 @@ def _should_count_node_internal_calls(
 
 
 def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: SystemUnderTest) -> str:
-    """Return a hint for an idle fault: why it may have affected nothing, and what to change."""
+    """Return a hint that tells the user why a fault may have had no effect, and what to change."""
     if not fault.shares:
         return "its nodes were down: choose another time"
     is_own = set(fault.planes) <= {*OWN_PLANES}

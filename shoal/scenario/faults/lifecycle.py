@@ -223,7 +223,10 @@ class LifecycleStepExecutor:
         await self._record.undo_kill_or_pause(fault, "time")
 
     async def _undo_fault(self, fault: Fault, step: model.LifecycleStep) -> None:
-        """Restart or resume the target of a kill or pause. Report an error by callback instead of raising."""
+        """Restart or resume the node or container that a fault has killed or paused.
+
+        A failure to do so is not raised, but passed to the constructor's callback ``not_returned``.
+        """
         if step.container and step.container not in self._docker.containers:  # it is being replaced
             return
         try:

@@ -1,7 +1,8 @@
-"""Keeps a killed container from getting its addresses back, for `new_address`.
+"""Implements the `kill` option `new_address`, which restarts a container with different IP addresses.
 
-A network gives out the lowest free address, or the next in turn. So other containers are started until one
-gets the old address or a higher one, as happens in a deployment.
+A network assigns either the lowest free address, or the next address in sequence. While the container is
+down, placeholder containers are therefore started until one of them gets the old address or a higher address.
+Real deployments lose addresses to other containers in the same way.
 """
 
 from __future__ import annotations

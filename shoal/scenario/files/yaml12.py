@@ -48,7 +48,7 @@ class Yaml12Loader(yaml.SafeLoader):
         self._count = 0
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
-        """Compose the next node, and enforce DEPTH_MAX and NODES_MAX."""
+        """Parse the next YAML node, and raise an error if the document is too large or too deeply nested."""
         self._depth += 1
         self._count += 1
         if self._depth > DEPTH_MAX or self._count > NODES_MAX:
@@ -70,7 +70,7 @@ for _name, _pattern, _first in _CORE:
 
 
 def parse_scalar_node(node: yaml.ScalarNode) -> Any:
-    """Return the value of a node: None, a bool, a number or text. Raises ValueError."""
+    """Convert a YAML scalar to None, a bool, a number or a string. Raises ValueError if it is invalid."""
     text = str(node.value)
     match node.tag.removeprefix(_TAG):
         case "str":

@@ -70,7 +70,7 @@ class Invariant:
         return ()
 
     def make_finding(self, at: float, message: str) -> Finding:
-        """Return a finding about this rule. ``at`` is in seconds since the start."""
+        """Return a finding that says this invariant was violated ``at`` seconds into the run."""
         return Finding("invariant", message, at, subject=self.name)
 
     @property
@@ -116,7 +116,10 @@ class ConvergenceInvariant(Invariant):
         raise NotImplementedError
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """Report lasting mismatches. Skip nodes that have faults or are disconnected from the store."""
+        """Return a finding for each mismatch between a node and the store that has lasted too long.
+
+        Nodes that have an active fault, or are disconnected from the store, are not checked.
+        """
         return self.violations_past_grace_period(
             snapshot.at, self.find_mismatches(snapshot, connected_fault_free_nodes(snapshot))
         )

@@ -27,9 +27,9 @@ SOURCES = {ethernet.IPV4: slice(26, 30), ethernet.IPV6: slice(22, 38)}
 
 
 class NetworkIsolationInvariant(Invariant):
-    """Checks that each frame is delivered in the network where it was sent.
+    """Checks that each Ethernet frame is delivered only in the network in which it was sent.
 
-    A frame without a known sender is assumed to come from outside.
+    A frame that no node was seen to send is assumed to come from outside the cluster.
     """
 
     name = "apart"
@@ -83,7 +83,7 @@ class NetworkIsolationInvariant(Invariant):
         return ()
 
     def _report_once(self, at: float, what: str) -> list[Finding]:
-        """Report the same violation only once."""
+        """Return a list with a finding for the violation ``what``, or [] if it was already reported."""
         if what in self._reported:
             return []
         self._reported[what] = None

@@ -32,7 +32,7 @@ NAMED_MAX = 12
 """How many operations a message names."""
 
 States = frozenset[tuple[Hashable, int]]
-"""The possible owners of a register, each with the unanswered operations that have led to it (Search)."""
+"""The possible owners of an address, each with a bit mask of the unanswered operations that led to it."""
 AddressKey = tuple[str, str, str]
 """Store, network id, address."""
 

@@ -74,9 +74,10 @@ class DnsInvariant(ConvergenceInvariant):
 def _keep_only_expected_records(
     names: Mapping[str, tuple[str, ...]], expected: Mapping[str, tuple[str, ...]]
 ) -> dict[str, tuple[str, ...]]:
-    """Return only the DNS names and addresses that also occur in ``expected``.
+    """Filter the DNS records ``names`` down to the names and addresses that occur in ``expected``.
 
-    Extra records cannot be checked in macvlan and ipvlan networks, whose task addresses snapshots lack.
+    This is needed for macvlan and ipvlan networks. A swarm snapshot does not contain the addresses of tasks
+    in these networks, so their valid records would look like errors.
     """
     return {
         name: tuple(address for address in names.get(name, ()) if address in expected[name])

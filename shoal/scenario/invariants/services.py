@@ -46,9 +46,9 @@ class NoStaleLeaderWritesInvariant(Invariant):
 
 
 class ReplicaCountInvariant(Invariant):
-    """Checks that each service has the desired number of tasks, while no node has a fault.
+    """Checks that each swarm service has its desired number of tasks whenever no fault is active.
 
-    Pending tasks without a node count too.
+    The number includes pending tasks, which have not been assigned to a node yet.
     """
 
     name = "replicas"

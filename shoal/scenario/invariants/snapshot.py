@@ -1,8 +1,7 @@
 """Defines snapshots: the state of the store and of every node at one moment.
 
-Both worlds use these values. A simulated world reads them directly from its agents, a live cluster over gRPC
-and from etcd. Some fields are known in only one of the worlds; in the other they are None or empty, and
-invariants skip them.
+A simulation reads this state directly from its nodes. A live cluster fetches it over gRPC and from etcd. A
+field that the current engine cannot provide is None or empty, and the invariants skip that field.
 """
 
 from __future__ import annotations

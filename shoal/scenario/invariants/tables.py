@@ -120,7 +120,10 @@ def _overlay_subnets_by_vni(snapshot: SwarmSnapshot) -> dict[int, Subnet]:
 def _table_entry_mismatches(
     node: NodeSnapshot, tables: ForwardingTablesSnapshot, subnet: Subnet, underlay: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
-    """Yield each wrong entry of one segment's tables: its address, and a description."""
+    """Compare a node's forwarding and ARP tables for an overlay subnet with that subnet's endpoints.
+
+    Yield (MAC or IP address, description) for each entry that is missing, wrong or stale.
+    """
     remote = dict(tables.remote)
     neighbors = dict(tables.neighbors)
     for owner, macs in subnet.macs.items():

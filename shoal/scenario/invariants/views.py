@@ -51,7 +51,10 @@ class MembershipInvariant(ConvergenceInvariant):
 
 
 class ViewMatchesStoreInvariant(ConvergenceInvariant):
-    """Compares each node's view with the store: every key in a simulation, only the revision when live."""
+    """Checks that each node's in-memory copy of the store matches the store itself.
+
+    In a simulation, every key is compared. On a live cluster, only the store's revision number is compared.
+    """
 
     name = "views"
     description = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."

@@ -86,7 +86,10 @@ class InvariantRunner:
             self.on_snapshot(await testbed.take_swarm_snapshot())
 
     def on_snapshot(self, snapshot: SwarmSnapshot) -> None:
-        """Check a snapshot against all invariants, unless it is inconsistent."""
+        """Check a snapshot of the swarm against all invariants.
+
+        The check is skipped if a live cluster changed while the snapshot was being taken.
+        """
         for read in self.readers:
             read(snapshot)
         before, self._seen_at = self._seen_at, snapshot.at

@@ -50,8 +50,9 @@ class InfrastructureSlowdown:
     def may_explain_finding_at(self, at: float, *, is_history: bool) -> bool:
         """Return whether this stall of Shoal or the machine may have caused a finding at time ``at``.
 
-        Set ``is_history`` for a consistency violation, such as a lost write. Only a stall that has acted as a
-        fault can explain such a finding.
+        Set ``is_history`` if the finding is a consistency violation, such as a lost write. Mere slowness
+        cannot cause that, so the stall then counts only if it was severe enough to act like an injected
+        fault.
         """
         # Work that was slowed down is late by the trouble's length at most. A stall can set off more.
         after_s = min(RECENT_S, self.ended - self.began) if self.is_load else RECENT_S

@@ -33,9 +33,10 @@ NOT_PINGED = "containers were not pinged, because another fault was active or ab
 
 
 class SwarmConvergenceCheck:
-    """Finds out whether all nodes of a swarm agree with its store.
+    """Checks whether the membership, views, forwarding tables and DNS records of all nodes match the store.
 
-    The rules are those of the invariants, but without their grace period or their exemption of faulty nodes.
+    It reuses the comparisons of the swarm's invariants. Unlike an invariant, it reports even a brief
+    mismatch, and also checks nodes that have an active fault.
     """
 
     def __init__(self) -> None:

@@ -187,9 +187,10 @@ class WatchRecorder:
         }
 
     async def wait_for_role(self, step: WaitStep) -> None:
-        """Wait until enough containers have a role. Raises StepFailed after the step's `within`.
+        """Wait until as many containers as a `wait` step requires have a role, such as `role=master`.
 
-        Raises Undecided instead if the containers that answered too slowly could have had the role.
+        Raises StepFailed after ``step.within`` seconds. Raises Undecided instead if the watch command timed
+        out in some containers, and those containers could have made up the required number.
         """
         deadline, name = self._testbed.now() + step.within, step.until.partition("=")[0]
         if step.count == 1 and not step.containers:

@@ -1,4 +1,4 @@
-"""Places a Compose project on hosts, so that the loss of a host hits only one service if possible."""
+"""Spreads a Compose project over emulated hosts, so that killing a host hits only one service if possible."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ HOSTS_MAX = 6
 
 
 class PublishedPort(NamedTuple):
-    """A TCP port of a service. ``outside`` is 0 if the host chooses it."""
+    """A TCP port that a Compose service publishes.
+
+    ``inside`` is the container's port. ``outside`` is the published port, or 0 if Docker picks a free port.
+    """
 
     service: str
     inside: int

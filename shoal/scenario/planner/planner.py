@@ -100,7 +100,11 @@ class FaultExperimentRunner:
         self._baseline: FaultFreeBaseline
 
     async def run(self, start: Callable[[], AbstractAsyncContextManager[ProjectUnderTest]]) -> None:
-        """Run all experiments. ``start`` starts the project afresh, or raises ExperimentsStopped."""
+        """Plan and run all fault experiments, and store their outcomes in ``self.result``.
+
+        The callback ``start`` returns a context manager that starts a fresh copy of the Compose project. If
+        that raises ExperimentsStopped, the experiments end, and the result records the reason.
+        """
         self._start = start
         async with self._running:
             try:

@@ -17,7 +17,10 @@ def is_background_step(step: model.AnyStep) -> bool:
 
 
 class BackgroundStepRunner:
-    """The background steps of one run. ``do`` executes a step, and records its result."""
+    """Runs the steps that have `background: true`, each in its own asyncio task.
+
+    The caller supplies the callback ``do``, which executes a step and records its result.
+    """
 
     def __init__(self, tasks: TaskScope, do: Callable[[int, model.AnyStep], Awaitable[object]]) -> None:
         self._tasks, self._do = tasks, do

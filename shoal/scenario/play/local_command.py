@@ -34,7 +34,10 @@ class _OutputCollectingProtocol(asyncio.SubprocessProtocol):
 
 
 async def run_local_command(command: tuple[str, ...], folder: str, limit_s: float) -> Outcome:
-    """Run a command without a shell or input. At its end, or after ``limit_s``, kill its process group."""
+    """Run a command on the user's real machine, without a shell or stdin, and return its outcome.
+
+    The command's whole process group is killed when the command exits, or after ``limit_s`` seconds.
+    """
     try:
         transport, process = await asyncio.get_running_loop().subprocess_exec(
             _OutputCollectingProtocol,

@@ -66,7 +66,7 @@ class RunLog:
         self._verdicts[step] = self._verdicts.get(step, Verdict()) + verdict
 
     def fail_run(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
-        """Fail the run now."""
+        """Add a failure to the run's verdict, with the latest packets and node requests as context."""
         packets, exchanges = self._observer.packets.report_lines(), self._observer.exchanges.report_lines()
         finding = Finding(kind, text, self._now(), subject=subject, packets=packets, exchanges=exchanges)
         self.add_verdict(Verdict((finding,)), step)
@@ -100,7 +100,7 @@ class RunLog:
         return next((finding for verdict in self._verdicts.values() for finding in verdict.findings), None)
 
     def verdict(self, checked: Verdict) -> Verdict:
-        """Return the run's overall verdict, which combines the logged failures with ``checked``."""
+        """Return the run's overall verdict: the logged failures plus ``checked``, the checks' verdict."""
         if checked != self._checked:
             self._log_verdict_messages(checked)
         self._checked = checked

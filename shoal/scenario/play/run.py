@@ -156,7 +156,7 @@ class Run:
             self.watches.start(name, watch, self.tasks)
 
     def on_membership_change(self) -> None:
-        """Stop checking that all hosts agree, because a host leaves the swarm or joins another swarm."""
+        """Turn off the swarm's recovery and convergence checks, because a host leaves or joins a swarm."""
         self._lease_s, self.stalls.expects_members = None, False
         self.invariants.set_invariants([rule for rule in self.invariants.invariants if not rule.within_s])
         self.log.log_progress(
@@ -364,7 +364,11 @@ def _add_context_to_findings(
 
 
 def _should_throttle_snapshots(run: Run, services: ServiceHistory) -> bool:
-    """Return whether snapshots should be rare, because they are expensive and the scenario needs none."""
+    """Return whether to take snapshots of the swarm's state less often than usual.
+
+    This is the case if polling is expensive on the testbed, the scenario names no invariants, and no swarm
+    service has been seen.
+    """
     return run.testbed.avoids_polling and not (run.scenario.invariants or services.answers)
 
 

@@ -59,9 +59,9 @@ class ScriptActivityTracker:
         return faults
 
     def track_rng_use(self, rng: random.Random) -> None:
-        """Watch the script's random generator.
+        """Remember the state of the script's random generator, to detect later whether the script used it.
 
-        Once the script uses it, the script's faults count as random.
+        If it did, the script's faults are treated as random faults: only one of them needs to have an effect.
         """
         unused = rng.getstate()
         self.is_random = lambda: rng.getstate() != unused

@@ -89,7 +89,10 @@ async def _execute_in_order(run: Run, scenario: model.Scenario) -> bool:
 
 
 def _with_default_exec_timeout(step: model.AnyStep) -> model.AnyStep:
-    """Make the default timeout of an `exec` step explicit, so that a hanging command fails the lab."""
+    """Return an `exec` step with the default `timeout` filled in, if it sets no time limit of its own.
+
+    With an explicit timeout, a hanging command counts as a failure. Other steps are returned unchanged.
+    """
     if isinstance(step, model.ExecStep) and step.timeout is None and not step.within:
         return replace(step, timeout=Seconds(COMMAND_S))
     return step

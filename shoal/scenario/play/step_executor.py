@@ -60,9 +60,10 @@ class StepExecutor:
         )
 
     async def execute_step(self, number: int, step: model.AnyStep, seed: int = 0) -> str:
-        """Execute a step. Return its command's output, or a fault's warnings.
+        """Execute a scenario step, and return its command's output or the warnings about its fault, if any.
 
-        Raises StepFailed, StepSkipped and Unsupported; Undecided if a watch did not answer in time.
+        Raises StepFailed if the step fails, StepSkipped if an optional step fails, and Unsupported if the
+        step is not possible in this run. Raises Undecided if a watch command did not answer in time.
         """
         match step:
             case FaultStep() | model.DiskStep():

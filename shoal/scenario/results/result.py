@@ -197,9 +197,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def failures(self) -> tuple[Finding, ...]:
-        """Return why the run did not pass: the findings or, without any, the reasons why it is undecided.
+        """The reasons why the run did not pass, as findings.
 
-        So `assert not result.failures` never holds for an undecided run.
+        For an undecided run, each reason for that verdict becomes a finding of the kind "undecided". This
+        ensures that `assert not result.failures` succeeds only if the run has passed.
         """
         return self.verdict.findings or tuple(
             Finding("undecided", f"not decided: {reason}", self.lasted_s) for reason in self.undecided

@@ -43,7 +43,10 @@ class RequestStatistics(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StatisticsAroundFault(msgspec.Struct, frozen=True, kw_only=True):
-    """The error rates and latencies before, during and after one fault. A phase without requests is None."""
+    """The error rates and latencies of the requests before, during and after one fault.
+
+    The field ``before``, ``during`` or ``after`` is None if there was no request in that period.
+    """
 
     step: int
     what: str

@@ -40,7 +40,10 @@ Problem: TypeAlias = limits.Problem
 
 
 def problems(scenario: Scenario) -> Iterator[Problem]:
-    """Yield (path, message) for each validation error. The user sees the first one."""
+    """Validate a scenario, and yield (path in the file, message) for each error.
+
+    The order matters, because only the first error is shown to the user.
+    """
     if not 1 <= scenario.nodes <= model.NODES_MAX:
         yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} nodes, not {scenario.nodes}"
         return

@@ -27,9 +27,10 @@ def container_name_problems(scenario: Scenario) -> Iterator[Problem]:
 
 
 def folder_problems(scenario: Scenario, beside: Path) -> Iterator[Problem]:
-    """Yield (path, message) for each `files` folder that is missing, or is outside the folder ``beside``.
+    """Yield (path, message) for each `files` folder that is missing, or is outside the scenario's folder.
 
-    ``beside`` holds the scenario file. So an untrusted scenario cannot mount the user's other files.
+    ``beside`` is the folder that contains the scenario file. Folders outside it are rejected so that an
+    untrusted scenario cannot mount the user's other files.
     """
     for key, program in all_programs(scenario):
         folder = (beside / program.files).resolve()

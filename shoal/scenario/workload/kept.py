@@ -145,7 +145,11 @@ def _judge_stored_workload(
 
 
 def export_for_jepsen(workload: WorkloadResult, basis: WorkloadVerdictInputs) -> Iterator[str]:
-    """Yield a workload's history in Jepsen's format, with all that is needed to get the same verdict."""
+    """Yield the lines of a workload's history in Jepsen's format.
+
+    The judge's options and the system's final state are included as metadata, so that `shoal judge` reaches
+    the same verdict from the exported file.
+    """
     history, terms, ending = build_judge_inputs(workload.model, workload.operations, basis)
     note = ExportedRunMetadata(
         terms=terms,

@@ -55,7 +55,10 @@ class OperationRunner:
         now: Callable[[], float],
         pause: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """``pause`` is awaited between the statements of a transaction."""
+        """Prepare to perform a workload's operations, and to add them to ``recording``.
+
+        The optional callback ``pause`` is awaited between the statements of a transaction.
+        """
         self._pause = pause
         self._recording, self._spec, self._model = recording, recording.spec, recording.model
         self._timestamps = OrderedTimestampSource(now)

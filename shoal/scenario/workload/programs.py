@@ -127,7 +127,7 @@ class PersistentClientProcess:
         return self._channel is not None
 
     def count_abandoned_processes(self) -> int:
-        """Return how many discarded client processes of this session have not exited yet."""
+        """Return how many of this client's earlier processes were discarded, but have not exited yet."""
         self._replaced = [channel for channel in self._replaced if not channel.has_ended]
         return len(self._replaced)
 
@@ -164,9 +164,10 @@ class PersistentClientProcess:
         return self._abandon_unresponsive_process(channel, timeout_s) if reply is None else Outcome(0, reply)
 
     def discard_after_unclear_reply(self, said: str, *, is_unreadable: bool) -> None:
-        """Discard the client process after an inconclusive reply, unless its replies have end markers.
+        """Discard the client process after a reply that shows neither success nor failure.
 
-        Without markers, the text may have been a stray line, and all later replies would be out of step.
+        The reply may have been a stray line of output, so that later replies would be matched to the wrong
+        statements. The process is kept if the client has an `echo` statement, which marks where replies end.
         """
         if not self._echo:
             self.discard_process()
@@ -198,7 +199,7 @@ class PersistentClientProcess:
         return None
 
     async def _start(self) -> None:
-        """Start the client program, and discard its greeting. Raises CommandNotStarted."""
+        """Start the client process, such as psql, and skip its startup output. Raises CommandNotStarted."""
         self.discard_process()
         await self._testbed.sleep_until(self._started_at + RESTART_S)
         await self._starts.wait_for_turn()

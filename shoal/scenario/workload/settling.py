@@ -189,7 +189,10 @@ class FinalReadRunner:
         return ReplicaReadComparison(self._judge, [*self._history, *newer], phase)
 
     async def _read_all_keys(self, client: Client, phase: Phase) -> None:
-        """Read all keys, stopping at a failure. A queue is read until it is empty, up to a limit."""
+        """Read each of the workload's keys through one client, and stop at a key that cannot be read.
+
+        A queue is drained by repeated dequeues: at most as many as there are operations in the history.
+        """
         for number, key in enumerate(self._keys):
             request = Request(self._model.read, key=key)
             for _ in range(len(self._recording.operations) if self._model.read_takes else 1):

@@ -15,7 +15,10 @@ STDERR_MAX = 4096
 
 
 class ExecStreams:
-    """Buffers the output of a running command. ``send`` writes to its stdin, and closes stdin with b""."""
+    """The stdin, stdout and stderr of a command that is running in a container.
+
+    Output is buffered until it is read. Call ``send(data)`` to write to stdin, and ``send(b"")`` to close it.
+    """
 
     def __init__(self, send: Callable[[bytes], None], hang_up: Callable[[], object]) -> None:
         self.send, self.hang_up = send, hang_up

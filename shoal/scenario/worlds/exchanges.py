@@ -46,7 +46,7 @@ class NodeRequestRecord(msgspec.Struct, frozen=True):
     """SWARM, OWN, or the name of another node."""
     verb: str
     about: object = ""
-    """A key, a prefix, a Transaction, a Batch, or text to show after the verb."""
+    """A key, a prefix, a Transaction, a WatchEventBatch, or text to show after the verb."""
     answer: object = None
     problem: str = ""
     """The error message, if there was no response."""
@@ -56,7 +56,7 @@ class NodeRequestRecord(msgspec.Struct, frozen=True):
 
     @property
     def is_routine_success(self) -> bool:
-        """Whether this is a successful periodic or read-only exchange, which would not explain a failure."""
+        """Whether this is a successful read, heartbeat or similar request, which failure reports omit."""
         is_known = self.verb == "watch event" and self.to == OWN  # the transaction itself comes just before
         return not self.problem and (is_known or self.verb in ("get", "list", "renew", "probe", "announce"))
 

@@ -64,7 +64,7 @@ class PacketLog:
 
 
 def _was_frame_received(steps: list[tuple[float, str, ObservedFrameHop]], number: int) -> bool:
-    """Return whether another node received the frame that was sent in hop ``number``."""
+    """Return whether the packet log ``steps`` shows the arrival of the frame sent in ``steps[number]``."""
     sent_at, _, sent = steps[number]
     return any(
         hop.forwarding_stage == "receive" and hop.frame == sent.frame and at > sent_at - FLIGHT_S

@@ -84,7 +84,7 @@ class ArmedCrashPoint(Protocol):
 
 
 class DataFolderFaultInjector(Protocol):
-    """The data folders of one container."""
+    """The interface for injecting crash points and power failures into one container's data folders."""
 
     async def arm_crash_point(self, point: CrashPoint, seed: str) -> ArmedCrashPoint:
         """Arm a crash point, at which the container's program will be stopped. Raises Unsupported."""
@@ -178,7 +178,10 @@ class HostController(Protocol):
         """
 
     async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
-        """Return the data folders of a container. Raises Unsupported, and NodeError if its node is away."""
+        """Return an object that injects crash points and power failures into a container's data folders.
+
+        Raises Unsupported if that is not possible, and NodeError if the container's node cannot be reached.
+        """
 
     def data_losses(self, node: str, model: DiskModel = "strict") -> Mapping[str, PowerFailureDataLoss]:
         """Return the unsynced data that each container lost in the kill of ``node`` that just happened."""

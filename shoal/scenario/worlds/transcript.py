@@ -1,4 +1,4 @@
-"""Assembles the output of containers into lines, and records gaps in it. Both worlds use it."""
+"""Assembles the output of containers into lines, and records where output was lost, in every engine."""
 
 from __future__ import annotations
 
@@ -188,9 +188,9 @@ class ContainerOutputCollector:
         *,
         with_lines: bool = True,
     ) -> ContainerOutput:
-        """Return the output of the containers for which the predicate ``counts`` is true.
+        """Return the output that containers have printed so far, with times relative to ``start``.
 
-        Times in the result are relative to ``start``.
+        ``counts`` is a filter function that selects the containers to include. By default, all are included.
         """
         logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
         parts = [
