@@ -101,9 +101,9 @@ class TaskContainerSpecPredictor:
     host: str
 
     def predict_container_spec(self, spec: ServiceSpec) -> tuple[ContainerSpec, ImageBaseAndLayers]:
-        """Predict the container spec and image files that a task of this service would have.
+        """Predict the container spec and image files that a task of this service would have on this node.
 
-        Raises NodeError.
+        If the node does not have the image, no image files are listed. Raises NodeError.
         """
         task = TaskRecord(
             id="0",

@@ -22,9 +22,10 @@ def sorted_by_id(records: Mapping[str, Item]) -> Sequence[Item]:
 
 
 def find(kind: str, found: Iterable[Item], term: str, name: Callable[[Item], str]) -> Item:
-    """Find a record as the engine does: by id, else by name, else by id prefix.
+    """Return the record in ``found`` whose id, name or id prefix is ``term``, tried in that order.
 
-    ``kind`` names the type of record in error messages. Raises NotFound, InvalidParameter.
+    ``kind`` names the type of record in error messages. Raises NotFound if no record matches, and
+    InvalidParameter if several do.
     """
     items = list(found)
     matches = [item for item in items if item.id == term]

@@ -89,7 +89,10 @@ def _normalize_endpoint(endpoint: ServiceEndpointSpec | None) -> ServiceEndpoint
 
 
 def _normalize_port(port: ServicePort) -> ServicePort:
-    """Normalize a port's protocol and publish mode. As in the engine, unknown values mean the default."""
+    """Normalize the protocol and publish mode of a service's port.
+
+    As in Docker, an unknown protocol becomes "tcp", and an unknown mode becomes "ingress".
+    """
     protocol, mode = port.protocol.lower(), port.publish_mode.lower()
     return replace(
         port,

@@ -74,7 +74,10 @@ class SecretKeyManager:
         )
 
     def read(self, secret: SecretRecord) -> bytes | None:
-        """Return a secret's plaintext; None if this node has no key for it (yet). Raises Failed."""
+        """Decrypt a swarm secret, or return None if this node has not been given the secret's key.
+
+        Raises Failed if decryption fails.
+        """
         held = self._swarm.view.services.secret_keys.get(secret.id, {}).get(self._membership.me.id)
         if held is None or held.public_key != self._membership.public_key:
             return None

@@ -37,7 +37,10 @@ from .virtual_addresses import release_virtual_ips, reserve_virtual_ips
 
 
 def create_service(view: View, service: ServiceRecord, rng: random.Random | None = None) -> Transaction:
-    """Create a service with its ports and virtual addresses. Raises NodeError."""
+    """Build the transaction that creates a service, and allocates its published ports and virtual IPs.
+
+    Raises NodeError, for example if the service's name is taken.
+    """
     others = list(view.services.by_id.values())
     check_no_explicit_ingress(view, service.spec)
     check_ports(service.spec, others)
@@ -53,7 +56,10 @@ def create_service(view: View, service: ServiceRecord, rng: random.Random | None
 def update_service(
     view: View, identity: str, version: int, spec: ServiceSpec, now: str, rng: random.Random | None = None
 ) -> Transaction:
-    """Give a service a new spec, and clear the status of its previous update. Raises NodeError."""
+    """Build the transaction that replaces a service's spec, and clears its rolling update status.
+
+    Raises NodeError, for example if the service has changed since the client read ``version``.
+    """
     before = _get_service(view, identity)
     check_no_explicit_ingress(view, spec)
     if spec.endpoint_spec != before.spec.endpoint_spec:
@@ -98,7 +104,10 @@ def roll_back_update(
 
 
 def remove_service(view: View, identity: str) -> Transaction:
-    """Remove a service and release its addresses. The leader then removes its tasks. Raises NotFound."""
+    """Build the transaction that removes a service, and releases its virtual IPs.
+
+    The swarm's leader removes the service's tasks afterwards. Raises NotFound if there is no such service.
+    """
     key = keys.SERVICES + identity
     held = _get_service(view, identity).virtual_addresses
     operations = (Delete(key), *release_virtual_ips(view, identity, held, held))

@@ -133,7 +133,10 @@ class Services:
         return spec
 
     def _with_network_id(self, attachment: NetworkAttachment) -> NetworkAttachment:
-        """Replace a network's name by its id. Raises NotFound, Forbidden."""
+        """Return a service's network attachment, with the swarm network's name replaced by its id.
+
+        Raises NotFound if there is no such network, and Forbidden if services may not use it.
+        """
         try:
             return replace(attachment, target=self._find_network(attachment.target, "swarm").id)
         except NotFound:

@@ -186,7 +186,10 @@ class TaskController:
             instance.private_files = ()
 
     def _read_secrets_and_configs(self) -> Sequence[MemoryOnlyFile] | None:
-        """Return the task's secrets and configs; None if the node cannot read them yet. Raises Failed."""
+        """Return the secret and config files to mount into the task's container. Raises Failed.
+
+        Return None if this node has not yet received the key that decrypts one of the secrets.
+        """
         view = self._context.swarm.view
         values = template_values(self._task, view, self._context.host)
         return secret_and_config_files(self._task, view.services, self._context.access, values)
@@ -249,7 +252,10 @@ class TaskController:
             await remove_container(self._context, container.id)
 
     def _find_container(self) -> ContainerRecord | None:
-        """Return the task's container, if it exists. Prefer its id, since users may have renamed it."""
+        """Return the task's container, or None if it does not exist.
+
+        Once the container's id is known, the lookup uses the id, because a user may rename the container.
+        """
         try:
             return self._context.containers.find(self._status.container or self._task.name)
         except NodeError:
@@ -264,7 +270,10 @@ class TaskController:
     def _report_status(
         self, state: TaskState, message: str = "", error: str = "", *, leaving: bool = False
     ) -> None:
-        """Report the task's status to the swarm. An empty ``message`` keeps the previous one."""
+        """Queue the task's new status to be written to the swarm's store.
+
+        If ``message`` is empty, the status keeps its previous message.
+        """
         container = self._find_container()
         known = container.state if container is not None else None
         is_new = state != self._status.state

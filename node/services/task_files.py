@@ -90,7 +90,10 @@ def _file_to_mount(folder: str, target: SecretOrConfigFileTarget, data: bytes) -
 
 
 def _parse_numeric_id(text: str) -> int:
-    """Parse a numeric uid or gid. As in the engine, names are not resolved. Raises Failed."""
+    """Parse the UID or GID of a secret or config file. An empty string means 0.
+
+    Raises Failed if the text is not a number: as in Docker, user and group names are not accepted.
+    """
     if text and not _ID.fullmatch(text):
         raise Failed(f'strconv.Atoi: parsing "{text}": invalid syntax')
     return int(text or 0)

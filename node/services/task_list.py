@@ -50,7 +50,10 @@ class TaskDetails:
 
 
 class Tasks:
-    """Lists and finds the tasks of all services. ``cache`` returns the swarm's store cache on a manager."""
+    """Lists and finds the tasks of all swarm services, as for `docker service ps`.
+
+    ``cache`` is a function that returns this node's cache of the swarm's store. It works only on a manager.
+    """
 
     def __init__(self, cache: Callable[[], StoreCache]) -> None:
         self._cache = cache

@@ -79,9 +79,10 @@ class TaskLogReader:
             raise Unavailable(f"node {task.node} is not available") from None
 
     def answer(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Serve another node's log request.
+        """Handle another node's request for a task's log, and return the log as a stream.
 
-        Raises NodeUnreachable if it is malformed or not from a manager.
+        Raises NodeUnreachable if the encoded request, ``wanted``, is malformed, or if ``sender`` is not a
+        manager.
         """
         node = self._swarm.view.nodes.get(sender)
         if node is None or node.role != "manager":

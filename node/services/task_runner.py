@@ -28,7 +28,10 @@ class TaskRunner:
         context.swarm.listeners.append(self._on_changes)
 
     async def run(self) -> None:
-        """Resume this node's tasks, remove orphaned containers, then write statuses until cancelled."""
+        """Run the swarm tasks assigned to this node, and report their statuses, until cancelled.
+
+        At startup, also remove any containers whose tasks are no longer assigned to this node.
+        """
         await self._restored.wait()
         await self._swarm.wait_until(lambda view: view.revision > 0)
         tasks = self._swarm.view.services.tasks_on_node(self._membership.me.id)

@@ -151,7 +151,7 @@ def release_virtual_ips(
 
 
 def _uses_virtual_ip(spec: ServiceSpec) -> bool:
-    """Return whether the service's name resolves to a virtual IP, not to its tasks (dnsrr)."""
+    """Return whether a service has a virtual IP, which is the case unless its endpoint mode is `dnsrr`."""
     return spec.endpoint_spec is None or spec.endpoint_spec.mode != "dnsrr"
 
 

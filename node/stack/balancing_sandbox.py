@@ -98,7 +98,10 @@ class LoadBalancerSandbox(Sandbox):
         return b"" if whole is None else replace(whole, options=b"").emit()
 
     def _forward_through_balancer(self, packet: bytes, now: float) -> bool:
-        """Forward a packet through the balancer, or drop it. Return False if it is for the local stack."""
+        """Let the load balancer forward or drop a packet, and return True if it has done so.
+
+        Return False if the packet belongs to no service, so that the sandbox's own IP stack must handle it.
+        """
         try:
             if packet[9] == ipv4.PROTOCOL_ICMP:
                 error = self.balancer.translate_icmp_error(ipv4.parse(packet))

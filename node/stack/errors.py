@@ -7,12 +7,12 @@ import os
 
 
 def os_error(number: int) -> OSError:
-    """Return an OSError for an errno, with the system's message; Python picks the subclass."""
+    """Return the exception that Python raises for an errno, such as BrokenPipeError for EPIPE."""
     return OSError(number, os.strerror(number))
 
 
 class MessageTooLong(OSError):
-    """EMSGSIZE; ``mtu`` is the largest size in bytes that fits."""
+    """The OSError (EMSGSIZE) for a packet that is too large to send. ``mtu`` is the size limit in bytes."""
 
     def __init__(self, mtu: int) -> None:
         super().__init__(errno.EMSGSIZE, os.strerror(errno.EMSGSIZE))

@@ -59,7 +59,7 @@ Admit = Callable[[Packet, float], PacketRejection | None]
 
 @dataclass(slots=True)
 class FirewallHooks:
-    """A host's firewall and NAT rules. The default accepts all packets unchanged."""
+    """The firewall and NAT rules of an emulated host. With no rules set, all packets pass unchanged."""
 
     admit: Admit | None = None
     judge: Filter | None = None

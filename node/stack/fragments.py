@@ -111,7 +111,7 @@ def _fragment_memory_bytes(fragment: Packet) -> int:
 
 
 def _fits_queued_fragments(queue: _FragmentQueue, fragment: Packet) -> bool:
-    """Whether a fragment is valid and consistent with those already queued."""
+    """Whether an IP fragment is valid, and consistent with the fragments received so far for its packet."""
     begin, end = fragment.fragment_offset, fragment.fragment_offset + len(fragment.payload)
     options = queue.fragments.get(0, fragment).options  # the whole packet gets those of the first fragment
     if begin == end or len(options) + max(end, queue.length or 0) > ip.max_payload_length(fragment.source):

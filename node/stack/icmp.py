@@ -190,7 +190,10 @@ class IcmpLayer:
 
 
 def _parse_quoted_packet(quoted: bytes, address_bytes: int) -> QuotedPacket | None:
-    """Parse the packet that an ICMP error quotes. It is truncated, so its length field is not checked."""
+    """Parse the start of the offending packet that an ICMP error carries; return None if it is invalid.
+
+    The IP length field is not checked, because an ICMP error may carry only part of the packet.
+    """
     head = ip.peek_ip_header(quoted)
     if (
         head is None

@@ -55,7 +55,10 @@ class Neighbor:
 
 @dataclass(frozen=True, slots=True)
 class ArpRequest:
-    """Tells the stack to send an ARP request for ``address``: to ``mac``, or as a broadcast if None."""
+    """Tells the IP stack to send an ARP request for ``address``.
+
+    The request is unicast to ``mac``, or broadcast if ``mac`` is None.
+    """
 
     interface: str
     address: bytes
@@ -188,7 +191,10 @@ class NeighborTable:
     def schedule_gratuitous_arps(
         self, interface: str, address: bytes, how: GratuitousArpSchedule, now: float
     ) -> None:
-        """Schedule gratuitous ARPs for a local address, the first one now."""
+        """Schedule the gratuitous ARPs that announce a local IP address, starting immediately.
+
+        ``how`` gives the number of announcements, and the interval between them.
+        """
         announcement = ArpAnnouncement(interface, address)
         self._announcements += [(now + n * how.interval_s, announcement) for n in range(how.times)]
         if how.times and (self.wake_at is None or now < self.wake_at):

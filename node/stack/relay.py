@@ -16,7 +16,10 @@ async def copy(source: ProgramConnection, target: ProgramConnection) -> None:
 
 
 async def relay(first: ProgramConnection, second: ProgramConnection) -> None:
-    """Copy in both directions until both reach EOF. Raises the first OSError; closes nothing."""
+    """Copy bytes in both directions between two streams, until both have reached EOF.
+
+    An OSError in either direction stops the copying, and is raised. The caller must close the streams.
+    """
     there = start_task(copy(first, second), "relay", raises=(OSError,))
     back = start_task(copy(second, first), "relay", raises=(OSError,))
     try:

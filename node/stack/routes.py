@@ -15,7 +15,7 @@ ROUTES_MAX = 32_768
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One route. Without a gateway, the destination is on-link."""
+    """An entry of a routing table. If ``gateway`` is None, the destination is directly reachable."""
 
     destination: bytes
     prefix: int

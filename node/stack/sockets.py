@@ -143,7 +143,7 @@ class UdpSocket(Socket):
 
     @property
     def last_destination_address(self) -> str:
-        """The local destination address of the last received datagram; "" for a broadcast."""
+        """The local IP address to which the last received datagram was sent, or "" if it was a broadcast."""
         return format_ip(self._binding.asked) if self._binding.asked else ""
 
     def bind(self, address: str, udp_port: int) -> None:
@@ -189,7 +189,10 @@ class UdpSocket(Socket):
         return number
 
     def receive_nowait(self) -> tuple[bytes, TextAddress] | None:
-        """Return the oldest datagram, or None. Raises an error that ICMP has reported (ECONNREFUSED)."""
+        """Return the next datagram and its sender without blocking, or None if no datagram is queued.
+
+        Raises OSError, such as ECONNREFUSED, if a datagram sent earlier has caused an ICMP error.
+        """
         self._check_open()
         datagram = self._binding.pop_datagram()
         if datagram is None:

@@ -223,7 +223,11 @@ class IpStack:
             self._deliver_local_packet(arrived.packet, now)
 
     def _passes_input_firewall(self, packet: Packet, now: float) -> bool:
-        """Whether the firewall accepts a packet. If not, count the drop and perhaps answer with an error."""
+        """Return whether the firewall accepts an incoming packet.
+
+        A refused packet is counted as dropped. If the firewall rule asks for it, the sender also gets an ICMP
+        error or a TCP reset.
+        """
         refusal = None if self.rules.admit is None else self.rules.admit(packet, now)
         if refusal is None:
             return True

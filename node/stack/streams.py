@@ -85,7 +85,11 @@ class TcpStream(Socket):
         return self._connection.send_buffer_space
 
     def take(self, bytes_max: int = READ_BYTES_MAX) -> bytes | None:
-        """Read without blocking: empty at EOF, None if no data is ready. Raises ECONNRESET, ETIMEDOUT."""
+        """Read up to ``bytes_max`` bytes without blocking.
+
+        Return b"" at EOF, or None if no data is ready. Raises OSError ECONNRESET or ETIMEDOUT if the
+        connection has failed.
+        """
         self._check_open()
         data = self._connection.read(bytes_max)
         if data is not None:
@@ -93,7 +97,10 @@ class TcpStream(Socket):
         return data
 
     def try_write(self, data: bytes | memoryview) -> int:
-        """Write without blocking; return how many bytes fit. Raises OSError EPIPE, ECONNRESET, ..."""
+        """Write without blocking, and return how many bytes the send buffer has accepted.
+
+        Raises OSError, such as EPIPE or ECONNRESET, if the connection is closed or has failed.
+        """
         self._check_open()
         taken = self._connection.write(data, self._namespace.clock.now())
         self._flush()
@@ -115,7 +122,10 @@ class TcpStream(Socket):
             await self._wait_for_event()
 
     async def write(self, data: bytes) -> None:
-        """Send data; waits while the buffer is full. Raises OSError EPIPE, ECONNRESET, ETIMEDOUT."""
+        """Send all of ``data``, waiting whenever the send buffer is full.
+
+        Raises OSError EPIPE, ECONNRESET or ETIMEDOUT if the connection is closed or has failed.
+        """
         rest = memoryview(data)
         while True:
             rest = rest[self.try_write(rest) if rest else 0 :]

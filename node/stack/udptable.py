@@ -106,7 +106,10 @@ class UdpSocketTable:
         self._count = 0
 
     def bind(self, binding: UdpBinding, local: Address) -> None:
-        """Bind to a port; 0 chooses a free one at random. Raises OSError EADDRINUSE, EINVAL, ENFILE."""
+        """Bind a UDP socket to the (address, port) ``local``. If the port is 0, pick a random free port.
+
+        Raises OSError EADDRINUSE, EINVAL or ENFILE.
+        """
         address, number = local
         if binding.local[1]:
             raise os_error(errno.EINVAL)

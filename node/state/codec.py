@@ -38,7 +38,7 @@ def decode(value: bytes, kind: type[Record]) -> Record:
 
 @lru_cache(REMEMBERED_MAX)
 def _decode_cached(value: bytes, kind: type) -> object:
-    """Decode a value. Results are cached, which is safe because records are frozen."""
+    """Decode stored JSON as a record of type ``kind``. Records are immutable, so results can be cached."""
     decoder = _decoders.get(kind)
     if decoder is None:
         decoder = _decoders[kind] = msgspec.json.Decoder(kind)

@@ -33,7 +33,7 @@ class EngineEventSubscription:
         self._ended = False
 
     def emit(self, event: EngineEvent) -> None:
-        """Queue an event, or end the stream if the backlog is full."""
+        """Queue a Docker event for this subscriber. If its queue is full, end the subscription instead."""
         if self._queue.qsize() >= LISTENER_BACKLOG_MAX:
             self.close()
         else:
@@ -83,7 +83,7 @@ class EngineEventBus:
 
     @property
     def listeners(self) -> int:
-        """The number of listeners now (`docker info`: NEventsListener)."""
+        """The current number of event subscribers, which `docker info` reports as NEventsListener."""
         return len(self._listeners)
 
     def events_since(self, time_ns: int) -> list[EngineEvent]:

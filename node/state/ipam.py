@@ -97,7 +97,10 @@ class DefaultSubnetPools:
         return replace(self, swarm=chosen)
 
     def choose_free_subnet(self, scope: Scope, family: Family, index: NetworkIndex) -> Block:
-        """Return the lowest free subnet for this scope. Raises InvalidParameter if there is none."""
+        """Return the lowest free subnet in the default pools for ``scope``, which is "local" or "swarm".
+
+        Raises InvalidParameter if the pools are exhausted.
+        """
         if scope == "swarm":
             return choose_pool(self.swarm, index.pools[4])
         reserved = [block for block in self.reserved if block.version == family]
@@ -112,7 +115,10 @@ OVERLAP = "invalid pool request: Pool overlaps with other one on this address sp
 
 
 def choose_pool(pools: Pools, taken: AllocatedSubnets, reserved: Iterable[Block] = ()) -> Block:
-    """Return the lowest subnet that overlaps nothing taken or reserved. Raises InvalidParameter if none."""
+    """Return the lowest subnet in ``pools`` that overlaps no subnet in ``taken`` or ``reserved``.
+
+    Raises InvalidParameter if the pools are exhausted.
+    """
     block = taken.lowest_free_subnet(pools, reserved)
     if block is None:
         raise InvalidParameter("all predefined address pools have been fully subnetted")
@@ -262,7 +268,7 @@ def check_static_address(network: NetworkRecord, address: str, taken: Container[
 
 
 def check_address_free(address: str, taken: Container[str]) -> str:
-    """Check an address that a plugin chose. Raises Forbidden if it is taken."""
+    """Check that an IP address chosen by a plugin is free, and return it. Raises Forbidden if it is taken."""
     if address in taken:
         raise Forbidden("Address already in use")
     return address

@@ -35,7 +35,11 @@ def describe_subnet_overlap(network: NetworkRecord) -> str:
 def choose_vnis(
     view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultSubnetPools
 ) -> tuple[int, ...]:
-    """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
+    """Choose a VNI for each subnet of a new overlay network.
+
+    Any VNIs that the user has listed in the network's options are used first. The remaining subnets get the
+    next free VNIs.
+    """
     taken = dict(view.index.vnis)
     listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
     chosen: list[int] = []

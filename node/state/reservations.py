@@ -108,7 +108,7 @@ class PendingAddressTracker:
         return [(nodes.index(self._node), len(nodes) * THINNING**n) for n in range(thinnings, -1, -1)]
 
     def release(self, network: str, endpoint: str) -> None:
-        """Drop an endpoint's reservation once its transaction has finished."""
+        """Stop reserving IP addresses for a new endpoint, once its store transaction has finished."""
         for family in FAMILIES:
             if (race := self._races.get((network, family))) is not None:
                 race.addresses.pop(endpoint, None)

@@ -98,7 +98,10 @@ class ServiceIndex:
         return status_furthest_in_lifecycle(task.assigned, self._reported.get(task.id))
 
     def add(self, record: ServicePart | EndpointRecord) -> None:
-        """Add a record, or replace its older version. Endpoints are indexed only if they belong to a task."""
+        """Add a store record, such as a service or task, to the index, replacing any older version.
+
+        An endpoint's record is ignored unless the endpoint belongs to a swarm task.
+        """
         match record:
             case EndpointRecord():
                 if record.task:

@@ -127,7 +127,7 @@ class StoreCache:
         return 0.0 if self.connected else max(0.0, self._clock.now() - self.since)
 
     async def wait_until(self, condition: Callable[[View], bool]) -> None:
-        """Return as soon as the view meets the condition."""
+        """Wait until ``condition`` returns True for this node's view of the store."""
         while not condition(self.view):
             if self._folded is None:
                 self._folded = asyncio.Event()

@@ -152,7 +152,7 @@ class QueuedStoreWrite:
         return Transaction(transaction.compares, (*transaction.operations, Delete(self._queue_entry_key)))
 
     def record_success(self) -> None:
-        """Record that this store change was committed. This restarts the timeouts of the queued changes."""
+        """Record that this write was committed, which restarts the timeouts of writes queued behind it."""
         if self._has_lock:
             self._queue.moved_at = self._now()
 

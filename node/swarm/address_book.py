@@ -33,15 +33,24 @@ class SwarmNameLookup:
         self._member_changes = -1
 
     def node_at_underlay_address(self, underlay_address: str) -> str:
-        """Return the name of the live member or configured neighbor with this underlay address."""
+        """Return the name of the node with this underlay address, or "" if it is unknown.
+
+        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        """
         return self._look_up_node("underlay " + underlay_address)
 
     def node_at_lan_address(self, lan_address: str) -> str:
-        """Return the name of the live member or configured neighbor with this LAN address."""
+        """Return the name of the node with this LAN address, or "" if it is unknown.
+
+        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        """
         return self._look_up_node("lan " + lan_address)
 
     def node_at_control_address(self, control_address: str) -> str:
-        """Return the name of the live member or configured neighbor with this control (gRPC) address."""
+        """Return the name of the node that serves gRPC calls at this address, or "" if it is unknown.
+
+        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        """
         return self._look_up_node("control " + control_address)
 
     def _look_up_node(self, address: str) -> str:
@@ -59,7 +68,10 @@ class SwarmNameLookup:
         return self._nodes.get(address) or self._neighbors.get(address, "")
 
     def network_name_for_vni(self, channel: Channel, vni: int) -> str:
-        """Return the name of the network whose frames carry this VNI on this channel."""
+        """Return the name of the overlay network with this VNI, or "" if there is none.
+
+        Return the LAN's name instead if ``channel`` denotes LAN traffic, or if this node is not in a swarm.
+        """
         if channel is Channel.CABLE or not self._swarm.is_present:
             return LAN
         view = self._swarm.view

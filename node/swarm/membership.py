@@ -93,7 +93,10 @@ class Membership:
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
-        """Reset the state for a new swarm. ``started`` is the node's start time, in RFC 3339."""
+        """Reset this node's membership state when it enters a new swarm.
+
+        ``started`` is the time at which the node started, as an RFC 3339 timestamp.
+        """
         self.record = self._initial_record = record
         data_port = data_port or self.me.data_port
         self.me = msgspec.structs.replace(self.me, id=record.id, started=started, data_port=data_port)
@@ -147,7 +150,7 @@ class Membership:
 
     @property
     def has_joined(self) -> bool:
-        """Whether this node has a lease."""
+        """Whether this node has registered as a member of the swarm, and so has a lease."""
         return self.lease != 0
 
     def _is_node_alive(self, record: NodeRecord) -> bool:
@@ -279,7 +282,10 @@ class Membership:
             self.health.setdefault(sender, MemberHealth())
 
     def on_revision_announced(self, sender: str, revision: int) -> int:
-        """Handle another member's announcement of a committed revision; return this node's view revision."""
+        """Handle a message in which another node announces that it has committed a store revision.
+
+        Return the revision that this node's own view of the store has reached.
+        """
         if self.is_member_alive(sender):  # ignore unknown senders, so that the table stays bounded
             self.health.setdefault(sender, MemberHealth())
             self.newest_announced = max(self.newest_announced, revision)

@@ -45,7 +45,7 @@ class QuorumProber:
             self._silent_since.setdefault(member.name, asyncio.get_running_loop().time())
 
     def forget_member(self, name: str) -> None:
-        """Forget a member whose lease has ended."""
+        """Discard the health probe results of a swarm member whose lease has ended."""
         self._answered.pop(name, None)
         self._silent_since.pop(name, None)
 

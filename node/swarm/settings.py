@@ -56,7 +56,10 @@ class SwarmSettingsEditor:
 
     @property
     def swarm_record(self) -> SwarmRecord:
-        """The swarm's stored record or, if there is none, one derived from the node's config."""
+        """The record with the swarm's settings.
+
+        If the store has none, it is built from this node's config.
+        """
         view, config = self._cache.view, self._config
         if view.swarm is not None:
             return view.swarm

@@ -163,7 +163,10 @@ class Swarm:
         return joining.check_join_request(self._cache.view, request)
 
     async def reserve_node_name(self, request: JoinRequest) -> None:
-        """Reserve the name of a new node until it is a member. Raises Conflict, Unavailable."""
+        """Reserve a joining node's name, so that no other node can take it before the join is complete.
+
+        Raises Conflict if the name is taken, and Unavailable if the store cannot be reached.
+        """
         cache = self._cache
         try:
             lease = await cache.store.grant(RESERVED_S)

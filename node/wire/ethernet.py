@@ -30,7 +30,7 @@ def ethertype(frame: bytes) -> int:
 
 
 def emit(destination: bytes, source: bytes, ethertype: int, payload: bytes) -> bytes:
-    """Serialize a frame, without the FCS and padding of a real wire, as in VXLAN."""
+    """Serialize an Ethernet frame. As inside VXLAN, it has no padding and no trailing checksum (FCS)."""
     return destination + source + ethertype.to_bytes(2, "big") + payload
 
 

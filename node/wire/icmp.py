@@ -122,7 +122,7 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 
 
 def verify(data: bytes, source: bytes, destination: bytes) -> None:
-    """Raise Malformed if a message is too short, or its checksum is wrong."""
+    """Raise MalformedPacket if an ICMP message is too short, or its checksum is wrong."""
     if len(data) < HEADER_BYTES:
         raise MalformedPacket(f"an ICMP message of {len(data)} bytes is too short for its header")
     if checksum(_pseudo_header(source, destination, len(data)) + data) != 0:
@@ -148,7 +148,7 @@ def parse(data: bytes, source: bytes = b"", destination: bytes = b"") -> Message
 
 
 def is_echo(data: bytes, address: bytes) -> bool:
-    """Whether a message is an echo request or reply."""
+    """Whether ``data`` is an echo request or reply. The length of ``address`` selects ICMP or ICMPv6."""
     is_ipv6 = len(address) == ipv6.ADDRESS_BYTES
     return bool(data) and data[0] in (
         (ECHO_REQUEST_6, ECHO_REPLY_6) if is_ipv6 else (ECHO_REQUEST, ECHO_REPLY)
@@ -156,12 +156,15 @@ def is_echo(data: bytes, address: bytes) -> bool:
 
 
 def is_echo_request(data: bytes, address: bytes) -> bool:
-    """Whether a message is an echo request."""
+    """Whether ``data`` is an echo request. The length of ``address`` selects ICMP or ICMPv6."""
     return bool(data) and data[0] == (ECHO_REQUEST_6 if len(address) == ipv6.ADDRESS_BYTES else ECHO_REQUEST)
 
 
 def is_error(data: bytes, address: bytes) -> bool:
-    """Whether a message is an ICMP error of a type that the stack handles."""
+    """Whether ``data`` is an ICMP error that the emulated IP stack handles, such as "time exceeded".
+
+    The length of ``address`` selects ICMP or ICMPv6.
+    """
     if len(address) == ipv6.ADDRESS_BYTES:
         return tuple(data[:2]) in _FROM_IPV6
     return bool(data) and data[0] in (UNREACHABLE, TIME_EXCEEDED)

@@ -110,4 +110,4 @@ def peek_ip_header_in_frame(frame: bytes) -> IpHeaderFields | None:
 
 
 _PEEKED_BYTES = 512
-"""More than all headers that peek() reads. The rest may be 64 KB, and is not copied."""
+"""Enough bytes for the headers that peek_ip_header() reads. This avoids copying frames of up to 64 KB."""

@@ -73,7 +73,7 @@ def read(data: bytes) -> tuple[Ipv6HeaderFields, int, int]:
     """Parse an IPv6 packet's headers; return them with the start and end offset of the payload.
 
     The end offset exceeds ``len(data)`` if the packet is truncated, as inside an ICMP error. Raises
-    Malformed.
+    MalformedPacket.
     """
     if len(data) < HEADER_BYTES:
         raise MalformedPacket(f"an IPv6 packet of {len(data)} bytes is too short for its header")

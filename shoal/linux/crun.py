@@ -100,7 +100,7 @@ def open_user_namespace(maps: IdMaps) -> int:
 
 
 def error_message(printed: bytes) -> str:
-    """Return the last line that a failed crun, or its command, printed."""
+    """Return the last line of the output of a failed crun command, for use as an error message."""
     return printed.decode(errors="replace").strip().rpartition("\n")[2] or "it ended without a message"
 
 

@@ -339,7 +339,7 @@ def _attach_detached_mount(tree: int, path: str, owner: tuple[int, int]) -> None
 
 
 def _make_link(path: str, target: str) -> None:
-    """Create a symlink unless the path exists. An empty directory there is replaced."""
+    """Create a symlink to ``target`` at ``path``, unless something other than an empty directory is there."""
     if os.path.islink(path):
         return
     if os.path.isdir(path) and not os.listdir(path):

@@ -65,7 +65,10 @@ def own_id_maps(inside: tuple[int, int] | None = None) -> IdMaps:
 
 
 def identity_id_maps() -> IdMaps:
-    """Return identity maps for all IDs of the current user namespace. Only root can use them."""
+    """Return UID and GID maps that map every ID of the current user namespace to itself.
+
+    Only root may give such maps to a new user namespace.
+    """
     maps = {}
     for kind in ("uid", "gid"):
         with open(f"/proc/self/{kind}_map") as file:
@@ -134,7 +137,10 @@ def become_root() -> None:
 
 
 def _write_id_maps(process: str, maps: IdMaps, proc: int | None = None) -> None:
-    """Write uid_map and gid_map for a process in a new user namespace. ``process`` is its /proc directory."""
+    """Write the UID and GID maps of a process that has just entered a new user namespace.
+
+    ``process`` is the path of that process's directory in /proc.
+    """
     if sum(count for _, _, count in maps["gid"]) == 1:
         write_proc_file(f"{process}/setgroups", "deny", proc)
     for kind, lines in maps.items():

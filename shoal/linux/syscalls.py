@@ -204,7 +204,7 @@ def pidfd_send_signal(pidfd: int, signal: int) -> None:
 
 
 def prlimit(process: int, kind: int, most: int) -> None:
-    """Set the soft and the hard limit of a resource for another process (prlimit(2))."""
+    """Set another process's soft and hard limit for the resource ``kind`` to ``most`` (prlimit(2))."""
     _check_syscall_result(_libc.prlimit64(process, kind, struct.pack("=QQ", most, most), None))
 
 
@@ -224,7 +224,7 @@ def set_parent_death_signal() -> None:
 
 
 def disable_aslr() -> bool:
-    """Turn address randomization off for the next exec (personality(2)); return whether that is allowed."""
+    """Turn off address space randomization for the next exec (personality(2)). Return True on success."""
     return bool(_libc.personality(_ADDR_NO_RANDOMIZE) >= 0)
 
 

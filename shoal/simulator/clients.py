@@ -85,9 +85,9 @@ class SimulatedDockerClient:
         return connection.channel
 
     async def tail_container_logs(self, node: str, container: str, lines: int) -> Outcome:
-        """Return a container's last log lines, as `docker logs --timestamps --tail LINES` prints them.
+        """Fetch a container's last log lines, as `docker logs --timestamps --tail LINES` prints them.
 
-        On success, the outcome has the exit code 0.
+        They are returned as the result of a command, whose exit code is 0 on success.
         """
         send = partial(self._send_api_request, node)
         return await self._run_on_node(node, engine_api.logs(send, container, timestamps=1, tail=lines))

@@ -16,7 +16,7 @@ WORLD = "world"
 
 @dataclass(frozen=True, slots=True)
 class LoggedEvent:
-    """One line of the log. ``at`` is in virtual seconds."""
+    """A telemetry event in a simulation's log. ``at`` is the event's virtual time, in seconds."""
 
     at: float
     node: str
@@ -65,7 +65,7 @@ class EventLog:
         self.events[:half] = [note]
 
     def as_text(self) -> str:
-        """Return the whole log. Two runs with the same seed give the same bytes."""
+        """Return the event log as text, one event per line. Runs with the same seed give identical text."""
         return "".join(f"{event}\n" for event in self.events)
 
 

@@ -49,5 +49,8 @@ def _random_latency(rng: random.Random, least_s: float, most_s: float) -> Latenc
 
 
 def _random_log_uniform(rng: random.Random, least: float, most: float) -> float:
-    """Draw from a log-uniform distribution. The result is rounded, because exp differs between machines."""
+    """Return a random number between ``least`` and ``most``, from a log-uniform distribution.
+
+    The result is rounded, because the last digits of math.exp can differ between machines.
+    """
     return round(math.exp(rng.uniform(math.log(least), math.log(most))), 7)

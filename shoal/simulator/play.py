@@ -115,7 +115,10 @@ def play_with_observer(scenario: Scenario, seed: int, watch: Watch) -> Result:
 
 
 def check_failure_reproduces(scenario: Scenario, result: Result) -> Result:
-    """Replay a failed run, and return its result with the first difference, if any, in ``replay_differs``."""
+    """Replay a failed run with the same seed, to check that it fails in the same way. Return its result.
+
+    If the replay differs, the result's field ``replay_differs`` describes the first difference.
+    """
     return confirm_by_replay(
         result, lambda: _play_on_new_loop(scenario, result.seed, _PlayOptions(is_replay=True)).result
     )
@@ -235,7 +238,10 @@ def _add_messages_to_result(result: Result, messages: tuple[Message, ...], print
 
 
 def _event_log_lines(world: World, start: float) -> tuple[Line, ...]:
-    """Return the scenario's progress lines and the nodes' events."""
+    """Return a simulation's event log as report lines, with times in seconds since ``start``.
+
+    The lines show both the scenario's progress and the nodes' telemetry events.
+    """
     lines = []
     for event in world.log.events:
         fields = dict(event.fields)

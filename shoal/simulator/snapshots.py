@@ -49,7 +49,10 @@ class SimulationSnapshotter:
         """By node name: the state from which the node's last snapshot was built, and that snapshot."""
 
     def read(self, at: float) -> SwarmSnapshot:
-        """Return a snapshot. ``at`` is the current time in seconds since the start of the scenario."""
+        """Return a snapshot of the simulated swarm's stores and running nodes.
+
+        ``at`` is the current time in seconds since the start of the scenario.
+        """
         world, records = self._world, self._read_stores()
         swarm = self._records[SWARM]
         running = [
@@ -132,7 +135,7 @@ class CachedForwardingTables:
         )
 
     def is_outdated(self, segment: Segment) -> bool:
-        """Return whether the segment's tables have changed since the snapshot was built."""
+        """Return whether the network's forwarding tables on this node have changed since they were cached."""
         local, remote, neighbors = self._entries
         vtep = segment.vtep
         return (

@@ -23,9 +23,9 @@ from shoal.simulator.latencies import Timing
 
 
 class DelayedStore(StoreWrapper):
-    """Wraps an InMemoryEtcdClient and adds latency.
+    """Adds network latency to a simulated node's connection to the in-memory store.
 
-    If ``batch_s`` > 0, watch events are batched at that interval.
+    If ``batch_s`` is positive, the store's change events are delivered in batches, every ``batch_s`` seconds.
     """
 
     _inner: InMemoryEtcdClient

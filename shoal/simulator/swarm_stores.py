@@ -69,12 +69,12 @@ class SimulatedSwarmStoreProvider(NullSwarmStoreProvider):
             self._stores.by_address.pop(address, None)
 
     def create_certificate_authority(self, name: str) -> str:
-        """Return a fake CA certificate in PEM armor. Nothing parses it."""
+        """Return a placeholder CA certificate that only looks like PEM. A simulation never parses it."""
         serial = new_id(self._rng, lambda rng: f"{rng.getrandbits(128):032x}", "a certificate authority")
         text = base64.b64encode(f"{name} {serial}".encode()).decode()
         return f"-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"
 
     def cut_off_node(self, reason: str) -> None:
-        """Cut the node off from all stores."""
+        """Break all of this simulated node's connections to swarm stores."""
         for session in self._sessions:
             session.cut_off_client(reason)

@@ -36,5 +36,8 @@ def new_node_task_context(node: str) -> NodeTaskContext:
 
 
 def node_task_context_of(context: Context | None) -> NodeTaskContext:
-    """Return the node that owns the tasks of a contextvars context, or of the current context for None."""
+    """Identify the simulated node whose asyncio tasks run in the given contextvars context.
+
+    If ``context`` is None, the current context is used.
+    """
     return _CURRENT.get() if context is None else context.get(_CURRENT, NO_NODE)

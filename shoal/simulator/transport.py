@@ -145,11 +145,11 @@ class Transport:
         return self._nodes[address]
 
     def attach_receiver(self, address: str, receive: Receive) -> None:
-        """Set the callback for datagrams to this address."""
+        """Set the callback that receives the datagrams sent to the simulated node at ``address``."""
         self._get_or_create_node(address).receive = receive
 
     def attach_control_handler(self, address: str, answers: ControlRpcHandler) -> None:
-        """Set the handler for control calls to this address."""
+        """Set the handler that answers other nodes' RPCs to the simulated node at ``address``."""
         self._get_or_create_node(address).answers = answers
 
     # -- frozen nodes -----------------------------------------------------------------------------
@@ -174,7 +174,10 @@ class Transport:
         return self._latency.draw_delay(self._rng)
 
     def send_datagram(self, channel: Channel, source: str, destination: str, datagram: bytes) -> bool:
-        """Send a datagram. Return False if too many are in flight."""
+        """Send a datagram from one simulated node to another, to arrive after a random latency.
+
+        Return False, without sending it, if too many datagrams are already in flight.
+        """
         if self.in_flight >= IN_FLIGHT_MAX:
             return False
         self.in_flight += 1

@@ -55,7 +55,7 @@ class WorldListener:
     """The base class for observers of a simulation. A subclass overrides the callbacks that it needs."""
 
     def on_agent_created(self, node: str, agent: Agent) -> None:
-        """Called just before an agent starts."""
+        """Called just before a simulated node starts, with the Agent object that implements the node."""
 
     def on_program_aborted(self, container: str, reason: str) -> None:
         """Called when the program of the container with this id hits a simulation limit, or crashes."""
@@ -105,7 +105,7 @@ class Host:
 
     @property
     def agent(self) -> Agent | None:
-        """The running agent, or None if the node is down."""
+        """The Agent object that implements this host's running node, or None if the node is down."""
         return self.run.agent if self.run is not None else None
 
 
@@ -187,7 +187,7 @@ class World:
         return run
 
     async def start(self, name: str) -> Agent:
-        """Start the agent of a node, for the first time or again."""
+        """Start a simulated node that is down, and return the new Agent object that implements it."""
         host = self.hosts[name]
         assert host.run is None, f"{name} is up already"
         host.starts += 1

@@ -106,7 +106,11 @@ class Parser:
         self._depth -= 1
 
     def _parse_nodes(self, *ends: str) -> tuple[Nodes, str]:
-        """Parse nodes up to a keyword in ``ends`` ("" means EOF). Return the nodes and that keyword."""
+        """Parse a template's text and actions up to a closing keyword, such as `else` or `end`.
+
+        ``ends`` lists the accepted keywords, where "" stands for the end of the template. Return the syntax
+        tree nodes, and the keyword that was found.
+        """
         nodes: list[str | Pipeline | ControlAction] = []
         while (token := self._take_token()).kind != "EOF":
             if token.kind == "text":

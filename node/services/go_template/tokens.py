@@ -43,7 +43,7 @@ class Token(NamedTuple):
 
 
 def tokenize(source: str) -> Iterator[Token]:
-    """Yield the tokens, without comments and without the space that `{{-` and `-}}` trim."""
+    """Yield the tokens of a Go template, omitting comments and the whitespace that `{{-` and `-}}` trim."""
     at = 0
     while opening := _OPEN.search(source, at):
         text = source[at : opening.start()]

@@ -63,9 +63,10 @@ class PendingTaskChanges:
             self._tasks.setdefault(task.service, {})[task.id] = task
 
     def merge_transaction(self, transaction: Transaction) -> None:
-        """Merge another transaction, built from the same view, into the pending one.
+        """Add the conditions and operations of ``transaction`` to the orchestrator's uncommitted changes.
 
-        Raises TransactionFull.
+        The transaction must be based on the same view of the store as those changes. Raises TransactionFull
+        if the combined changes would be too large for one transaction.
         """
         self._add_operations(list(transaction.operations))
         self._compares |= {compare.key: compare for compare in transaction.compares}

@@ -60,7 +60,10 @@ class NodeEligibilityChecker:
         return None
 
     def explain_rejections(self, loads: Iterable[NodeLoad]) -> str:
-        """Return why none of these nodes can run the task, the most frequent reason first."""
+        """Return a message that says why none of the given nodes can run the task.
+
+        It lists each reason with the number of nodes to which it applies, starting with the most common.
+        """
         found = Counter(filter(None, map(self.first_failing_filter, loads)))
         order: Sequence[str] = sorted(REASONS, key=lambda check: -found[check])
         return "; ".join(

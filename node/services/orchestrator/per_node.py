@@ -10,7 +10,10 @@ from .restarts import tasks_occupying_slot
 
 
 def keep_one_task_per_node(plan: ServiceTaskPlanner) -> None:
-    """Create missing tasks, and shut down those on nodes that no longer meet the constraints."""
+    """Create a task of a global service on each eligible node that has none.
+
+    Also shut down the service's tasks on nodes that no longer meet its placement constraints.
+    """
     nodes = plan.draft.nodes
     for node in nodes.sorted_by_name():
         if not plan.may_run_on(node):

@@ -88,7 +88,11 @@ class ServiceTaskPlanner:
                 self.outdated.append(slot)
 
     def _tasks_can_stay_on(self, node: NodeRecord) -> bool:
-        """Return whether the service's tasks on a node can stay there."""
+        """Return whether a node may keep running this service's tasks.
+
+        The node must not be down, drained or removed. Unless it is paused, it must also meet the service's
+        placement constraints.
+        """
         return self.draft.nodes.can_keep_tasks(node.id) and (
             node.availability == "pause" or self.may_run_on(node)
         )
@@ -104,7 +108,10 @@ class ServiceTaskPlanner:
         return [task for task in self.slots.get(slot, ()) if task.is_wanted]
 
     def is_up_to_date(self, task: TaskRecord) -> bool:
-        """Return whether a task matches the service's spec. Cached per spec version and node."""
+        """Return whether a task still matches its service's spec, and so needs no replacement.
+
+        The result is cached, and reused for other tasks with the same spec version on the same node.
+        """
         kind = task.specs, task.node
         if (known := self._up_to_date.get(kind)) is None:
             node = self.draft.nodes.by_id.get(task.node)

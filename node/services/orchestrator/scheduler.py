@@ -39,7 +39,10 @@ def place_tasks(draft: PendingTaskChanges) -> None:
 
 
 def _node_loads(draft: PendingTaskChanges) -> Mapping[str, NodeLoad]:
-    """Return the load of every node, by node id, in natural order of name."""
+    """Return the task counts and free resources of every node, keyed by node id.
+
+    The entries are ordered by node name, with node-2 before node-10.
+    """
     loads = {node.id: NodeLoad(node) for node in draft.nodes.sorted_by_name()}
     services = draft.view.services
     for service in sorted({*services.by_id, *services.services_with_tasks()}):
@@ -55,7 +58,7 @@ def _spread_tasks(
     draft: PendingTaskChanges,
     budget: FreeIpAddressBudget,
 ) -> None:
-    """Spread tasks that are made from the same spec over the nodes."""
+    """Assign pending tasks to nodes, spreading them evenly. All the tasks must have the same spec."""
     if not tasks:
         return
     first = tasks[0]

@@ -76,7 +76,10 @@ def _outdated_slots(plan: ServiceTaskPlanner) -> Sequence[Slot]:
 
 
 def _can_update_slot(plan: ServiceTaskPlanner, slot: Slot) -> bool:
-    """Return whether a slot can get a new task. In global mode, its node must be active and alive."""
+    """Return whether a rolling update can create a new task in a slot.
+
+    The result is False only for a global service, when the slot's node does not accept new tasks.
+    """
     node = plan.draft.nodes.by_id.get(str(slot))
     return not plan.is_global or (node is not None and plan.draft.nodes.accepts_new_tasks(node))
 
@@ -90,7 +93,10 @@ def _update_slot(plan: ServiceTaskPlanner, slot: Slot, rules: RollingUpdateSetti
 
 
 def _is_slot_updating(plan: ServiceTaskPlanner, slot: Slot, rules: RollingUpdateSettings) -> bool:
-    """Return whether a slot's new task is still starting, or within the update delay."""
+    """Return whether a rolling update is still busy with a slot.
+
+    That is the case while the slot's new task is starting, and for `--update-delay` after it has started.
+    """
     task = first_task_of_update(plan, slot)
     if task is None:
         return False

@@ -1,11 +1,11 @@
 """TCP of one stack (RFC 9293), without I/O.
 
-Tcp               demultiplexing, ports, listeners, timers
-  Connection      the state machine, from SYN to TIME_WAIT
-    TcpSender      send buffer, windows, retransmission
-      NewReno       congestion window
-      RtoEstimator  retransmission timeout
-    TcpReceiveBuffer   receive buffer, reordering, advertised window
+TcpLayer              demultiplexing, ports, listeners, timers
+  Connection          the state machine, from SYN to TIME_WAIT
+    TcpSender         send buffer, windows, retransmission
+      NewReno         congestion window
+      RtoEstimator    retransmission timeout
+    TcpReceiveBuffer  receive buffer, reordering, advertised window
 
 There are no selective acknowledgments (RFC 2018) and no timestamps (RFC 7323), as they would gain little.
 The table shows the throughput of a 4 MB transfer at an RTT of 20 ms (mean of five seeds), and the upper bound

@@ -24,7 +24,10 @@ ORPHAN_S = 60.0
 
 
 class Connection:
-    """The state machine of one connection. ``first`` is the initial sequence number, ``mss`` the path MSS."""
+    """The state machine of one TCP connection.
+
+    ``first`` is the initial sequence number, and ``mss`` is the maximum segment size on the path to the peer.
+    """
 
     def __init__(self, ends: FourTuple, first: int, mss: int, notify: Callable[[], None]) -> None:
         self.block = TcpControlBlock(ends, first, mss)
@@ -37,9 +40,9 @@ class Connection:
         """When to retransmit the SYN, or to leave TIME_WAIT or an orphaned FIN_WAIT_2."""
         self.is_closed_by_program = False
         self.scheduled: float | None = None
-        """Maintained by Tcp: when it will call run_due_timers()."""
+        """The time at which TcpLayer will next call run_due_timers(). TcpLayer maintains this field."""
         self.is_flushing = False
-        """Maintained by Tcp: whether it is draining the outbox."""
+        """Whether TcpLayer is sending this connection's queued segments. TcpLayer maintains this field."""
 
     # -- user calls -------------------------------------------------------------------------------
 
@@ -70,7 +73,10 @@ class Connection:
         return taken
 
     def read(self, bytes_max: int) -> bytes | None:
-        """Return received data: empty at EOF, None if there is none yet. Raises OSError if it failed."""
+        """Read up to ``bytes_max`` received bytes. Return b"" at EOF, or None if no data is ready.
+
+        Raises OSError if the connection has failed.
+        """
         receiving = self.block.receiving
         if receiving.readable_bytes:
             data = receiving.read(bytes_max)
@@ -88,7 +94,7 @@ class Connection:
         return self.block.sending.free_buffer_bytes if self.state in OPEN_TO_WRITE else 0
 
     def finish(self, now: float) -> None:
-        """Half-close: send a FIN after the queued data (shutdown). Idempotent."""
+        """Half-close the connection, by sending a FIN after any queued data. Further calls do nothing."""
         if self.state is State.ESTABLISHED:
             self.state = State.FIN_WAIT_1
         elif self.state is State.CLOSE_WAIT:
@@ -159,7 +165,10 @@ class Connection:
             block.send_pending_data(now)
 
     def receive_icmp_error(self, number: int) -> None:
-        """Handle an ICMP error with errno ``number``; it is fatal only in SYN_SENT (RFC 5927)."""
+        """Fail a pending connect with the errno ``number``, because an ICMP error has arrived.
+
+        In every state other than SYN_SENT, the error is ignored (RFC 5927).
+        """
         if self.state is State.SYN_SENT:
             self.enter_closed_state(number)
 

@@ -84,9 +84,11 @@ class TcpLayer:
         return self.table.reserve_port(local)
 
     def connect(self, remote: Address, source: Address, notify: Callable[[], None], now: float) -> Connection:
-        """Start a connection. The source may be a wildcard, and its port 0.
+        """Send a SYN to ``remote``, and return the new TCP connection.
 
-        Raises OSError ENETUNREACH, EADDRNOTAVAIL, ENFILE, ECONNREFUSED."""
+        ``source`` is the local (address, port). A wildcard address or a port of 0 lets the stack choose.
+        Raises OSError ENETUNREACH, EADDRNOTAVAIL, ENFILE or ECONNREFUSED.
+        """
         if remote[1] == 0 or self._own.is_group(remote[0]):
             raise os_error(errno.ECONNREFUSED if remote[1] == 0 else errno.ENETUNREACH)
         path = self._output.resolve_route_to(remote[0], None if is_wildcard(source[0]) else source[0])
@@ -98,7 +100,10 @@ class TcpLayer:
         return connection
 
     def send_pending_segments(self, connection: Connection, now: float) -> None:
-        """Send a connection's outgoing segments; call it after each use of the connection."""
+        """Send the segments that a TCP connection has queued, and schedule its next timer.
+
+        Call this after every operation on the connection, such as a read or write.
+        """
         if connection.is_flushing:
             return  # re-entrant call: the outer call's loop also sends the new segments
         connection.is_flushing = True

@@ -86,7 +86,7 @@ class TcpSender:
         return self.unacknowledged + len(self._buffer)
 
     def write(self, data: bytes | memoryview) -> int:
-        """Add data to send; return how many bytes fit."""
+        """Append as much of ``data`` as fits to the send buffer, and return the number of bytes appended."""
         assert self._fin_sequence is None, "nothing is written after the end"
         taken = data[: self.free_buffer_bytes]
         self._buffer += taken

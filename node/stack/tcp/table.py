@@ -115,7 +115,10 @@ class TcpSocketTable:
         self._bound.pop(local, None)
 
     def add_listener(self, listener: Listener) -> None:
-        """Add a listener; port 0 chooses a free one. Raises EADDRINUSE."""
+        """Register a listening TCP socket. If its port is 0, assign it a free port.
+
+        Raises OSError EADDRINUSE if the requested port is taken.
+        """
         address, number = listener.local
         if number == 0:
             number = self._pick_ephemeral_port(lambda port: not self._is_port_in_use(address, port))
@@ -151,7 +154,10 @@ class TcpSocketTable:
         return any(bindings_conflict(address, holder) for holder in holders)
 
     def _pick_ephemeral_port(self, is_free: Callable[[int], bool]) -> int:
-        """Pick an ephemeral port that was not used recently, as the peer may still have state for it."""
+        """Pick a free ephemeral port.
+
+        Recently used ports are avoided, because a peer may still remember the previous connection from them.
+        """
         start = self._rng.randrange(len(EPHEMERAL_PORTS))
         if self._last_chosen is not None:
             start = self._last_chosen + 1 + start % INCREMENT_MAX

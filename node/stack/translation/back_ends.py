@@ -39,7 +39,7 @@ class BalancerBackendPool:
         self._open = None
 
     def remove(self, address: bytes) -> None:
-        """Remove a task; unknown addresses are ignored."""
+        """Remove the task with this IP address from the load balancer's pool, if it is there."""
         self._delayed_updates.pop(address, None)
         if self._takes_new.get(address) and self._failpoint().lost:
             self._delayed_updates[address] = False

@@ -143,7 +143,10 @@ class Balancer:
         return _rewrite_packet(packet, row)
 
     def translate_icmp_error(self, packet: Packet) -> Packet | None:
-        """Translate an ICMP error about a tracked connection; None if it is about no such connection."""
+        """Apply NAT to an ICMP error about a load-balanced connection, and return the rewritten packet.
+
+        Return None if the error concerns no connection that the balancer knows.
+        """
         quoted = flow_in_icmp_error(packet)
         row = None if quoted is None else self._rows.get(_flow_key(quoted.reversed))
         if row is None:
@@ -153,7 +156,7 @@ class Balancer:
         return replace(icmp_error, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
     def original_flow(self, leaving: Flow) -> Flow:
-        """Map a flow that leaves the balancer back to the flow before NAT."""
+        """Return the addresses and ports that an outgoing flow had before the balancer rewrote them."""
         row = self._rows.get(_flow_key(leaving.reversed))
         return leaving if row is None else row.translated.reversed
 
@@ -203,7 +206,10 @@ class Balancer:
     # -- the table --------------------------------------------------------------------------------
 
     def _track_new_connection(self, packet: bytes, now: float) -> BalancerNatEntry | None:
-        """Pick a task and track a new connection; None if the packet cannot start one."""
+        """Choose a service's task for the connection that ``packet`` opens, and create its NAT entries.
+
+        Return None if the packet is not addressed to a service, or is a TCP segment without SYN.
+        """
         protocol = packet[9]
         client = packet[12:16], int.from_bytes(packet[20:22], "big")
         called = packet[16:20], int.from_bytes(packet[22:24], "big")

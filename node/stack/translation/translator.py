@@ -142,7 +142,7 @@ class NatTable:
         return row.destination[0] if row and row.destination else packet.source
 
     def original_flow(self, leaving: Flow) -> Flow:
-        """Map a flow that leaves the host back to the flow before NAT."""
+        """Return the addresses and ports that an outgoing flow had before NAT rewrote them."""
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
 
@@ -160,7 +160,7 @@ class NatTable:
                 del self._rows[gone.flow]
 
     def remove_entries_for_address(self, address: bytes) -> None:
-        """Remove all entries that involve an address."""
+        """Remove every NAT entry whose original or translated source or destination is ``address``."""
         for row in list(self._rows.values()):
             ends = (row.flow.source, row.flow.destination, row.source, row.destination)
             if any(end is not None and end[0] == address for end in ends):

@@ -157,33 +157,39 @@ class OpenSocket(IoChannelSyscall, frozen=True, tag="socket"):
 
 
 class Bind(IoChannelSyscall, frozen=True, tag="bind"):
-    """bind(2). Returns the local address."""
+    """A simulated bind(2) call. The simulator responds with the socket's local address."""
 
     host: Host
     port: Port
 
 
 class Listen(IoChannelSyscall, frozen=True, tag="listen"):
-    """listen(2). Returns the local address."""
+    """A simulated listen(2) call. The simulator responds with the socket's local address."""
 
     backlog: int
 
 
 class Accept(IoChannelSyscall, frozen=True, tag="accept"):
-    """accept(2). The new socket gets the number ``connection``. Returns the remote and the local address."""
+    """A simulated accept(2) call. The simulator responds with the remote and the local address.
+
+    ``connection`` is the number by which later calls refer to the accepted socket.
+    """
 
     connection: int
 
 
 class Connect(IoChannelSyscall, frozen=True, tag="connect"):
-    """connect(2): start a TCP handshake, or set a UDP socket's peer. Returns the local address."""
+    """A simulated connect(2) call, which starts a TCP handshake or sets a UDP socket's peer.
+
+    The simulator responds with the socket's local address.
+    """
 
     host: Host
     port: Port
 
 
 class Send(IoChannelSyscall, frozen=True, tag="send"):
-    """send(2). Returns the number of bytes accepted."""
+    """A simulated send(2) call. The simulator responds with the number of bytes that it has accepted."""
 
     data: Data
 
@@ -205,7 +211,7 @@ class Receive(IoChannelSyscall, frozen=True, tag="receive"):
 
 
 class ReceiveFrom(IoChannelSyscall, frozen=True, tag="receive_from"):
-    """recvfrom(2). Returns the next datagram and its sender."""
+    """A simulated recvfrom(2) call. The simulator responds with the next datagram and its sender."""
 
 
 class Taken(IoChannelSyscall, frozen=True, tag="taken"):
@@ -223,11 +229,11 @@ class Shutdown(IoChannelSyscall, frozen=True, tag="shutdown"):
 
 
 class LocalAddress(IoChannelSyscall, frozen=True, tag="local_address"):
-    """getsockname(2). Returns the local address."""
+    """A simulated getsockname(2) call. The simulator responds with the socket's local address."""
 
 
 class Close(IoChannelSyscall, frozen=True, tag="close"):
-    """close(2). With ``aborts``, the connection is reset."""
+    """A simulated close(2) call. If ``aborts`` is set, a TCP connection is reset, not closed gracefully."""
 
     aborts: bool
 

@@ -57,11 +57,11 @@ class ProgramIoChannel:
         """
 
     def close(self, *, aborts: bool = False) -> None:
-        """Release the channel, because the program has closed it or exited."""
+        """Close this socket, stdin or DNS lookup, because the program has closed it or has exited."""
 
 
 class DnsLookupChannel(ProgramIoChannel):
-    """A channel that delivers the result of one DNS lookup."""
+    """Delivers the result of one DNS lookup to the simulated program that has asked for it."""
 
     has_receive_call = False
 
@@ -248,7 +248,10 @@ class TcpChannel(ProgramIoChannel):
         return self._bound
 
     def _release_reserved_port(self) -> TextAddress:
-        """Release the reserved port and return its address, so that listen or connect can take it."""
+        """Release the port that bind(2) has reserved, and return the socket's bound address.
+
+        Call this just before listening or connecting, which would otherwise find the port in use.
+        """
         bound, self._bound = self._bound, None
         if bound is not None:
             self._sandbox.unbind_tcp(bound)

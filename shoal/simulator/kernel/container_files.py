@@ -90,7 +90,7 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | DirectoryOrWhiteoutMarker
                     self.record.record_sync(path)
 
     def clear(self) -> None:
-        """Delete the directory."""
+        """Delete the real directory that holds the container's files."""
         shutil.rmtree(self.folder)
 
     def mark_always_synced(self, path: str) -> None:
@@ -233,7 +233,10 @@ class ContainerDirectoryManager:
         self._sizes: dict[int, FileSizesSinceSync] = {}
 
     def has_container_files(self, identity: str) -> bool:
-        """Return whether a real program has ever run in the container with this ID."""
+        """Return whether the container with this ID has a real directory for its files.
+
+        A container gets that directory when a user's program first runs in it.
+        """
         return f"containers/{identity}" in self._known
 
     def move_files_to_disk(

@@ -37,9 +37,10 @@ class DiskFault:
     id: str = ""
 
     def count_affected_calls(self, calls: int = 1, *, is_delay: bool = False) -> None:
-        """Count ``calls`` system calls as failed by this disk fault, or as delayed if ``is_delay`` is set.
+        """Record that disk faults have made ``calls`` system calls fail, or delayed them if ``is_delay``.
 
-        This object combines several injected faults. The count is added to each fault that has that effect.
+        This object combines all active disk faults of a container. Failures are counted for each fault that
+        causes errors, and delays for each fault that slows the disk.
         """
         for part in self.parts:
             if part.delay_s if is_delay else part.error:
@@ -117,7 +118,7 @@ class SimulatedDisk:
         return self._folder
 
     def has_container_files(self, container: ContainerRecord) -> bool:
-        """Return whether a real program has run in a container."""
+        """Return whether this disk holds a container's files, because a user's program has run in it."""
         return self._folders is not None and self._folders.has_container_files(container.id)
 
     def simulate_power_failure(self, rng: random.Random) -> None:

@@ -223,7 +223,7 @@ def _is_directory(path: Path) -> bool:
 
 
 def _read_content(name: str | Path, directory: int | None = None) -> Content:
-    """Read a file or link; None for a directory. Raises OSError."""
+    """Return a file's bytes, a symlink's target, or None for a directory. Raises OSError."""
     mode = os.stat(name, dir_fd=directory, follow_symlinks=False).st_mode
     if stat.S_ISLNK(mode):
         return os.readlink(name, dir_fd=directory)

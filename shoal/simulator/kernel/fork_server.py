@@ -247,7 +247,7 @@ class ForkServer:
         return folder
 
     def path_seen_by_server(self, path: str | Path) -> str:
-        """Convert a path as this process sees it into the path that the fork server sees."""
+        """Convert a path in this process to the equivalent path in the fork server's mount namespace."""
         return str(path).removeprefix(self._view)
 
     def close(self) -> None:

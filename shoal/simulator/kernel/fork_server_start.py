@@ -33,7 +33,10 @@ _CREDENTIALS = struct.Struct("iII")
 
 @dataclass(frozen=True, slots=True)
 class RunningForkServer:
-    """A running fork server. It exits when ``link`` is closed."""
+    """A handle for the fork server, the Python process that starts users' programs by forking itself.
+
+    The server exits when the socket ``link`` is closed.
+    """
 
     link: socket.socket
     process: subprocess.Popen[bytes]

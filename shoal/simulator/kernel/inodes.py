@@ -10,7 +10,10 @@ INODES_MAX = 1 << 18
 
 
 class VirtualInodeTable:
-    """The inode numbers that a host's programs see, assigned in order of first access."""
+    """Maps real inode numbers to the deterministic numbers that programs on a simulated host see.
+
+    Files are numbered in the order in which they are first accessed.
+    """
 
     def __init__(self) -> None:
         self._numbers: dict[int, int] = {}

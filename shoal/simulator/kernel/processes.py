@@ -25,7 +25,10 @@ class ChildProcess(Protocol):
         """Send a signal to the program's process group. Does nothing if the program has exited."""
 
     def kill_and_reap(self) -> int:
-        """Kill the remaining processes, and return the exit code, or -N for signal N. Call it only once."""
+        """Kill the program and its descendants if they still run, and return the program's exit code.
+
+        The code is -N if signal N has killed the program. Call this method only once.
+        """
 
 
 def has_ended(process: ChildProcess, within_s: float) -> bool:

@@ -23,7 +23,10 @@ class InterruptibleSleeper:
         """How far the clock was ahead of the loop's when the timer was set."""
 
     def sleep_until(self, until: float | None) -> asyncio.Future[None]:
-        """Return a future that completes when `wake` is called, or at the time ``until`` if not None."""
+        """Return a future that completes at the virtual time ``until``, or earlier if `wake` is called.
+
+        If ``until`` is None, there is no deadline.
+        """
         # A timer keeps the rate at which it was set, so a skewed clock needs a new one for each wait.
         lead_s = 0.0 if until is None else self._clock.now() - self._loop.time()
         if until != self._until or lead_s != self._lead_s:

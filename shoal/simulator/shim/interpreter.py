@@ -97,7 +97,10 @@ def _strip_shim_frames(trace: types.TracebackType | None) -> None:
 
 
 def _shut_down_interpreter() -> int:
-    """Run interpreter shutdown: join threads, call atexit handlers, flush. Return 120 on error, else 0."""
+    """Do what Python does at exit: join threads, call atexit handlers, and flush stdout and stderr.
+
+    Return the exit code 120 if any of these steps raises an exception, and 0 otherwise.
+    """
     code = 0
     for last in (threading._shutdown, atexit._run_exitfuncs, _flush_standard_streams):  # type: ignore[attr-defined]
         try:

@@ -24,7 +24,7 @@ def monotonic() -> float:
 
 
 def wall_time() -> float:
-    """Replace time.time: return the host's virtual seconds since the epoch."""
+    """Replace time.time: return the Unix time on the simulated host's virtual clock."""
     count_busy_poll()
     return Clock.wall
 

@@ -114,9 +114,10 @@ def mark_always_synced(path: str) -> None:
 
 
 def report_pending_writes() -> bool:
-    """Give modified files their virtual timestamps, and report writes to O_SYNC files as synced.
+    """Give modified files their virtual timestamps, and tell the simulator about writes to O_SYNC files.
 
-    Return True if there were such writes, and so a message was exchanged with the simulator.
+    The simulator treats those writes as synced. Return True if there were any to report, in which case this
+    function has waited for the simulator's response.
     """
     file_times.timestamp_modified_files()
     if not _written:

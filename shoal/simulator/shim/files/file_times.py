@@ -106,7 +106,10 @@ def absolute_path(path: Any, dir_fd: int | None = None) -> str:
 
 
 def set_virtual_mtime(path: Any, status: os.stat_result, **how: Any) -> None:
-    """Set a file's mtime to the current virtual time. ``how`` is passed to utime. Raises OSError."""
+    """Set a file's mtime to the current virtual time. Raises OSError.
+
+    Keyword arguments, such as ``dir_fd``, are passed on to os.utime.
+    """
     now = seconds_to_nanoseconds(Clock.wall)
     posix.utime(path, ns=(now if is_real_timestamp(status.st_atime_ns) else status.st_atime_ns, now), **how)
     if stat.S_ISREG(status.st_mode):

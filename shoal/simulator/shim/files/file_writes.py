@@ -46,7 +46,7 @@ def report_resize(status: os.stat_result, before: int, size: int, written: int =
 
 
 def _write_limit_on_full_disk(fd: int, _data: Any = None, offset: int = -1, *_flags: int) -> int:
-    """Return the offset up to which a write can succeed on a full disk."""
+    """Return the file offset up to which a write needs no new blocks, and so succeeds even on a full disk."""
     if _control(fd, F_GETFL) & os.O_APPEND:
         offset = posix.fstat(fd).st_size
     elif offset < 0:

@@ -39,7 +39,7 @@ TICKS = 100
 
 
 class ProcFileValues:
-    """Holds the program's start time and the host's boot ID, which the emulated /proc files show."""
+    """The values that the emulated /proc files show: the program's start time, and a simulated boot ID."""
 
     started_s = 0.0
     boot_id = b""
@@ -203,7 +203,8 @@ def _is_named_pipe(path: Any) -> bool:
 def set_start_time_and_boot_id(seed: str) -> None:
     """Set the start time and the boot ID that the program's emulated /proc files show.
 
-    The boot ID comes from ``seed`` up to its first "/", a prefix that all programs on a host share.
+    All programs on a simulated host get the same boot ID, because it is derived from the part of ``seed``
+    that they share: the text before the first "/".
     """
     ProcFileValues.started_s = Clock.now
     ProcFileValues.boot_id = seed.partition("/")[0].encode()[-16:].rjust(16)

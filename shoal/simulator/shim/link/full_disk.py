@@ -37,7 +37,10 @@ def _count_sigxfsz(_number: int, _frame: object) -> None:
 
 
 def set_write_error(number: int) -> None:
-    """Make all writes fail with the errno ``number``, by setting RLIMIT_FSIZE. 0 lets them work again."""
+    """Make the program's file writes fail with the errno ``number``, to simulate a disk fault.
+
+    This works by setting RLIMIT_FSIZE to zero. If ``number`` is 0, writes are allowed again.
+    """
     global error_number
     error_number = number
     pop_failed_write_count()

@@ -30,7 +30,7 @@ KILLED_CODE = 137
 
 
 class CachedIoChannelState:
-    """The program's cached state of a channel in the simulation: a socket, standard input or a DNS lookup."""
+    """A program's local copy of the simulator's state for one socket, standard input or DNS lookup."""
 
     __slots__ = ("data", "has_more", "number", "ready", "room")
 
@@ -55,7 +55,7 @@ class CachedIoChannelState:
 
 
 class _Clock:
-    """The virtual time of the container's host, in seconds, as the simulator last reported it."""
+    """The virtual time that this program sees, in seconds, as the simulator last reported it."""
 
     def __init__(self) -> None:
         self.now = 0.0

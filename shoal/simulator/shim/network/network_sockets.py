@@ -118,7 +118,10 @@ class NetworkSocket(FileDescription):
         return len(data)
 
     def end(self) -> None:
-        """Close the socket. Unread TCP data, or SO_LINGER with time 0, resets the connection."""
+        """Close the socket.
+
+        A TCP connection is reset if it has unread data, or if SO_LINGER is set with a timeout of 0.
+        """
         channel = self.channel
         del simulation.channels[channel.number]
         aborts = self.aborts or (self.kind == STREAM and channel.data is not None)

@@ -79,7 +79,7 @@ def _find_bound_socket(given: Any, kind: type) -> Any:
 
 
 def _unbind(socket: Any) -> None:
-    """Unbind a closed socket. Its file stays, as on Linux."""
+    """Unregister the address of a closed Unix socket. As on Linux, the socket file is not deleted."""
     for key in [key for key, other in _bound.items() if other is socket]:
         del _bound[key]
 
@@ -235,7 +235,10 @@ class UnixDatagramSocket(FileDescription):
         return self._send(data, self._peer, 0.0)
 
     def send_datagram(self, data: bytes, address: Any, timeout: float | None) -> int:
-        """Send a datagram to a name. Raises OSError ENOENT, ECONNREFUSED, EAGAIN, TimeoutError."""
+        """Send a datagram to the Unix socket that is bound to ``address``.
+
+        Raises TimeoutError, or OSError ENOENT, ECONNREFUSED or EAGAIN.
+        """
         return self._send(data, _find_bound_socket(address, UnixDatagramSocket), timeout)
 
     def _send(self, data: bytes, to: UnixDatagramSocket, timeout: float | None) -> int:

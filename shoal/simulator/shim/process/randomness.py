@@ -48,7 +48,10 @@ def install() -> None:
 
 
 def seed_rngs(seed: str) -> int:
-    """Seed all rngs for this run of the program. Return a seed for the thread scheduler."""
+    """Seed the program's sources of randomness: os.urandom, the random module, and those of C libraries.
+
+    Return a further seed, from which the shim chooses the order in which threads run.
+    """
     import random
 
     _rng.seed(int.from_bytes(seed.encode(), "big"))

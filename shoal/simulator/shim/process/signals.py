@@ -83,7 +83,11 @@ def _exit_by_signal(signum: int) -> None:
 
 
 def raise_signal(signum: int) -> None:
-    """Replace signal.raise_signal. The handler runs at once only if this is the main thread."""
+    """Replace signal.raise_signal.
+
+    When called from the main thread, it runs the signal's handler immediately. When called from another
+    thread, it queues the signal for the main thread.
+    """
     if signum:
         simulation.signals.append(int(signum))
         if Threads.current is Threads.main:

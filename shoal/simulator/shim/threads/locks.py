@@ -20,7 +20,10 @@ PREEMPT_PROBABILITY = 0.05
 
 
 class Lock:
-    """Replaces _thread.lock. ``__module__`` is set because trio checks it."""
+    """Replaces _thread.lock with a lock that waits on virtual time.
+
+    The class reports "_thread" as its ``__module__``, because the trio library checks that attribute.
+    """
 
     __module__ = "_thread"
     __slots__ = ("__weakref__", "_is_held")
@@ -36,7 +39,10 @@ class Lock:
         return not self._is_held
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """Acquire the lock, waiting on virtual time. May switch threads even if the lock is free."""
+        """Acquire the lock, waiting on virtual time.
+
+        To expose races, the scheduler sometimes lets another thread run first, even if the lock is free.
+        """
         if timeout != -1:
             if not blocking:
                 raise ValueError("can't specify a timeout for a non-blocking call")
@@ -133,7 +139,10 @@ class RLock:
 
 
 def _set_sentinel() -> Lock:
-    """Return a lock that is released when this thread ends (until Python 3.12)."""
+    """Replace _thread._set_sentinel: return a lock that is released when the calling thread ends.
+
+    Only Python 3.12 and earlier use this function.
+    """
     Threads.current.sentinel = lock = Lock()
     return lock
 

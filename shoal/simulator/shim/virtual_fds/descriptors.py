@@ -76,7 +76,10 @@ class FileDescription:
         """Release the file, after its last descriptor has been closed."""
 
     def status(self) -> os.stat_result:
-        """Return the result of fstat(2). asyncio uses it to tell pipes from sockets."""
+        """Return an fstat(2) result for this emulated file.
+
+        asyncio reads the file type in the result to distinguish pipes from sockets.
+        """
         if self.is_socket:
             kind = stat.S_IFSOCK
         elif self.is_terminal:

@@ -62,7 +62,11 @@ class RealPipeWrapper(FileDescription):
 
 
 def open_named_pipe(path: Any, flags: int, dir_fd: int | None) -> int:
-    """Open a named pipe (fifo(7)). A writer blocks here until there is a reader; a reader blocks in read."""
+    """Open a named pipe (fifo(7)), and return a descriptor on which threads wait in virtual time.
+
+    A blocking open for writing waits until the pipe has a reader. An open for reading returns at once, and
+    the reader waits in read() instead.
+    """
     is_blocking = not flags & os.O_NONBLOCK
     while True:
         try:

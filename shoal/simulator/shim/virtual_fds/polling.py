@@ -40,7 +40,10 @@ def wait_for_ready_fds(wanted: Iterable[tuple[int, int]], timeout: float | None)
 
 
 def wait_for_nonempty_result(find: Callable[[], list[Found]], timeout: float | None) -> list[Found]:
-    """Wait up to ``timeout`` virtual seconds until ``find`` returns a non-empty list. Return that, or []."""
+    """Wait until the callback ``find`` returns a non-empty list, and return that list.
+
+    Return an empty list if ``timeout`` virtual seconds pass first.
+    """
     if timeout is not None and timeout <= 0:
         count_busy_poll()
         if not Threads.waiting:
