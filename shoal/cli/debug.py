@@ -102,8 +102,9 @@ def debug_in_guest_kernel(
 ) -> Verdict:
     """Debug a run in the guest kernel: print its events, and prompt for commands once it pauses or ends.
 
-    If the same seed was played before, pass that run's ``events`` and ``verdict``. The returned verdict is
-    undecided if the two runs differ, or if this run hits a limit. Raises Unsupported.
+    If the same seed was played before, pass the earlier run's ``events`` and ``verdict`` for comparison. The
+    returned verdict is undecided if the debug run differs from the earlier run, or exceeds a resource limit.
+    Raises Unsupported.
     """
     from shoal.guest.machine import GuestExitedEarly
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
@@ -137,10 +138,10 @@ def debug_in_guest_kernel(
 
 
 def _read_guest_command(now: float) -> tuple[list[str], Path | None]:
-    """Prompt the user for a debug command to send to the guest kernel.
+    """Prompt the user for a debug command to send to the guest kernel, and return (words, output file).
 
-    Return the command's words, and the output file for a `capture` command (otherwise None). The file name is
-    removed from the words, so that the guest kernel has no say in which file is written.
+    The output file is None except for the `capture` command. Its name is not sent to the guest, so code in
+    the guest cannot influence which file is written on the real machine.
     """
     while (words := _read_command(now, f"{HELP}{CAPTURE}quit"))[:1] == ["capture"]:
         try:

@@ -151,7 +151,10 @@ def _check_node_js() -> DoctorCheckResult:
 
 
 def _check_compiler(toolchain: Callable[[], tuple[Path, str]]) -> DoctorCheckResult:
-    """Check a compiler. Only programs in its language need it, so a problem is just a warning."""
+    """Check that a compiler is installed, by calling ``toolchain`` to get its folder and version.
+
+    A missing compiler is only a warning, because Shoal needs it only to test programs in that language.
+    """
     try:
         root, version = toolchain()
     except StartError as error:

@@ -338,9 +338,9 @@ def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
 def _no_target_warnings(
     entries: list[NodeEntry], step: FaultStep, node_injections: Sequence[tuple[str, FaultInjectionRequest]]
 ) -> Iterator[str]:
-    """Yield a warning for each target of a fault where no container is running yet.
+    """Yield a warning if a fault targets a stopped container, or cuts off nodes that run no containers.
 
-    This is not an error, because the fault also applies to containers that start later.
+    These cases are not errors, because the fault also applies to containers that start later.
     """
     if not {Plane.DATA, Plane.CONTAINERS} & {*node_injections[0][1].scope.planes}:
         return
@@ -402,12 +402,11 @@ def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Se
 def _inject_on_all_nodes(
     entries: list[NodeEntry], node_injections: list[tuple[str, FaultInjectionRequest]], *, may_miss: bool
 ) -> tuple[str, list[str]]:
-    """Inject one fault into several nodes. The first node chooses the fault's id, and the others reuse it.
+    """Inject one fault into several nodes, and return the fault's id and the nodes' warnings.
 
-    A node may warn that the fault cannot affect some of its programs. Such a warning raises ClusterError
-    unless ``may_miss`` is set. After a ClusterError, the fault is removed from all nodes.
-
-    Return the fault's id and the warnings.
+    A node sends a warning if the fault cannot affect some of its programs. Unless ``may_miss`` is true, any
+    warning raises ClusterError. The injection is rolled back on all nodes before a ClusterError is raised.
+    The first node chooses the id, and the other nodes reuse it.
     """
     by_name = {entry.config.name: entry for entry in entries}
     (first, injection), *others = node_injections

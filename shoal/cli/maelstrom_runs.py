@@ -122,10 +122,10 @@ class MaelstromTestRunner:
         )
 
     def _search_seeds(self, request: SeedSearchRequest) -> tuple[RecordedRun, SeedSearch[Result]]:
-        """Run the test with many seeds, and return the run with the worst verdict and overall statistics.
+        """Run the test with many seeds, and return (run with the worst verdict, statistics of all runs).
 
-        On virtual time most runs are not recorded, so the worst run is replayed if its messages or logs are
-        needed.
+        On virtual time, messages are recorded only for the first seed. The worst run is therefore played
+        again if its messages are needed for a diagram, a report or a log.
         """
         recorded: list[RecordedRun] = []
         is_real = must_run_in_real_time(self.settings, self.choice)
@@ -161,8 +161,9 @@ class MaelstromTestRunner:
     ) -> Generator[Result, None, None]:
         """Run the test with each seed in real time, and yield the results.
 
-        A real-time run cannot be reproduced, so the messages of every run are recorded. The run with the
-        worst verdict is left in ``recorded``. Runs are sequential, as parallel runs would slow the program.
+        The list ``recorded`` is updated to hold the run with the worst verdict so far, including its
+        messages, because a real-time run cannot be replayed to get them later. Seeds run one at a time, so
+        that the runs do not slow each other down.
         """
         runs = VerdictTally[Result]()
         for seed in seeds:
@@ -230,7 +231,11 @@ class MaelstromTestRunner:
         return self._replay_command(result.seed, {})
 
     def _replay_command(self, seed: int, changed: Mapping[str, str]) -> str:
-        """Return the command line that replays one seed. The options in ``changed`` override the user's."""
+        """Return the `shoal maelstrom test` command line that replays one seed.
+
+        It is based on the command line that the user typed. ``changed`` maps option names to new values for
+        them.
+        """
         kept: list[str] = []
         rest = iter(self.words)
         for word in rest:

@@ -150,10 +150,10 @@ class TraceProbe:
 
 @contextmanager
 def _temporary_tools_container(engine: EngineClient, container: str) -> Iterator[str]:
-    """Start a temporary container with ping, nc and ip in another container's network namespace.
+    """Start a helper container with ping, nc and ip in the network namespace of ``container``.
 
-    Yield its id, and remove it afterwards. It is needed because the image of ``container`` may lack the
-    tools.
+    This lets `shoal trace` work even if the user's image lacks those tools. Yield the helper's id, and remove
+    the helper when the `with` block ends.
     """
     state = engine.request_json("GET", f"/containers/{container}/json")
     network = f"container:{state['Id']}"
@@ -292,7 +292,7 @@ def _last_output_line(probe: TraceProbe, output: str) -> str:
 
 
 async def _active_faults(clients: dict[str, NodeClient]) -> dict[tuple[str, str], ActiveFault]:
-    """Return the active faults by node and id."""
+    """Ask each node for its active faults, and return them in a dict keyed by (node name, fault id)."""
     return {
         (node, seen.fault.id): seen
         for node, client in clients.items()

@@ -31,7 +31,8 @@ class RichConsole(Console):
 class _AnsiPassthroughWriter(io.TextIOBase):
     """A file object through which the rich library prints colours and cursor movements.
 
-    Shoal's stdout normally neutralizes escape sequences. This wrapper marks them as trusted, so they pass.
+    Shoal normally escapes all control characters on stdout, to protect the terminal from untrusted text. This
+    wrapper exempts rich's ANSI sequences from that escaping.
     """
 
     def __init__(self, terminal: SanitizedOutput) -> None:

@@ -138,10 +138,11 @@ def make_empty_folder(folder: Path | None) -> None:
 def print_result_with_verdict_last(
     scenario: Scenario, result: Result, again: str, *, as_json: bool, search: dict[str, Any] | None = None
 ) -> Iterator[None]:
-    """Print a run's summary before the `with` block, and its verdict line after the block.
+    """Print a run's summary on entering the `with` block, and its verdict line on leaving the block.
 
-    ``again`` is the command that repeats the run. With ``as_json``, the whole result is printed up front as
-    JSON instead, together with ``search``, the statistics of a multi-seed search.
+    ``again`` is the command that repeats the run. If ``as_json`` is true, the whole result is instead printed
+    as JSON on entering the block. The JSON includes ``search``, the statistics over all seeds that were
+    tried.
     """
     import msgspec
 

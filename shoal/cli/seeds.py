@@ -29,9 +29,10 @@ SEEDS_HELP = (
 def parse_seeds_option(
     text: str, first: int, *, limit: int = SEEDS_MAX, option: str = "--seeds"
 ) -> Sequence[int]:
-    """Parse a --seeds value: ranges such as "3,7,20-25", or a number of seeds that start at ``first``.
+    """Parse the value of --seeds into a sequence of seeds. Raises UsageError.
 
-    Raises UsageError.
+    The value is either a list such as "3,7,20-25", or a count such as "100". A count stands for that many
+    consecutive seeds, starting at ``first``.
     """
     try:
         seeds = parse_seeds(text, limit=limit, count_from=first)

@@ -36,7 +36,10 @@ class SanitizedOutput(io.TextIOWrapper):
         )
 
     def write(self, text: str) -> int:
-        """Write text with its control characters escaped, except in sequences marked as trusted."""
+        """Write text with its control characters escaped, so that it cannot manipulate the terminal.
+
+        Shoal's own ANSI sequences, such as colours, carry a secret marker and are not escaped.
+        """
         return super().write("\x1b".join(escape_control_characters(part) for part in text.split(_OWN)))
 
 

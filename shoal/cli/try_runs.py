@@ -155,10 +155,10 @@ def _write_results(planner: FaultExperimentRunner, outputs: OutputOptions) -> No
 def _save_scenario(
     row: ExperimentResultRow, scenario: Scenario, folder: Path, variables: Sequence[str]
 ) -> ExperimentResultRow:
-    """Write a scenario file that reproduces a failure which `shoal try` has found.
+    """Write a scenario file into ``folder`` that reproduces a failure found by `shoal try`.
 
-    ``row`` is the failed result. Return a copy of it with the file's path and the command that plays the
-    file.
+    ``row`` is the failure's row in the results table. Return the row with the file's path and a `shoal play`
+    command added, or unchanged if the file cannot be written.
     """
     words = re.findall(r"[\w.-]+", row.name.partition(" (")[0].replace("->", "to"))
     file = folder / f"{'-'.join(words)}.yaml"

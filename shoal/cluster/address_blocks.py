@@ -67,9 +67,10 @@ def preferred_block(name: str) -> int:
 
 
 def _try_lock_loopback_subnet(block: int) -> socket.socket | None:
-    """Reserve the addresses 127.0.BLOCK.0/24 by binding a socket; return it, or None if they are taken.
+    """Try to reserve the addresses 127.0.BLOCK.0/24 for a cluster, using a bound socket as the lock.
 
-    The socket binds UDP at etcd's client port, which is free because etcd uses only TCP.
+    Return the socket, or None if the addresses are already reserved. It is a UDP socket on etcd's client
+    port, which does not conflict with etcd because etcd uses only TCP.
     """
     held = socket.socket(type=socket.SOCK_DGRAM)
     try:

@@ -130,10 +130,10 @@ def write_private_files(place: Path, files: dict[str, bytes]) -> None:
 
 
 def create_credentials(cluster: Cluster, now: float) -> None:
-    """Make the certificates of a new cluster, and the password for its metrics. Raises ClusterError.
+    """Create a new cluster's TLS certificates, and the password that protects its metrics endpoints.
 
-    There is a certificate for each node, each member of the store, and the `shoal` command. They stay valid
-    as long as the cluster runs.
+    Each node, each etcd member and the `shoal` command gets a certificate, which is valid for as long as the
+    cluster's certificate authority. Raises ClusterError.
     """
     now -= CLOCK_BACK_S
     directory = cluster.certificate_directory

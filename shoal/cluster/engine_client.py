@@ -277,7 +277,8 @@ def container_name_from_list_entry(container: dict[str, Any]) -> str:
 def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
     """Return the names of the swarm task and service that a container runs, such as ("web.1", "web").
 
-    A task without a slot number has only the service's name. A container outside any service gives ().
+    If the task has no slot number, as in a global service, return only the service's name: ("web",). Return
+    an empty tuple if the container does not belong to a service.
     """
     labels = container["Labels"] or {}
     service = labels.get("com.docker.swarm.service.name", "")
@@ -288,7 +289,10 @@ def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
 
 
 def resolve_container_names(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
-    """Resolve the name of a container, task or service to container names. Unknown names pass through."""
+    """Return the names of the containers in ``listed`` that a container, task or service name refers to.
+
+    If no container matches, return a tuple with just ``name``.
+    """
     if name in map(container_name_from_list_entry, listed):
         return (name,)
     return tuple(

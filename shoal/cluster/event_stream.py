@@ -35,10 +35,11 @@ SEEN_MAX = 10_000
 async def stream_events(
     broker: str, cluster: Cluster | None, *, follow: bool, warn: Callable[[str], None]
 ) -> AsyncGenerator[TelemetryEvent, None]:
-    """Yield recent events sorted by time, and with ``follow`` also live ones. Raises ClusterError.
+    """Yield the nodes' recent events from an MQTT broker, sorted by time. Raises ClusterError.
 
-    Without ``cluster`` these are the events of all clusters that use the broker. ``warn`` is called for the
-    first message that cannot be decoded.
+    If ``follow`` is true, continue to yield new events as they arrive. If ``cluster`` is None, include the
+    events of all clusters that use the broker. ``warn`` is called for the first message that cannot be
+    decoded.
     """
     if not EXPECTED["broker"].holds(broker):
         raise ClusterError(f"--broker: {invalid_value_message('broker', str, broker)}")

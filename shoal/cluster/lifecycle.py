@@ -286,9 +286,9 @@ def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill"
 
 @ignore_interrupts()
 def stop(name: str) -> bool:
-    """Stop a cluster, whatever state it is in, and delete its files. Return False if none was found.
+    """Stop a cluster, whatever state it is in, and delete its files. Raises ClusterError.
 
-    Ctrl-C is ignored meanwhile. Raises ClusterError.
+    Return False if there is no cluster of this name. Ctrl-C is ignored until the cleanup has finished.
     """
     directory = cluster_directory_path(name)
     try:
@@ -320,7 +320,11 @@ def stop(name: str) -> bool:
 
 
 def _remaining_processes(cluster: Cluster | None, directory: Path) -> list[ProcessIdentity]:
-    """Return a cluster's running processes, found by their recorded PIDs or by an environment variable."""
+    """Return the processes of a cluster that are still running.
+
+    These are the processes listed in cluster.json, plus any process whose environment marks it as belonging
+    to the cluster in ``directory``.
+    """
     recorded = (
         []
         if cluster is None

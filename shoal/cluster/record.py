@@ -182,7 +182,7 @@ class Cluster(msgspec.Struct, kw_only=True):
         make_private_directory(self.directory)
 
     def save_record(self) -> None:
-        """Write the record atomically."""
+        """Save this cluster's state to its cluster.json, replacing the file atomically."""
         draft = self.record_path.with_suffix(".new")
         draft.write_bytes(
             msgspec.json.format(CLUSTER.add_version_field(msgspec.json.encode(self, enc_hook=str)))
@@ -300,7 +300,7 @@ def require_live_cluster(name: str, needed: str) -> Cluster:
 
 
 def cluster_names() -> list[str]:
-    """Return the names of all clusters that have a record."""
+    """Return the sorted names of the user's clusters, found by looking for their cluster.json files."""
     return sorted(path.parent.name for path in home().glob("*/cluster.json"))
 
 

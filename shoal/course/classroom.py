@@ -106,7 +106,10 @@ class ClassGrader:
             threads.shutdown(wait=False, cancel_futures=True)
 
     def _prepare_job(self, submission: Submission) -> tuple[GradingJob, Exception | None]:
-        """Return the grading job for a submission, and the error if the submission is unreadable."""
+        """Read a student's submission, and return (grading job, error).
+
+        The error is None unless the submission is unreadable.
+        """
         student = submission.student
         refusal: Exception | None = None
         try:

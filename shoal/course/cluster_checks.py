@@ -135,7 +135,10 @@ async def _fetch_inspected_field(inspection: DockerInspectFieldSelector, testbed
 
 
 def _value_at_path(value: Any, path: str) -> Any:
-    """Return the value at a dotted path, or None. The last key can contain dots, as label keys do."""
+    """Look up a dotted path such as "Config.Image" in parsed JSON. Return None if it does not exist.
+
+    The final key may itself contain dots, as in "Labels.com.example.tier".
+    """
     if isinstance(value, list):
         value = {str(number): item for number, item in enumerate(value)}
     if not isinstance(value, dict):

@@ -99,7 +99,11 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verdict(self) -> Verdict:
-        """The overall verdict: failed if any check has failed, else undecided if any was not checked."""
+        """The verdict on the whole submission.
+
+        It is "failed" if any check failed. Otherwise it is "undecided" if any check could not be carried out,
+        and "passed" if all checks passed.
+        """
         findings = tuple(
             Finding("check", mark.student_feedback(), 0.0, subject=mark.name)
             for mark in self.marks

@@ -171,7 +171,8 @@ def _check_results_for_build_error(
 ) -> tuple[LabCheckResult, ...]:
     """Return the check results for a student's program that does not compile.
 
-    Only the first check that needs the program shows ``lines``, the compiler's error output.
+    The checks that run the program fail. To avoid repetition, the compiler's error output, ``lines``, appears
+    only in the feedback for the first of these checks.
     """
     seen = iter([lines])
     return tuple(

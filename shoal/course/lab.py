@@ -89,7 +89,7 @@ class LabRunConfig(Struct, frozen=True, kw_only=True):
 
 
 class LabRunConfigWithRules(LabRunConfig, frozen=True, kw_only=True):
-    """A run of a lab that has a rules.py, with the text of that file."""
+    """The configuration of a lab's test run, plus the source code of the teacher's checks in rules.py."""
 
     rules: str
 
@@ -131,7 +131,10 @@ class LabCheck(Struct, frozen=True, kw_only=True):
 
 
 class Lab(Struct, frozen=True, kw_only=True):
-    """A lab for one seed. Students answer with docker commands if it has a cluster, else with a program."""
+    """A parsed lab.yaml, with its placeholders replaced by one student's random values.
+
+    If the lab defines a ``cluster``, students solve it with docker commands. Otherwise they write a program.
+    """
 
     title: str
     aim: str = ""

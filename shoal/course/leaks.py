@@ -117,7 +117,10 @@ async def _collect_docker_command_outputs(testbed: SimulatedTestbed, node: str) 
 
 
 def _texts_in_json(command: str, path: tuple[str, ...], value: object) -> Iterator[DockerOutputString]:
-    """Yield the keys and values of a JSON document, without times and counters."""
+    """Yield each string in a docker command's JSON output that could reveal the answer to a lab question.
+
+    This covers values, and keys such as names and ports. Timestamps and counters are left out.
+    """
     if isinstance(value, dict):
         for key, inner in value.items():
             if path and not key[:1].isupper():  # a name or a port, not a field of Docker's

@@ -219,7 +219,8 @@ class StudentProgramChecker:
     def _play_unless_program_cannot_start(self, run: LabRunConfig, seed: int) -> Result:
         """Run the student's program through one of the lab's test runs, and return the result.
 
-        If several runs were tried and the program never started, save time by returning the last such result.
+        If the program has failed to start in each of several earlier runs, skip this run to save time, and
+        return the most recent failure instead.
         """
         played = list(self._results.values())
         if len(played) >= STARTS_MAX and all(map(_program_failed_to_start, played)):

@@ -23,8 +23,8 @@ RULES = "rules.py"
 class RulesFileErrorMessage(str):
     """An error message saying that a run could not be judged because the lab's rules.py has a bug.
 
-    An undecided run is normally ignored if another repetition passes. This string type marks the exception:
-    the check stays undecided.
+    It has its own type so that the grader can recognize it and leave the check undecided. Runs that are
+    undecided for other reasons are ignored as long as another repetition of the run passes.
     """
 
     __slots__ = ()

@@ -36,7 +36,7 @@ def derive_student_seed(student: str, lab: str, course: str = "") -> int:
 
 
 def is_same_name(name: str, other: str) -> bool:
-    """Return whether two names differ only in the order of their letters, as they do between platforms.
+    """Return whether two spellings name the same student, ignoring case and the order of the letters.
 
     >>> is_same_name("Ada Lovelace", "lovelaceada"), is_same_name("s12", "s21")
     (True, False)

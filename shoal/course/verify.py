@@ -116,10 +116,10 @@ def untested_checks(folder: Path) -> list[str]:
 
 
 def _find_untested_inspect_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
-    """Yield an error for each `inspect` condition that would still pass if its field name had a typo.
+    """Yield an error for each `inspect` condition of a lab in which a misspelt field would go unnoticed.
 
-    Docker omits many empty fields, so a misspelt field looks like an empty field. A condition is safe if it
-    rejects an empty value, or has failed in one of ``grades``.
+    `docker inspect` omits many empty fields, so a misspelt field simply reads as empty. A condition is
+    reported if it accepts an empty value, and none of the test solutions graded in ``grades`` has failed it.
     """
     triggered = {
         (check.name, check.conditions[mark.condition - 1].why)

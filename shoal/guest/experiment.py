@@ -90,10 +90,11 @@ class Experiment:
     def use_boot_settings_of_run(
         self, wanted: ReplayId, scenario: Scenario, without: Sequence[str] = ()
     ) -> None:
-        """Prepare to replay the run ``wanted``, by adopting its start date and its kernel mode.
+        """Prepare to replay the earlier run ``wanted``, by booting the guest as that run did.
 
-        The mode is either fast (seccomp) or safe (ptrace). The date is not adopted if files, images or other
-        inputs have changed since that run, because a new certificate might not be valid on the old date.
+        This adopts the run's method of intercepting system calls (seccomp or ptrace), and the date on its
+        clock at boot. The date is not adopted if files, images or other inputs have changed since then,
+        because a new TLS certificate might not be valid on the old date.
         """
         hashes = hashes_by_input_group(self._prepared.input_hashes_for_replay(scenario, without))
         if wanted.date is not None and not wanted.changed_inputs(hashes):
@@ -147,9 +148,10 @@ class Experiment:
             yield machine
 
     def snapshot_key_for(self, scenario: Scenario, seed: int) -> SnapshotKey:
-        """Return the boot parameters and the Deploy message with which the run of a seed begins.
+        """Return the key that identifies the guest snapshot from which the run of ``seed`` can start.
 
-        Seeds for which both are equal can start from the same snapshot.
+        The key holds the kernel's boot parameters and the request that deploys the user's system. Seeds with
+        equal keys can share a snapshot.
         """
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")

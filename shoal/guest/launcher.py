@@ -23,9 +23,12 @@ from shoal.linux import crun, jail, syscalls
 from shoal.linux.rlimits import Limits
 
 FIRST = 3
-"""The first descriptor that the kernel inherits: the pipes from and to the host, then the archives."""
+"""The number of the first file descriptor that the guest kernel inherits.
+
+The two pipes for talking to Shoal come first, followed by the archives.
+"""
 PROCESSES_MAX = 16_384
-"""The process limit of the jail. Each address space of the guest is a process of the host."""
+"""The jail's process limit. Each address space in the guest takes one process on the real machine."""
 RANDOM_ADDRESSES = (
     "this machine forbids fixed addresses, without which no run repeats. "
     "If it is a container, start it with --security-opt seccomp=unconfined"
@@ -85,7 +88,11 @@ def _relaunch_through_crun(settings: dict[str, Any], last: int) -> int:
 
 
 def _pin_to_processor(place: str) -> None:
-    """Pin this process to one CPU, preferably unused by other guests, because migrations are slow."""
+    """Pin this process to one CPU, because moving a guest kernel between CPUs is slow.
+
+    A CPU that no other guest uses is preferred. Guests claim their CPUs with lock files in the folder
+    ``place``.
+    """
     chosen = syscalls.current_processor()
     for number in (chosen, *sorted(os.sched_getaffinity(0))):
         lock = os.open(f"{place}/processor-{number}", os.O_WRONLY | os.O_CREAT, 0o600)

@@ -45,7 +45,7 @@ STEP_NS = 5000
 STALLS_US = (300, 30_000, 3000)
 """The longest stall of a container's thread, in microseconds. Seeds cycle through these; 0 has no stalls."""
 MANY_MAPPINGS = b"a process has reached vm.max_map_count"
-"""The console message with which patch/mappings.c reports that the host refuses more mappings."""
+"""The console message by which patch/mappings.c reports that the real kernel refuses more memory mappings."""
 _PLAN = struct.Struct("<6Q")
 _ORDER = struct.Struct("<3Q")
 
@@ -69,7 +69,7 @@ def resource_limit_from_environment(name: str) -> int:
 class BootConfig:
     """The parameters with which a guest kernel boots: its archives, seed, memory size and start date.
 
-    Two guests with equal parameters run identically if the host sends them the same messages.
+    Two guests with equal parameters run identically if Shoal sends them the same messages.
     """
 
     kernel: CachedKernel

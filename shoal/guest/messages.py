@@ -1,4 +1,4 @@
-"""Defines the messages that the host and the guest exchange through the guest's device /dev/seeded."""
+"""Defines the messages between a guest and the Shoal process that started it, sent through /dev/seeded."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ATTRIBUTES = "attributes"
 
 
 class Message(msgspec.Struct, frozen=True, tag=True):
-    """The base class of the messages that the host and the guest exchange."""
+    """The base class of the messages between a guest and the Shoal process that started it."""
 
 
 class Image(msgspec.Struct, frozen=True):
@@ -48,7 +48,7 @@ class Deploy(Message, frozen=True):
     """The scenario's Compose project, with images in place of builds."""
     images: tuple[Image, ...]
     shared: tuple[str, ...]
-    """Folders of the host that are mounted, read-only."""
+    """The folders of the real machine to mount read-only in the guest."""
     etcd_members: int
     observes_packets: bool
     times_output: bool
@@ -63,7 +63,7 @@ class Play(Message, frozen=True):
 
 
 class Unpack(Message, frozen=True):
-    """Asks the guest to unpack one layer of a `docker save` archive, and to send the files to the host."""
+    """Asks the guest to unpack one layer of a `docker save` archive, and to send back the layer's files."""
 
     layer: str
     is_built: bool = False
@@ -73,13 +73,13 @@ class Unpack(Message, frozen=True):
 
 
 class Data(Message, frozen=True):
-    """Carries a chunk of a file from the guest to the host. An empty chunk marks the end of the file."""
+    """A message from the guest with one chunk of a file. An empty chunk marks the end of the file."""
 
     piece: bytes
 
 
 class Said(Message, frozen=True):
-    """Carries a progress line from the guest to the host.
+    """A message from the guest with a line of progress output for the user.
 
     ``at`` is the scenario time of the line, or None while the system is still being deployed.
     """
@@ -89,11 +89,11 @@ class Said(Message, frozen=True):
 
 
 class Deployed(Message, frozen=True):
-    """Tells the host that the deploy has finished, so that a snapshot can be taken."""
+    """A message from the guest saying that the user's system is deployed, so a snapshot can be taken."""
 
 
 class Unplayable(Message, frozen=True):
-    """Tells the host that the guest cannot play the scenario, and why."""
+    """A message from the guest that explains why it cannot play the scenario."""
 
     reason: str
 
@@ -124,7 +124,7 @@ class MissingKernelFeature(msgspec.Struct, frozen=True):
 
 
 class Played(Message, frozen=True):
-    """Carries the result and the recording of a finished run to the host."""
+    """A message from the guest with a finished run's result, recorded events and container output."""
 
     result: Result
     status: KernelStatus
@@ -137,7 +137,7 @@ class Played(Message, frozen=True):
 
 
 class Stopped(Message, frozen=True):
-    """Tells the host that the run is paused at the debug prompt, and waits for the user's next command.
+    """A message from the guest saying that the run is paused, and waiting for the next debug command.
 
     ``answer`` is the output of the previous command.
     """

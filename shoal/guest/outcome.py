@@ -1,6 +1,6 @@
 """Converts the Played message, which a guest sends when a run ends, into the objects that reports use.
 
-These are a Result, with the run's verdict, and a Recording of the run's events and container output.
+These are a Result, with the run's verdict, and a RunRecording of the run's events and container output.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def result_of(played: Played, inputs: Sequence[RunInputHash], boot: BootConfig) 
 
 
 def recording_from_guest_result(played: Played) -> RunRecording:
-    """Build a run's Recording (its events and the containers' output) from the guest's final message."""
+    """Build a RunRecording (events and container output) from the message that a guest sends after a run."""
     return RunRecording(
         ClusterEventJournal.from_records(played.records, played.begin, played.now),
         played.origin,

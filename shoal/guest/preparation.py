@@ -135,7 +135,7 @@ class PreparedGuestFiles:
     def _compose_project_with_guest_paths(
         self, project: DeployableComposeProject, scenario: Scenario
     ) -> dict[str, Any]:
-        """Return the Compose project for the guest, with host paths replaced by paths in the guest.
+        """Return the Compose project with the real machine's paths replaced by their paths in the guest.
 
         By default Compose names a project after its folder, so checkouts in different folders would run
         differently. Such a name is therefore dropped, unless the scenario, a file or an image refers to it.

@@ -134,7 +134,10 @@ class SnapshotCache:
 
 
 def max_snapshots_fitting_in_memory(boot: BootConfig) -> int:
-    """Return how many guests fit into the available memory, given that a snapshot doubles their size."""
+    """Estimate how many guest kernels, each with a snapshot, fit into the real machine's available memory.
+
+    A snapshot is assumed to double a guest's memory use.
+    """
     available = re.search(r"^MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
     available_bytes = int(available[1]) << 10 if available else 0
     return available_bytes // (2 * (boot.archive_bytes + WORKING_BYTES))

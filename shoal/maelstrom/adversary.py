@@ -80,7 +80,7 @@ class MessageReservoirSampler:
             sample[place] = message
 
     def shuffled_samples(self) -> list[tuple[Message, str]]:
-        """Return all kept messages with their senders, in a random order."""
+        """Return the sample of the run's messages as (message, sender) pairs, in random order."""
         kept = [(message, key[0]) for key, sample in self._samples.items() for message in sample]
         return self._rng.sample(kept, len(kept))
 
@@ -140,8 +140,9 @@ class Adversary:
     def client_timeouts(self, client: str, timeout_s: float) -> tuple[float, float]:
         """Return (total timeout, resend interval) in seconds for a client's next request.
 
-        Clients resend requests only if the "retry" fault is enabled; otherwise the interval is infinite. With
-        that fault, this call has a side effect: the client's messages may be lost or duplicated from now on.
+        The interval is infinite unless the run has the "retry" fault, which makes clients resend requests. If
+        the run has that fault, this call also marks the client as one whose messages may be lost or
+        duplicated.
         """
         if not self.are_client_retries_enabled:
             return timeout_s, math.inf

@@ -73,7 +73,8 @@ class ClientPool:
     def _new_workload_client(self) -> Client:
         """Create a client that sends the workload's requests.
 
-        If client retries are enabled, its timeouts run on the same pausable clock as the faults.
+        If clients resend requests in this run, the client uses the clock that schedules faults. So when that
+        clock is paused to prolong a fault, the client neither resends nor times out.
         """
         return self.new_client(
             clock=self._adversary.schedule if self._adversary.are_client_retries_enabled else None

@@ -182,7 +182,10 @@ class RunSequenceDiagram:
         return sorted(items, key=sort_key)
 
     def _group_into_lines(self, items: Sequence[RunEvent]) -> list[list[RunEvent]]:
-        """Group events into lines. Simultaneous faults share a line, as do the messages of a broadcast."""
+        """Group a run's events into the rows of its sequence diagram.
+
+        Faults that happen at the same time share one row, and so do the messages of one broadcast.
+        """
         lines: list[list[RunEvent]] = []
         open_lines: dict[object, tuple[list[RunEvent], set[str]]] = {}
         count = 0  # the entries so far, without the setup messages of nodes

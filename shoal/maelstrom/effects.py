@@ -47,7 +47,8 @@ class FaultEffectTracker:
     ) -> AsyncIterator[steps.DrawnStep]:
         """Yield the random fault steps in ``drawn`` unchanged, while tracking which faults are active.
 
-        A step is recorded when the caller asks for the next step, since it has been executed by then.
+        The caller must execute each step before asking for the next, because that is when the step is
+        recorded as done.
         """
         self._kinds.add(kind)
         if kind in LASTING_KINDS:

@@ -57,7 +57,11 @@ class EndOfRunChecker:
         )
 
     async def judge_after_recovery_wait(self, rest_s: float) -> VerdictWithStatistics:
-        """Wait, make a round of final reads, and judge the run so far."""
+        """Give the nodes ``rest_s`` seconds to recover from faults, and then judge the history so far.
+
+        If the workload has final reads, they are made after the wait. A node that does not answer them fails
+        the run.
+        """
         await self._clock.sleep(rest_s)
         if not self._workload.has_last_requests:
             return self.judge_history()

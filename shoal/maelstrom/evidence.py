@@ -295,7 +295,10 @@ class EventRelevanceRanker:
         return [message for _, message in sorted(found, key=lambda pair: pair[0])]
 
     def _ranked_log_lines(self, logs: Sequence[TranscriptEntry]) -> list[TranscriptEntry]:
-        """Sort log lines by closeness in time to the finding. Repetitions of a node's line come last."""
+        """Sort the nodes' log lines so that those closest in time to the run's failure come first.
+
+        If a node has logged the same text several times, all but the closest occurrence move to the end.
+        """
         nearest: list[TranscriptEntry] = self.sort_by_distance_to_finding(
             reversed(logs)
         )  # this prefers the end of a traceback
@@ -401,8 +404,8 @@ def _without_repeated_messages(messages: Iterable[TranscriptEntry]) -> Iterator[
 def _interleave_by_type(messages: Sequence[TranscriptEntry], last: set[str]) -> list[TranscriptEntry]:
     """Reorder messages so that even a short diagram shows rare message types, such as election votes.
 
-    The types take turns, each starting with its most recently sent message that was delivered. ``last`` is a
-    set of low-priority types, which miss their first two turns.
+    Messages are picked round-robin by type, starting with the newest delivered message of each type. ``last``
+    names low-priority types, which are skipped in the first two rounds.
     """
     latest = {
         message.type: message

@@ -1,4 +1,4 @@
-"""Generates random faults as steps, which a StepExecutor applies (script.py).
+"""Generates random faults as steps, which a MaelstromStepExecutor applies (script.py).
 
 Each kind of fault has its own loop: wait, inject, wait, heal.
 """
@@ -97,10 +97,10 @@ class FaultStepGenerator:
         yield steps.Start(nodes=victims)
 
     def _random_quiet_period_steps(self) -> Iterator[steps.DrawnStep]:
-        """Yield steps that suspend the clients and the fault schedule at random times, while nodes run on.
+        """Yield steps that insert quiet periods into a run at random times.
 
-        Most of these lulls start just after a node has crashed, frozen or been cut off, to make that outage
-        last longer.
+        In a quiet period the nodes keep running, but clients send nothing, and no fault starts or ends. Most
+        periods begin just after a node has crashed, frozen or been cut off, to make that outage last longer.
         """
         for at in sorted(self._rng.uniform(self._now(), self._until_s) for _ in range(LULLS)):
             yield steps.Wait(lasts=Seconds(max(0.0, at - self._now())))

@@ -88,17 +88,17 @@ class PausableClock:
 
     @property
     def is_pause_budget_spent(self) -> bool:
-        """Whether this clock has used up its allowance for pauses, and may not pause again.
+        """Whether this clock has used up its budget for pauses, and may not pause again.
 
-        The nodes' timers cost CPU time during a pause, so a run allows only a fixed number of them in all its
-        pauses.
+        The nodes keep running while this clock is paused, and simulating them costs CPU time. The budget
+        therefore limits the total number of timers that may be set during pauses.
         """
         return self._timers_left <= 0
 
     async def pause_for(self, seconds: float, has_frozen_node: Callable[[], bool]) -> float:
-        """Stop this clock for up to ``seconds``, and return how long it stood still.
+        """Pause the clock that schedules faults and client requests, for at most ``seconds``.
 
-        Calls must not overlap.
+        Return the actual length of the pause in seconds. Do not call this while another pause is in progress.
         """
         began, self._stopped_at = self._inner.now(), self.now()
         loop = asyncio.get_running_loop()

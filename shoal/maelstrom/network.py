@@ -126,11 +126,11 @@ class Network:
         """Changes the delay of a message, as ``Adversary.choose_delivery_delays`` does."""
 
     def register_receiver(self, name: str, receive: Callable[[Message], None]) -> None:
-        """Deliver messages for this name to ``receive`` from now on."""
+        """Register the callback ``receive`` for all messages to the node, client or service ``name``."""
         self._receivers[name] = receive
 
     def unregister_receiver(self, name: str) -> None:
-        """Drop messages for this name from now on."""
+        """Disconnect the node, client or service ``name``, so that messages addressed to it are dropped."""
         self._receivers.pop(name, None)
 
     async def set_cut_links(self, links: frozenset[Link]) -> None:
@@ -163,7 +163,10 @@ class Network:
         return name in self._receivers or name in self.nodes or is_client(name)
 
     def send(self, message: Message, sender: str = "") -> None:
-        """Send a message. ``sender`` overrides ``message.src``, for a node that forwards a message."""
+        """Send a message over the emulated network, subject to its latency and faults.
+
+        If a node forwards a message without changing ``message.src``, pass that node's name as ``sender``.
+        """
         if self._is_flooded:
             return None
         self.sent += 1

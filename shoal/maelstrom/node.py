@@ -90,7 +90,10 @@ class Node:
         raise ProgramFailure(self._append_stderr(f"{self.name} {reason}"))
 
     async def perform_init_handshake(self, client: Client, names: list[str]) -> None:
-        """Send ``init``, await ``init_ok``, then deliver the buffered messages. Raises ProgramFailure."""
+        """Send Maelstrom's ``init`` request to the node, and wait for ``init_ok``. Raises ProgramFailure.
+
+        Messages that were held back until the node was initialized are then delivered to it.
+        """
         answer = await self.set_up(client, {"type": "init", "node_id": self.name, "node_ids": names})
         if answer.get("type") != "init_ok":
             raise ProgramFailure(f"{self.name} answers init with {answer.get('type')!r} instead of 'init_ok'")

@@ -59,12 +59,15 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def mistakes(self) -> tuple[Finding, ...]:
-        """The violations found in the run. Those that are not tied to a moment have the timestamp 0."""
+        """The run's findings, such as lost writes. A finding with no specific time has the timestamp 0."""
         return self.verdict.findings
 
     @property
     def earliest_finding(self) -> Finding | None:
-        """The earliest finding, or None. Findings without a time count as the latest."""
+        """The run's earliest finding, or None if there are no findings.
+
+        A finding without a timestamp is returned only if no other finding has a timestamp.
+        """
         return min(self.mistakes, key=lambda finding: finding.at or math.inf, default=None)
 
     @property

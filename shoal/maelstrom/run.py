@@ -151,7 +151,10 @@ class MaelstromRun:
         ]
 
     async def play_and_judge(self, root: Path) -> Result:
-        """Play the run, and judge it. ``root`` is an empty folder for the nodes. Raises StartError."""
+        """Run the Maelstrom test, check the clients' history, and return the result. Raises StartError.
+
+        ``root`` is an empty folder in which the nodes get their working directories.
+        """
         settings = self._settings
         cluster = Cluster(self._nodes, self._clients.new_client, partial(self._make_start_spec, root))
         work = self._scope.start(self._run_and_judge(cluster), "run")

@@ -143,10 +143,10 @@ class MaelstromStepExecutor:
     # -- questions --------------------------------------------------------------------------------
 
     def _resolve_sender(self, step: steps.Ask) -> steps.Ask:
-        """Return the `ask` step with its sender resolved from an alias, such as "leader", to a node name.
+        """Return an `ask` step with the alias of its sender, such as "leader", replaced by a node's name.
 
-        The alias is also replaced in the request's body. An alias for several nodes resolves to the first of
-        them.
+        The alias is also replaced in the request's body. If the alias stands for several nodes, the first
+        node is used.
         """
         if not step.source:
             return step

@@ -28,7 +28,7 @@ class NodeStep(Step, frozen=True, kw_only=True):
 
 
 class Question(NodeStep, frozen=True, kw_only=True):
-    """A step that sends a request, and can fail."""
+    """The base class of the script steps `ask` and `find`, which send a request and check the responses."""
 
     body: dict[str, Any]
     every: Seconds = seconds(0.5)
@@ -44,7 +44,10 @@ class Question(NodeStep, frozen=True, kw_only=True):
 
 
 class Ask(Question, tag="ask", frozen=True, kw_only=True):
-    """Send the same request to the nodes concurrently. Each must respond with TYPE_ok."""
+    """A script step that sends the same request to several nodes concurrently, and checks their responses.
+
+    By default each node must reply with success, for example with "read_ok" to a "read" request.
+    """
 
     answer: dict[str, Any] = msgspec.field(default_factory=dict)
     """Fields that the response must have, with these values. It can have others, too."""
@@ -72,7 +75,11 @@ class Ask(Question, tag="ask", frozen=True, kw_only=True):
 
 
 class Find(Question, tag="find", frozen=True, kw_only=True):
-    """Poll until exactly one node responds with `answer`. Later steps call it NAME, the others not-NAME."""
+    """A script step that polls the nodes until exactly one responds with `answer`, and gives it an alias.
+
+    For example, if `name` is "leader", later steps can refer to that node as "leader", and to the other nodes
+    as "not-leader".
+    """
 
     name: str
     answer: dict[str, Any]
@@ -124,7 +131,10 @@ class Kill(NodeStep, tag="kill", frozen=True, kw_only=True):
 
 
 class Halt(NodeStep, tag="halt", frozen=True, kw_only=True):
-    """Stop each of these nodes dead right after its next message. A `kill` must follow before its `start`."""
+    """A script step that halts each given node immediately after the next message that it sends.
+
+    To restart a halted node, the script must use a `kill` step and then a `start` step.
+    """
 
     skip: Annotated[int, msgspec.Meta(ge=0)] = 0
     """How many messages a node still sends before the message after which it stops."""
@@ -149,13 +159,19 @@ class Note(Step, frozen=True, kw_only=True):
 
 
 class Lull(Step, frozen=True, kw_only=True):
-    """Stop the schedule of faults and clients for at most this duration (lulls.py)."""
+    """A step that starts a quiet period of at most ``lasts`` seconds (lulls.py).
+
+    During that period the nodes keep running, but clients send nothing, and no fault starts or ends.
+    """
 
     lasts: Seconds
 
 
 class Cut(Step, frozen=True, kw_only=True):
-    """Drop all messages on these links. It replaces the previous cut with the same name."""
+    """A step that makes the network drop all messages on the given (sender, receiver) links.
+
+    These links replace the links of any earlier Cut step with the same ``name``.
+    """
 
     name: str
     links: frozenset[Link]

@@ -29,7 +29,10 @@ ENVELOPE = ("type", "msg_id", "in_reply_to")
 
 @dataclass(slots=True, eq=False)
 class TranscriptEntry:
-    """An entry of a run's transcript: a message, or a log line if it has no target."""
+    """One message or log line that was recorded during a Maelstrom run.
+
+    ``target`` is the recipient of a message, and is empty for a log line.
+    """
 
     number: int
     """The sequence number of the entry in the transcript."""
@@ -104,7 +107,10 @@ class Transcript:
         """For each node, its log line that has no newline yet."""
 
     def make_recording_observer(self, other: MaelstromRunCallbacks = QUIET) -> MaelstromRunCallbacks:
-        """Return callbacks that fill this transcript, and also call those of ``other``."""
+        """Return callbacks that record a run's messages and stderr output in this transcript.
+
+        Each event is also forwarded to the callbacks in ``other``.
+        """
 
         def on_stderr(node: str, text: bytes) -> None:
             self._record_stderr(node, text)

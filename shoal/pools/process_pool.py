@@ -94,9 +94,10 @@ def play_in_seed_order(
 
 
 def _play_one_seed_at_a_time(play: Callable[[int], Outcome], seed: int) -> Outcome:
-    """Call ``play(seed)``, allowing only one thread of this process to do so at a time.
+    """Call ``play(seed)`` under a lock, so that only one simulation at a time runs in this process.
 
-    A Dask worker has several threads, which would otherwise use the process's single fork server at once.
+    The lock is needed on Dask workers, which have several threads. All simulations in a process share one
+    helper process that forks their programs, and must not use it concurrently.
     """
     with _playing:
         return play(seed)

@@ -27,9 +27,10 @@ def _duration_suffix(lasts: float | None) -> str:
 def _wait_while_node_condition_holds(
     name: str, node: str, condition: Callable[[NodeEntry], bool], lasts: float
 ) -> bool:
-    """Wait until ``condition`` becomes false for a node, for at most ``lasts`` seconds or until Ctrl-C.
+    """Poll a node until ``condition(node_entry)`` is false, ``lasts`` seconds pass, or Ctrl-C is pressed.
 
-    Return True if the condition still holds at the end. A simulated cluster waits in virtual time.
+    Return True if the condition still holds at the end. ``name`` is the cluster's name. If the cluster is
+    simulated, the seconds are measured on its virtual clock.
     """
     cluster = require_running_cluster(name)
 

@@ -186,8 +186,8 @@ def _print_event(at: float, what: str) -> None:
 def _print_engine_choice(engine: Engine, scenario: Scenario) -> None:
     """Print why the simulator was chosen for a scenario, and which images were replaced by stub programs.
 
-    A run's summary includes this information, so call this only if no summary is printed. Nothing is printed
-    if the guest kernel was chosen instead, because the user was told that before the run.
+    Call this only if the run's summary, which has the same information, will not be printed. For the guest
+    kernel this function does nothing, because that choice is announced before the run.
     """
     from shoal.report.summary import engine_choice_lines
     from shoal.scenario.validation.needs import stubbed_images
@@ -333,8 +333,8 @@ def _shrink_scenario(
 ) -> tuple[Scenario, Result, str]:
     """Reduce a failing scenario to the smallest one that still fails, and save it as FILE.smaller.yaml.
 
-    Return the reduced scenario, its result, and the command that replays it. If no smaller scenario fails,
-    return the same three values for the original.
+    Return (scenario, result, replay command) for the reduced scenario, or for the original scenario if it
+    cannot be reduced.
     """
     from msgspec.structs import replace
 

@@ -138,7 +138,10 @@ def format_published_port_lines(gathered: dict[str, Any]) -> list[str]:
 
 
 def render_status(gathered: dict[str, Any]) -> Group:
-    """Render a cluster's nodes, services and open ports for the display of `shoal up` in the foreground."""
+    """Render the status screen that `shoal up` shows while it runs in the foreground.
+
+    The screen lists the cluster's nodes, services and published ports.
+    """
     from rich.console import Group
 
     parts: list[Table | str] = [build_table(COLUMNS, _node_rows(gathered), GAP)]

@@ -76,9 +76,10 @@ def command(node: str, network: str, name: str, as_json: bool) -> None:
 
 
 def _container_names(entry: NodeEntry) -> dict[str, str]:
-    """Return the names of a node's containers by short id, plus the label "host" for the node itself.
+    """Map the short id of each running container on a node to the container's name, for display.
 
-    If the node's Engine API is unreachable, the result has no containers.
+    The result also maps the node's own name to the label "host". That is its only entry if the node's Engine
+    API is unreachable.
     """
     names = {entry.config.name: "host"}
     if entry.state == "elsewhere":

@@ -68,9 +68,10 @@ class CaptureListener(Protocol):
 
 @dataclass(eq=False, repr=False)
 class Capture:
-    """Captures packets from a cluster's nodes, sorts them by time, and writes them as pcapng.
+    """Captures packets from a cluster's nodes, sorts them by time, and writes them as a pcapng file.
 
-    The start and end of each fault are written too, with the text that ``_describe`` returns for the fault.
+    The file also gets a text entry whenever a fault starts or ends. The callback ``_describe`` supplies the
+    fault's description for that entry.
     """
 
     _cluster: str

@@ -97,10 +97,10 @@ class FrameToPacketConverter:
 
 
 def is_same_frame_reported_again(before: CapturePoint, point: CapturePoint) -> bool:
-    """Return whether two capture records with equal bytes are about the same frame, not a real duplicate.
+    """Return whether two byte-identical captured frames are really one frame that was reported twice.
 
-    ``before`` and ``point`` say where each record was made. For example, a node records a frame when it
-    arrives, and again when it is dropped.
+    For example, a node reports a frame when it arrives, and again when it is dropped. ``before`` and
+    ``point`` say where in the node the first and the second report were made.
     """
     is_dropped_or_delivered = bool(point.verdict) or before.stage == "answer"
     is_copied_by_the_switch = point.stage == "encapsulate" and point.outer is None
@@ -162,10 +162,11 @@ class PacketSorter:
         self._held += packets
 
     def pop_ready(self) -> list[Packet]:
-        """Remove and return the packets that have been buffered long enough, sorted by timestamp.
+        """Remove and return the packets that are ready to be written, sorted by timestamp.
 
-        Buffering gives earlier packets from other nodes time to arrive. This works only if the method is
-        called less often than the nodes send their batches.
+        The newest packets are held back for two calls, in case another node has yet to deliver older packets.
+        For this to work, the interval between calls must be longer than the interval at which nodes deliver
+        packets.
         """
         last, before = self._newest
         self._held.sort(key=attrgetter("at_ns"))

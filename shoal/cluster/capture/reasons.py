@@ -101,7 +101,11 @@ def _explain_packet_hop(step: PacketTraceStep, known: ClusterForwardingTables) -
 
 
 def _explain_ipvlan_delivery(tables: Sequence[SegmentTables], step: PacketTraceStep) -> str:
-    """Explain which ipvlan port got a packet because of its IP address; "" if the hop is not on ipvlan."""
+    """Return the explanation that `shoal trace` shows for a packet's hop on an ipvlan network.
+
+    Either the destination IP address selected the port, or the host routed the packet in L3 mode. Return ""
+    for any other hop.
+    """
     frame, packed = step.frame, source_and_destination_ips(step.frame)[1]
     if step.point.interface.startswith(HOST):
         return "ipvlan in mode l3: the host routes it" if frame[0:6] == frame[6:12] else ""

@@ -211,7 +211,7 @@ def hop_names_on_request_path(steps: Iterable[PacketTraceStep], container: str, 
 
 
 def is_hop_at_balancer(step: PacketTraceStep) -> bool:
-    """Return whether the step is at a load balancer, which forwards packets to a service's tasks."""
+    """Return whether this hop of a traced packet was captured at the load balancer for swarm services."""
     return step.point.interface.startswith((f"{INGRESS_SANDBOX} ", BALANCER_PREFIX))
 
 

@@ -54,7 +54,7 @@ class BrokerProcess:
             self.start()
 
     def kill(self) -> None:
-        """Kill the broker. It has nothing to save."""
+        """Kill the MQTT broker's process. A clean shutdown is unnecessary, as it stores nothing on disk."""
         if self._process is not None:
             self._process.kill()
             self._process.wait()

@@ -60,9 +60,10 @@ class DownloadableProgram:
 
     @property
     def unpack_folder(self) -> Path:
-        """The folder into which the package is unpacked.
+        """The cache folder into which the downloaded package is unpacked.
 
-        Its name has the release and the architecture, because different machines may share a home directory.
+        The folder's name includes the Linux distribution's release and the CPU architecture, because
+        different machines may share a home directory.
         """
         return (
             _programs_cache_folder()

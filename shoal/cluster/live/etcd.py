@@ -136,9 +136,10 @@ class EtcdProcess:
         return self._process.pid if self._process is not None and self._process.poll() is None else None
 
     def start(self) -> None:
-        """Start the process in its own session, so that it survives when the terminal closes.
+        """Start etcd in a new session (setsid), so that it keeps running when the terminal closes.
 
-        Raises EtcdFailed if there is no etcd that can open its data, or one of its ports is taken.
+        Raises EtcdFailed if no available etcd binary can open the member's data directory, or if the client
+        port or the peer port is in use.
         """
         assert self.pid is None, f"etcd {self.member.name} runs already"
         binary = choose_etcd_binary(

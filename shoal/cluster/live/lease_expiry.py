@@ -38,7 +38,7 @@ class DeadNodeLeaseRevoker:
         self._children: dict[ProcessIdentity, int] = {}
 
     def watch_node(self, process: ProcessIdentity | None, config: NodeConfig) -> None:
-        """Begin to watch the process of a node that has just started."""
+        """Register a newly started node, so that its etcd leases are revoked if it dies or is paused."""
         if process is not None:
             self._nodes[process] = config
 

@@ -66,7 +66,10 @@ def freeze_programs(*nodes: NodeEntry) -> None:
 
 
 def resume(node: NodeEntry) -> bool:
-    """Send SIGCONT to a node; return False if it is not running. Its keeper resumes the containers."""
+    """Resume a frozen node with SIGCONT. Return False if the node's process no longer exists.
+
+    The node's keeper process gets the signal too, and then resumes the node's containers.
+    """
     (node.config.directory / PAUSED).unlink(missing_ok=True)
     for keeper in _keeper_processes(node):
         send_signal(keeper, signal.SIGCONT)

@@ -70,7 +70,10 @@ class EtcdMemberSupervisor:
         self.restart_due_members()
 
     def restart_due_members(self) -> None:
-        """Restart the killed members that are due. If one fails to start, retry later."""
+        """Restart each killed etcd member whose scheduled restart time has come.
+
+        If a member fails to start, another attempt is scheduled.
+        """
         now = time.monotonic()
         for number in [number for number, at in self._due.items() if at <= now]:
             try:
@@ -97,7 +100,7 @@ class EtcdMemberSupervisor:
             process.kill()
 
     def _update_cluster_record(self) -> None:
-        """Save the members' PIDs and restart times in the cluster's record."""
+        """Save the PIDs and the scheduled restart times of the etcd members in cluster.json."""
         pids = [process.pid for process in self._processes]
         self._cluster.etcd = [identify_process(pid) if pid is not None else None for pid in pids]
         ahead = time.time() - time.monotonic()

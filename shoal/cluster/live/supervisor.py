@@ -47,13 +47,16 @@ STOP_S = 5.0
 
 
 class StartupProgressPipe:
-    """A pipe that wakes `shoal up` whenever the cluster's record changes, until all nodes are ready."""
+    """A pipe through which a cluster's supervisor tells the waiting `shoal up` to reread cluster.json.
+
+    It is used only during startup, and is closed once all nodes are ready.
+    """
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor: int | None = descriptor
 
     def signal_cluster_state_changed(self, cluster: Cluster) -> None:
-        """Signal that the cluster's record has changed. Close the pipe once all nodes are ready."""
+        """Notify `shoal up` that cluster.json has changed, and close the pipe if all nodes are ready."""
         if self._descriptor is not None:
             with contextlib.suppress(OSError):  # `shoal up` has exited
                 os.write(self._descriptor, b".")
@@ -61,7 +64,10 @@ class StartupProgressPipe:
                 self.close()
 
     def close(self) -> None:
-        """Close the pipe. Forked children must call this too, or they keep `shoal up` from seeing EOF."""
+        """Close this process's end of the pipe that reports startup progress to `shoal up`.
+
+        Forked children must call this too, because `shoal up` sees EOF only when every copy is closed.
+        """
         if self._descriptor is not None:
             os.close(self._descriptor)
             self._descriptor = None

@@ -102,10 +102,10 @@ class SupervisorCommandServer:
         connection.close()
 
     def _run_command(self, sent: bytes) -> Command | dict[str, str]:
-        """Parse and run a command.
+        """Parse and execute a command that a client has sent to the cluster's supervisor.
 
-        Return the response if it is known now: an error, or the address of a new store. Otherwise return the
-        command, which is answered when it is done.
+        If the command fails or starts a new etcd, return the response to send right away. Otherwise return
+        the parsed Command, so that the caller can respond once the command has finished.
         """
         try:
             command = parse_supervisor_command(sent)

@@ -26,7 +26,7 @@ class PerSwarmEtcdSupervisor:
         """The running etcd processes, keyed by client address, such as "127.0.5.201:2379"."""
 
     def start(self) -> str:
-        """Start an empty store; return its address. Raises ClusterError, EtcdFailed."""
+        """Start an empty etcd for a new swarm, and return its address. Raises ClusterError, EtcdFailed."""
         for number in range(1, SWARMS_MAX + 1):
             member = self._etcd_member(number)
             if member.client_endpoint not in self._running:
@@ -49,14 +49,14 @@ class PerSwarmEtcdSupervisor:
         return member.client_endpoint
 
     def kill_and_delete_store(self, address: str) -> None:
-        """Kill a store and delete its data. An unknown address is ignored."""
+        """Kill the etcd process that listens at ``address``, if there is one, and delete its data."""
         if (process := self._running.pop(address, None)) is not None:
             process.kill()
             shutil.rmtree(process.member.directory, ignore_errors=True)
             self._update_cluster_record()
 
     def kill_all(self) -> None:
-        """Kill all stores. Their data is deleted with the cluster."""
+        """Kill the etcd processes of all swarms. Their data stays on disk until the cluster is deleted."""
         for process in self._running.values():
             process.kill()
 

@@ -36,7 +36,7 @@ class SimulatedEngineApiProxy:
         self._node = node
 
     def streams_request_body(self, request: Request) -> bool:
-        """Return False: request bodies are read in full, because they are recorded."""
+        """Always return False, because each request body must be read in full to be saved for replay."""
         return False
 
     async def handle_request(self, request: Request) -> Answer:

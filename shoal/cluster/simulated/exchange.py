@@ -136,7 +136,7 @@ class ClientRequestHandler:
         self._input.put_nowait(data)
 
     def acknowledge_output(self) -> None:
-        """Reopen the flow-control window, after the client has read all output."""
+        """Record that the Docker client has read all output so far, so that blocked writes can continue."""
         self._unread_bytes = 0
         self._has_room.set()
 

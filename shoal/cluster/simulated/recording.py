@@ -65,7 +65,7 @@ class Read(msgspec.Struct, frozen=True, tag=True):
 
 
 class Leave(msgspec.Struct, frozen=True, tag=True):
-    """A client has closed its connection."""
+    """An entry in a simulated cluster's replay log: a Docker client has closed its connection."""
 
     client: int
 
@@ -85,7 +85,7 @@ class Inject(msgspec.Struct, frozen=True, tag=True):
 
 
 class Heal(msgspec.Struct, frozen=True, tag=True):
-    """Faults are removed from a node."""
+    """An entry in a simulated cluster's replay log: injected faults are removed from a node."""
 
     node: str
     ids: tuple[str, ...]
@@ -103,7 +103,7 @@ class Answered(msgspec.Struct, frozen=True, tag=True):
 
 
 class Ended(msgspec.Struct, frozen=True, tag=True):
-    """A recorded result: the streamed response to a client has ended."""
+    """An entry in a simulated cluster's replay log: a streamed response to a Docker client has ended."""
 
     client: int
 

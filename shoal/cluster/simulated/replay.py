@@ -132,9 +132,10 @@ class _ReplayAttempt:
         self._collect_responses()
 
     def _with_current_object_version(self, ask: Ask) -> Ask:
-        """Return an update request whose version parameter is the object's current version.
+        """Return a recorded request, such as a service update, with its `version` parameter refreshed.
 
-        A version is a store revision, which counts every write, and so may differ in a replay.
+        Docker accepts an update only if it names the object's current version. Versions are store revisions,
+        which may differ between the original run and the replay.
         """
         simulation = self._simulation
         if simulation.world.hosts[ask.node].agent is None:

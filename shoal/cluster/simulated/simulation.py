@@ -135,7 +135,10 @@ class Simulation:
 
     @property
     def time_advance_urgency(self) -> TimeAdvanceUrgency:
-        """How urgently the most demanding client needs virtual time to advance."""
+        """How urgently virtual time must advance, given what the connected Docker clients are waiting for.
+
+        This is the highest urgency of any open request. Requests to frozen nodes are ignored.
+        """
         most = TimeAdvanceUrgency.NONE
         for exchange, _, begun in self.exchanges.values():
             if not self.world.is_frozen(exchange.agent.config.name):
@@ -164,7 +167,8 @@ class Simulation:
     def apply_input(self, entry: recording.Input) -> Any:
         """Apply an external input, such as an API request, to the simulation. Raises NodeError.
 
-        Return the new fault if the input injects a fault, the ids if it heals faults, and otherwise None.
+        An input that injects a fault returns the new fault. An input that heals faults returns the ids of
+        those faults. All other inputs return None.
         """
         self.record_allocated_ids_and_addresses()
         place, at = len(self.entries), self.elapsed_virtual_seconds

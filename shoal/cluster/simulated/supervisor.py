@@ -76,7 +76,11 @@ class SimulatedClusterSupervisor:
         await self._stop_simulation()
 
     async def _start_from_recording(self, path: Path, *, is_rewind: bool = False) -> None:
-        """Replay a recording, and open the sockets of the resulting world. Raises ClusterError, OSError."""
+        """Restore the simulated cluster by replaying the inputs saved in ``path``, and open its sockets.
+
+        With ``is_rewind``, the restored simulation replaces the running simulation. Raises ClusterError,
+        OSError.
+        """
         initial, entries = recording.read(path)
         driver = SimulationDriver(
             initial, entries, partial(recording.append, self._recording), is_script=False

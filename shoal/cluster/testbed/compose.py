@@ -222,9 +222,10 @@ def _read_dockerfile(build: Mapping[str, Any]) -> str:
 
 
 class ComposeProjectRunner:
-    """Starts a Compose project, and removes it with its volumes. Its images are kept.
+    """Starts a Compose project on a live cluster, and removes the project afterwards.
 
-    ``log`` gets the progress, and ``warn`` the warnings of Compose.
+    The removal deletes the project's volumes, but keeps its images. The callback ``log`` receives progress
+    messages, and the callback ``warn`` receives warnings.
     """
 
     def __init__(

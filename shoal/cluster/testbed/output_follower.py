@@ -73,7 +73,7 @@ class _ContainerOutputJournal:
 
     @property
     def is_deleted(self) -> bool:
-        """Whether the node has deleted the journal, because it could not write any more."""
+        """Whether the node has deleted its file of container output, which it does when writing fails."""
         return os.fstat(self._descriptor).st_nlink == 0
 
     def append_record(self, record: Closed | Resumed) -> None:
@@ -120,7 +120,7 @@ class _ContainerOutputJournal:
         self._transcript.record_gap(self._transcript.running_container_ids(self._node), reason)
 
     def close(self) -> None:
-        """Delete the journal, which makes the node stop writing it."""
+        """Delete the file of container output, which tells the node to stop saving that output."""
         self._path.unlink(missing_ok=True)
         self._file.close()
         os.close(self._descriptor)
@@ -164,7 +164,10 @@ class LiveOutputCollector:
         return node in self._journals and not self._journals[node].is_held
 
     async def drain_pipes(self, node: str) -> None:
-        """Make a node save all output left in its containers' pipes. Freeze the containers first."""
+        """Make a node save the output that is still buffered in its containers' stdout and stderr pipes.
+
+        The caller must freeze the containers first, so that they cannot write more.
+        """
         self._journals[node].is_held = await self._flush_output(node) is None
 
     def record_node_resumed(self, node: str) -> None:

@@ -110,9 +110,9 @@ class ClusterPacketMonitor:
 
 
 def frame_to_hop(at: float, point: capture.CapturePoint, frame: bytes) -> ObservedFrameHop:
-    """Convert a captured frame to a Hop: the record of a frame passing one place in the network.
+    """Convert a captured frame to an ObservedFrameHop, which records when and where the frame was seen.
 
-    The place is named after the capture interface, such as "web eth0".
+    The location is the name of the capture interface, such as "web eth0".
     """
     outer = point.outer
     peer = ""

@@ -66,7 +66,10 @@ class ClusterStateReader:
         )
 
     async def _list_store_keys(self) -> tuple[PrefixSnapshot, bool]:
-        """Return the store's keys and True; if etcd is unreachable, the last listing and False."""
+        """Read all of Shoal's keys from etcd, and return (snapshot, whether the snapshot is current).
+
+        If etcd is unreachable, the previous snapshot is returned.
+        """
         if self._store is None:
             return EMPTY, True
         try:

@@ -27,7 +27,7 @@ async def kill_store_member_temporarily(cluster: str, member: int, duration_s: f
 
 
 async def restart_killed_store_members(cluster: str) -> None:
-    """Bring back all members that are down. Raises ClusterError."""
+    """Ask a live cluster's supervisor to restart all etcd members that were killed. Raises ClusterError."""
     await asyncio.to_thread(
         lifecycle.send_supervisor_command, require_running_cluster(cluster), command="restore-store-members"
     )

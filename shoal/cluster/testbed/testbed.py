@@ -346,9 +346,9 @@ class LiveTestbed:
         )
 
     async def _call_engine_api_in_thread(self, node: str, ask: Callable[[], Outcome]) -> Outcome:
-        """Run a blocking Engine API call in a thread.
+        """Run the blocking Engine API call ``ask`` in a thread, and return its Outcome.
 
-        An EngineApiError is returned as an Outcome with code -1.
+        If the call raises EngineApiError, return an Outcome with the code -1 and the error's message.
         """
         try:
             return await asyncio.get_running_loop().run_in_executor(self._threads, ask)
@@ -381,8 +381,8 @@ class LiveTestbed:
     def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Start passing captured packets to ``observer``, if ``closely`` is true and capturing is enabled.
 
-        Unlike in a simulation, the observer is not notified of state changes. Poll ``take_swarm_snapshot`` to
-        see those.
+        A live cluster reports only packets. To follow changes of the swarm's state, which a simulation would
+        report too, poll ``take_swarm_snapshot``.
         """
         if closely and self._observes:
             self._observers.start(observer)

@@ -1,4 +1,4 @@
-"""Packs Shoal's built-in images for a guest, and lists the host folders that those images mount."""
+"""Packs Shoal's built-in images for a guest, and lists the real machine's folders that they mount."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ PACKAGE_LISTS = ("/var/lib/dpkg/status", "/var/lib/rpm", "/var/lib/pacman/local"
 
 @dataclass(slots=True)
 class BuiltInImageArchives:
-    """The archives of the built-in images that a guest needs, and the host folders that they mount."""
+    """The archived built-in images for a guest, and the real machine's folders that those images mount."""
 
     archives: dict[str, CachedArchive] = field(default_factory=dict)
     shared: list[str] = field(default_factory=list)

@@ -72,14 +72,15 @@ class VirtualEnvironment:
         return f"{PLACE}/bin/{self.python.executable.name}"
 
     def contains_path(self, path: Path) -> bool:
-        """Return whether a host path lies in the environment or in one of its editable packages."""
+        """Return whether a path on the real machine is inside this venv or one of its editable packages."""
         moved = (self.root_folder, *self.python.editable)
         return any(path.resolve().is_relative_to(folder.resolve()) for folder in moved)
 
     def pack_cpio_archive(self, mounted: mounts.GuestMountMapper, progress: Progress) -> CachedArchive:
         """Pack the virtual environment into a cached cpio archive. Raises NodeError.
 
-        Host paths in its scripts, symlinks and .pth files are rewritten to the matching paths in the guest.
+        Its scripts, symlinks and .pth files contain paths of the real machine. These are rewritten to the
+        matching paths in the guest.
         """
         places = {
             str(project): mounted.guest_path_of(str(project)) for project in self.editable_source_folders
@@ -131,7 +132,7 @@ def _is_excluded_from_archive(path: Path) -> bool:
 
 
 def _copy_with_guest_paths(source: Path, target: Path, places: Mapping[str, str]) -> None:
-    """Copy one entry of an environment, replacing the host paths in it with their paths in the guest."""
+    """Copy one entry of a Python venv, rewriting any paths of the real machine to paths in the guest."""
     if source.is_symlink():
         target.symlink_to(os.fsdecode(_replace_host_paths(os.readlink(bytes(source)), places)))
     elif source.is_dir():
@@ -148,7 +149,7 @@ def _copy_with_guest_paths(source: Path, target: Path, places: Mapping[str, str]
 
 
 def _replace_host_paths(text: bytes, places: Mapping[str, str]) -> bytes:
-    """Replace each host folder in a text with its path in the guest, also in file:// URLs."""
+    """Rewrite paths of the real machine in ``text`` to their paths in the guest, including file:// URLs."""
     spellings = {os.fsencode(folder): os.fsencode(place) for folder, place in places.items()}
     spellings |= {Path(old).as_uri().encode(): Path(new).as_uri().encode() for old, new in places.items()}
     choices = b"|".join(map(re.escape, sorted(spellings, key=len, reverse=True)))

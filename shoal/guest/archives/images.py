@@ -179,7 +179,10 @@ def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
 
 
 def _find_or_pull_image(engine: EngineClient, socket: Path, name: str, progress: Progress) -> str:
-    """Return the id of an image; pull it if the host lacks it. Raises EngineApiError, Unsupported."""
+    """Return an image's id, pulling the image first if the Docker engine does not have it.
+
+    Raises EngineApiError, Unsupported.
+    """
     path = f"/images/{quote(name)}/json"
     if engine.request("GET", path)[0] == 200:
         return str(engine.request_json("GET", path)["Id"])

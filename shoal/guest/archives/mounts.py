@@ -1,4 +1,7 @@
-"""Packs the files that containers mount, so that their host paths and owners cannot change a run."""
+"""Packs the files that containers mount into an archive for the guest kernel.
+
+The files get fixed paths and owners, so a run does not depend on their paths and owners on the real machine.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,10 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
 
 
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
-    """Yield (mapping, key) for each place in a Compose project where mapping[key] is a host path to mount."""
+    """Yield the location of each mount's source path in a parsed Compose project, as (mapping, key).
+
+    The caller can read or replace the path through mapping[key].
+    """
     for service in model.get("services", {}).values():
         yield from ((mount, "source") for mount in service.get("volumes", ()) if mount["type"] == "bind")
     for kind in ("secrets", "configs"):
@@ -105,10 +111,10 @@ class MountedFilesSummary:
 
 
 class GuestMountMapper:
-    """Maps the host paths that containers mount to fixed paths in the guest, and packs their files.
+    """Maps mount sources on the real machine to fixed paths in the guest, and packs their files.
 
-    The paths become /shoal/mounts/0, /shoal/mounts/1 and so on. A path inside another mounted folder stays
-    inside that folder.
+    The guest paths are /shoal/mounts/0, /shoal/mounts/1 and so on. If one source lies inside another, it
+    keeps the same relative position in the guest.
     """
 
     def __init__(self, paths: Iterable[Path]) -> None:

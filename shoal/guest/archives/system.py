@@ -37,7 +37,10 @@ from shoal.guest.inside.init import main
 main()
 """
 CONSOLE = os.makedev(10, 240)
-"""The device number of /dev/seeded. It is the console, so even Python's startup errors reach the host."""
+"""The device number of /dev/seeded.
+
+This device is the guest's console, so even Python's startup errors reach the Shoal process outside the guest.
+"""
 UNUSED_LIBRARY = (
     *("test", "tests", "site-packages", "dist-packages", "__pycache__", "config-*", "sitecustomize.py"),
     *("idlelib", "tkinter", "_tkinter*", "turtle*", "ensurepip", "lib2to3", "pydoc_data", "distutils"),

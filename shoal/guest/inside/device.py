@@ -1,4 +1,4 @@
-"""Lets code inside the guest talk to the host and to the patched guest kernel.
+"""Lets code inside the guest talk to the patched guest kernel, and to the Shoal process outside the guest.
 
 It uses the device /dev/seeded, which ../patch/host.c implements.
 """
@@ -32,28 +32,29 @@ _STATUS = struct.Struct("<5Q16s72s")
 
 
 class GuestToHostConnection:
-    """The guest's connection to the host and to the kernel patch, through /dev/seeded.
+    """Connects code in the guest to the Shoal process outside it, and to the patched guest kernel.
 
-    While a call waits for the host, the whole guest stands still, and no virtual time passes.
+    It uses the device /dev/seeded. While a call waits for the outside process, the whole guest is suspended,
+    and no virtual time passes.
     """
 
     def __init__(self) -> None:
         self._file = os.open("/dev/seeded", os.O_RDWR)
 
     def send(self, message: Message) -> None:
-        """Send a message to the host."""
+        """Send a message to the Shoal process outside the guest."""
         os.write(self._file, encode_frame(message))
 
     def receive(self) -> Request:
-        """Wait for the host's next message."""
+        """Wait for the next request from the Shoal process outside the guest, and return it."""
         (size,) = LENGTH.unpack(self._read_exactly(len(MARK) + LENGTH.size).removeprefix(MARK))
         return cast(Request, msgspec.msgpack.decode(self._read_exactly(size), type=Request))
 
     def snapshot_and_await_play_request(self) -> Play:
-        """Let the host snapshot the deployed guest, then wait for a Play request and return it.
+        """Mark the point at which the guest can be snapshotted, then wait for a request to play a scenario.
 
-        This call returns once in every run that resumes from the snapshot. Before returning, it seeds the
-        kernel's random number generator with the request's seed.
+        Return the request, after reseeding the kernel's random number generator with its seed. Like fork(),
+        this call can return more than once: every run that is restored from the snapshot continues here.
         """
         self.send(Deployed())
         fcntl.ioctl(self._file, BRANCH)
@@ -67,7 +68,7 @@ class GuestToHostConnection:
     def restore_snapshot(self) -> None:
         """End the current run, and roll the whole guest back to its snapshot.
 
-        If the host has taken no snapshot, this method simply returns.
+        If the guest has no snapshot, this method simply returns.
         """
         fcntl.ioctl(self._file, END_BRANCH)
 

@@ -1,4 +1,4 @@
-"""The guest's init process: mounts file systems, then plays scenarios or unpacks images for the host."""
+"""The guest's init process, which mounts file systems and then plays scenarios or unpacks images."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ MOUNTS = (
 
 
 def main() -> None:
-    """Set up the guest as its PID 1, and serve the host's requests. The kernel ends with this process."""
+    """Set up the guest as its PID 1, and serve requests from the Shoal process outside the guest.
+
+    The guest kernel stops when PID 1 exits.
+    """
     _mount_file_systems()
     os.environ.clear()
     os.environ.update(
@@ -93,7 +96,10 @@ def _mount_file_systems() -> None:
 
 
 def _mount_host_folders(folders: Iterable[str]) -> None:
-    """Mount host folders read-only. If the guest has files at the same path, an overlay shows both."""
+    """Mount folders of the real machine read-only, at the same paths in the guest.
+
+    If the guest already has files in such a folder, overlayfs merges them with the real machine's files.
+    """
     for number, folder in enumerate(folders):
         for path in (folder, host := f"/shoal/shared/{number}"):
             os.makedirs(path, exist_ok=True)

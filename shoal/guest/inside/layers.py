@@ -1,6 +1,7 @@
 """Unpacks image layers in one guest, and installs them in later guests, so that each is unpacked only once.
 
-Unpacking needs a guest because a host user without subordinate UIDs cannot preserve the owners of files.
+Unpacking is done in a guest to preserve the owners of files. On the real machine, a user without subordinate
+UIDs could not do that.
 """
 
 from __future__ import annotations
@@ -50,10 +51,10 @@ class ImageLoadFailed(Exception):
 
 
 def send_image_layers_to_host(device: GuestToHostConnection, request: Request) -> None:
-    """Unpack a `docker save` archive inside this guest, and send the image's layers to the host.
+    """Unpack a `docker save` archive in this guest, and send its layers to the Shoal process outside.
 
-    The host asks for each layer with an Unpack message, and receives it as a cpio archive. ``request`` is the
-    first of these messages.
+    That process asks for each layer with an Unpack message, and receives the layer as a cpio archive.
+    ``request`` is the first of these messages.
     """
     cluster = lifecycle.start(ClusterOptions(nodes=1, temporary=True, broker=""), lambda _: None)
     with open(SAVED, "rb") as saved:

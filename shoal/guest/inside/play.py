@@ -47,7 +47,7 @@ from shoal.web.runs import RunRecording, record_live_cluster
 
 
 class _DebugPromptServer:
-    """Waits for the time at which the host wants to stop the run, and then serves the debug prompt."""
+    """Pauses a run inside the guest at the requested time, and executes the user's debug commands."""
 
     def __init__(self, device: GuestToHostConnection, testbed: LiveTestbed, cluster: str) -> None:
         self._device, self._testbed, self._cluster = device, testbed, cluster
@@ -61,7 +61,7 @@ class _DebugPromptServer:
         return self._device.missing_kernel_features(self._timeline_start())
 
     def _timeline_start(self) -> float:
-        """Return the monotonic time at which the timeline began."""
+        """Return the value of time.monotonic() at which the scenario's timeline of steps began."""
         return -self._testbed.seconds_since_scenario_start(0.0)
 
     def start_waiting_for_debug_stop(self) -> None:
@@ -95,7 +95,7 @@ class _DebugPromptServer:
                 answer = f"the command has failed: {error!r}"
 
     async def _capture_packets(self, words: tuple[str, ...]) -> str:
-        """Run `shoal capture`, send the captured packets to the host, and return the command's stderr."""
+        """Run `shoal capture`, send the packets out of the guest, and return the command's stderr."""
         command = ("-P", "-m", "shoal", "capture", "all", "--name", self._cluster, "-w", "-", *words[1:])
         pipe = asyncio.subprocess.PIPE
         process = await asyncio.create_subprocess_exec(sys.executable, *command, stdout=pipe, stderr=pipe)
@@ -105,7 +105,10 @@ class _DebugPromptServer:
 
 
 def play(device: GuestToHostConnection, asked: Deploy) -> None:
-    """Deploy the user's system, play the scenario that the host then requests, and send back the result."""
+    """Deploy the user's system inside the guest, and play a scenario on it.
+
+    The Shoal process outside the guest sends the scenario through ``device``, and receives the result.
+    """
     try:
         scenario = parse(asked.scenario)
         install_image_layers()
@@ -174,7 +177,7 @@ async def _deploy(
 
 
 def _receive_scenario_and_seed(device: GuestToHostConnection) -> tuple[Scenario, int]:
-    """Wait for the host's next Play request, and return the scenario and the seed to play.
+    """Wait for the next Play request from outside the guest, and return the scenario and the seed to play.
 
     The scenario's random faults are already generated from the seed. Raises InvalidParameter if the request
     has an invalid value for the option --without.

@@ -1,5 +1,7 @@
 """Builds the guest kernel once, from its source and ../patch, and keeps it in the cache.
 
+Below, "host" means the real machine on which the guest kernel runs, not an emulated Docker host.
+
 The idea of the patch
 ---------------------
 

@@ -60,7 +60,7 @@ def running_hosts_of_cluster(cluster: str) -> tuple[str, ...]:
 
 
 class ContainerProgram:
-    """A Program that runs in a container. Each start of the container gets a new instance."""
+    """A Maelstrom node's program, running in a container. A new instance is created for each start."""
 
     def __init__(
         self, container: Container, folder: Path, clients: SidecarControlSocket, output: OutputHandler
@@ -159,7 +159,10 @@ class ContainerLauncher:
         return program
 
     async def close_control_sockets(self) -> None:
-        """Close the control sockets, and wait for requests in flight. The testbed removes the containers."""
+        """Close the sockets to the containers' sidecars, and wait for pending Engine API requests.
+
+        This does not remove the containers; the testbed does that during its own cleanup.
+        """
         for channel in self._channels:
             channel.close()
         await self._requests.wait_for_pending_requests()

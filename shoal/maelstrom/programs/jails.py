@@ -64,8 +64,8 @@ class NodeJailManager:
     def prepare_jail(self, start: ProgramStartSpec, shown: Sequence[Path] | None = None) -> dict[str, object]:
         """Create a node's root directory, and return the configuration of its jail (shoal/linux/jail.py).
 
-        ``shown`` lists extra paths to mount read-only. It must be None if the program will be forked from a
-        preloaded Python interpreter.
+        ``shown`` lists extra paths to mount read-only in the jail. Leave it as None for a Python program that
+        is started by forking an already running interpreter.
         """
         prepare_jail_root(start.directory)
         readable = {
@@ -89,7 +89,7 @@ class NodeJailManager:
         }
 
     def compiled_bytecode(self) -> Mapping[str, str]:
-        """Return the bytecode of a Python program. It is compiled again only after a change of its files."""
+        """Return the bytecode of the Python program under test, cached until its source files change."""
         files = {self._program, *filter(os.path.isfile, self._program.parent.glob("*.py"))}
         key = (
             self._choice.interpreter,
@@ -137,9 +137,10 @@ class NodeJailManager:
 def program_folder_for_jail(program: Path, copy: Path, *, trusts: bool = True) -> Path:
     """Return the folder to mount into a jail so that ``program`` can run there. Raises StartError.
 
-    Normally this is the program's own folder. In two cases, its regular, non-hidden files are copied to the
-    path ``copy``, which is returned instead. An untrusted program must not see keys in .git or a server's
-    socket. And a program that only root can read needs a readable copy, because it never runs as root.
+    Normally this is the program's own folder. If the program is untrusted or readable only by root, the
+    folder's regular, non-hidden files are copied to ``copy``, and that path is returned. Copying keeps
+    secrets in .git and server sockets away from an untrusted program. It also makes the files readable for
+    the jail's user, who is never root.
     """
     folder = program.parent
     if trusts and (os.geteuid() or (folder.stat().st_mode & 5 == 5 and program.stat().st_mode & 4)):

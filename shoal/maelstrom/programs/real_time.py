@@ -46,7 +46,10 @@ class RealTimeLauncher:
 
 
 class RealTimeProgram:
-    """A Program in real time, connected by pipes. Its child processes are killed with it."""
+    """A Maelstrom node's program that runs in real time, with pipes for its stdin, stdout and stderr.
+
+    Killing the program also kills its child processes.
+    """
 
     def __init__(
         self,
@@ -111,7 +114,10 @@ class RealTimeProgram:
             self._output.on_exit(describe_exit(self._kill_and_close()))
 
     def _abort_program(self, how: str) -> None:
-        """Kill the program for exceeding a limit, and report that once."""
+        """Kill a program that has exceeded a limit, and pass the reason ``how`` to its output handler.
+
+        Do nothing if the program has already ended.
+        """
         if not self._is_over:
             self._kill_and_close()
             self._output.on_exit(how)

@@ -42,7 +42,7 @@ class Options:
 
 
 def ignore_response_body(body: Body) -> None:
-    """Ignore a response's body: the default for ``Request.read_answer``."""
+    """Do nothing. This is the default response parser, for requests whose response carries no result."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,10 @@ class VerdictWithStatistics(Verdict):
 
 
 class Workload:
-    """The base class of workloads, which generate requests and judge the history. One instance per run."""
+    """The base class of Maelstrom workloads, which generate client requests and judge the history.
+
+    Each run creates its own instance.
+    """
 
     has_last_requests = False
     """Whether clients make final reads after all faults are healed."""
@@ -106,7 +109,10 @@ class Workload:
         return None
 
     def begin_final_reads(self) -> None:
-        """Prepare for a round of final reads. A run that checks recovery calls this several times."""
+        """Prepare for the reads that check the nodes' state after all faults have healed.
+
+        A run can make several rounds of such reads, and calls this method before each round.
+        """
 
     def next_final_read(self, client: str) -> Request | None:
         """Return the client's next request in the final reads, or None when it is done."""

@@ -139,7 +139,10 @@ def _without_ipv6(sandbox: Any) -> Any:
 
 
 def _reject_with_icmp(today: Method, frame: bytes) -> bytes | None:
-    """Reject a frame with an ICMP error as Shoal 0.3.0 did, even if it is TCP and would now get a reset."""
+    """Build the reply to a rejected frame as Shoal 0.3.0 did, which was always an ICMP error.
+
+    The current implementation, ``today``, answers TCP with a reset instead.
+    """
     return today(frame) and build_rejection(
         frame, ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :]), None
     )
@@ -267,7 +270,10 @@ def _without_unchecked_fields(host_config: Any) -> dict[str, Any]:
 
 
 def _legacy_validate_container_spec(today: Method, spec: ContainerSpec, *more: object) -> Any:
-    """Validate a container's spec without the values that Shoal 0.3.0 did not validate."""
+    """Validate a container's spec as leniently as Shoal 0.3.0 did.
+
+    Values that 0.3.0 did not check are removed or normalized before the current validator, ``today``, runs.
+    """
     signal = spec.stop_signal.upper().removeprefix("SIG")
     uts_mode = "host" if spec.uts_mode == "host" else ""
     spec = replace(

@@ -34,8 +34,8 @@ class WrongEncoding(BuildError):
 def build(program: Path, *, in_jail: bool, place: Path | None = None) -> ProgramInvocation:
     """Compile a Go, Java or Rust program into the empty folder ``place``, and return how to run it.
 
-    The default is a temporary folder that is removed when Shoal exits. Raises BuildError for a mistake in the
-    source, and StartError for any other failure.
+    If ``place`` is None, a temporary folder is used, and removed when Shoal exits. Raises BuildError for a
+    mistake in the source code, and StartError for any other failure.
     """
     if place is None:
         place = Path(tempfile.mkdtemp(prefix="shoal-built-"))
@@ -74,7 +74,10 @@ def _compile(program: Path, place: Path, *, in_jail: bool) -> ProgramInvocation:
 
 
 def _check_encodings(program: Path, errors: str) -> None:
-    """Raise WrongEncoding for a source that is not UTF-8, which compilers report as stray characters."""
+    """Raise WrongEncoding if the program, or a source file named in the compiler's ``errors``, is not UTF-8.
+
+    This gives a clearer message than the compiler, which only reports unexpected characters.
+    """
     folder = program.parent.resolve()
     named = re.findall(rf"[\w./-]+{re.escape(program.suffix)}\b", errors)
     for name in dict.fromkeys((program.name, *named)):
