@@ -413,9 +413,9 @@ class Agent:
         self.answers = True
 
     def api_for(self, caller: ContainerRecord) -> EngineApiApp:
-        """Return a restricted Engine API for a container that mounts this host's docker.sock.
+        """Return the Engine API to serve to ``caller``, a container that mounts this host's docker.sock.
 
-        The API enforces the access limit of that container, ``caller``.
+        This API refuses requests that would give the container more access to the real machine than it has.
         """
         rules = self.containers.access
         limit = AccessLimitEnforcer(

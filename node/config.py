@@ -218,9 +218,10 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         return self.log_file if self.log_file is not None else self.directory / "node.log"
 
     def with_overrides(self, settings: Mapping[str, object], spell: Callable[[str], str] = str) -> NodeConfig:
-        """Return a copy of the config with ``settings`` overridden. Raises ConfigError.
+        """Return a copy of this node configuration with new values for the given settings.
 
-        Text values are converted to the setting's type. ``spell`` formats a setting's name for errors.
+        Strings are converted to each setting's type, and invalid settings raise ConfigError. For the error
+        message, ``spell`` turns a setting's name into the form that the user wrote, such as a flag.
         """
         return merge_sources([SettingsSource(msgspec.structs.asdict(self)), SettingsSource(settings, spell)])
 

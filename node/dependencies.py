@@ -31,7 +31,7 @@ from .state.store_cache import Fold, update_view_in_place
 
 @dataclass(frozen=True, slots=True)
 class StoreAndRpcInterceptors:
-    """Hooks that wrap a node's stores and calls. The simulator uses them to observe its nodes."""
+    """Hooks that wrap a node's store clients and RPC transport, so that the simulator can observe them."""
 
     own: Callable[[Store], Store] = lambda store: store
     swarm: Callable[[Store], Store] = lambda store: store
@@ -50,9 +50,10 @@ NewSimulatedRuntime = Callable[
 
 @dataclass(frozen=True, slots=True)
 class NodeIoDependencies:
-    """The implementations of all interfaces through which a node does I/O.
+    """The objects through which a node does all its I/O, such as its clock, transports and stores.
 
-    ``store`` is the store of the configured swarm, and ``own`` is the node's local store.
+    ``own`` is the node's local store. ``store`` is the shared store of the swarm that the node is configured
+    to join, if there is one.
     """
 
     clock: Clock

@@ -62,13 +62,13 @@ class NotImplemented(NodeError):  # noqa: A001 - the engine's own word for this 
 
 
 class Failed(NodeError):
-    """The request failed inside the node; the engine answers 500 with the reason."""
+    """A request failed inside the node. The Engine API reports this as HTTP 500, with the error's text."""
 
 
 def join_error_messages(problems: Sequence[str]) -> str:
-    """Join several error messages into one, formatted as the engine does (moby: internal/multierror).
+    """Combine one or more error messages into a single message, as Docker does.
 
-    A single problem stays as it is; several become a list. There must be at least one.
+    Two or more messages are formatted as a bulleted list (moby: internal/multierror).
     """
     assert problems, "nothing is wrong"
     if len(problems) == 1:

@@ -71,9 +71,10 @@ class Underlay(Protocol):
 
 @runtime_checkable
 class ScheduledDeliveryUnderlay(Protocol):
-    """A transport between nodes that can send a datagram early, for delivery at a given later time.
+    """A transport between nodes that can deliver a datagram at a specified time.
 
-    The real transit time then overlaps an injected delay, instead of adding to it.
+    This makes injected delays more accurate: a delayed datagram is sent ahead of time, so its real transit
+    time is not added to the delay.
     """
 
     lead_s: float
@@ -98,11 +99,9 @@ class ControlRpcTransport(Protocol):
         """
 
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """Tell the node at ``address`` the newest store revision that this node has committed.
+        """Tell the node at ``address`` the store revision of this node's latest write.
 
-        Return the store revision that the other node has seen so far.
-
-        Raises NodeUnreachable.
+        Return the latest revision that the other node has seen. Raises NodeUnreachable if it does not answer.
         """
 
     def read_log(
@@ -132,9 +131,9 @@ class ControlRpcHandler(Protocol):
         """
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Handle another node's request for the log of a task's container: stream it.
+        """Stream the log of a swarm task's container to another node that has requested it.
 
-        Raises NodeUnreachable.
+        ``wanted`` is the encoded request. Raises NodeUnreachable.
         """
 
 
@@ -188,15 +187,15 @@ class InternetConnector(Protocol):
         """Connect to a remote address. An address of the real machine itself raises EACCES."""
 
     async def connect_to_localhost(self, protocol: str, port: int) -> AbortableConnection:
-        """Connect to a port at localhost."""
+        """Connect to a port on the real machine's loopback address."""
 
     async def connect_to_name_server(self, protocol: str) -> AbortableConnection:
-        """Connect to the name server that this machine uses."""
+        """Connect to the DNS server that the real machine uses."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostPort:
-    """Describes a listening port on an emulated host, opened by a program or for a published port."""
+    """A listening port on an emulated host: either a published port, or a port that a program has bound."""
 
     container: str
     """The id of the container that the port leads to."""
@@ -292,9 +291,10 @@ class Plugins(Protocol):
         """The address of a plugin, "unix:///..." or "tcp://..."; "" if there is none of that name."""
 
     async def post(self, address: str, method: str, body: bytes, timeout_s: float) -> PluginResponse:
-        """Send one HTTP POST to a plugin, without retries. Raises PluginUnavailable.
+        """Send one HTTP POST to a Docker plugin, without retries. Raises PluginUnavailable.
 
-        The response is cut off one byte past the size limit, so the caller can detect an oversized body.
+        A response body that is too large is truncated to the maximum allowed size plus one byte, so that the
+        caller can still tell that it was too large.
         """
 
 

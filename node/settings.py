@@ -208,7 +208,10 @@ def _format_value(value: object) -> str:
 
 
 def convert_to_setting_type(value: object, kind: Any) -> Any:
-    """Convert a value to its setting's type; text may also be JSON. Raises ValueError."""
+    """Convert a setting's value to the type ``kind``, or raise ValueError.
+
+    A string is first interpreted as JSON and, if that does not work, as plain text.
+    """
     readings = [value]
     if isinstance(value, str):
         with contextlib.suppress(ValueError, RecursionError):  # then it is text, and nothing else

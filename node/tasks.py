@@ -107,7 +107,7 @@ class TaskScope:
         self.start(again(), name)
 
     def report_failure(self, name: str, error: BaseException) -> None:
-        """Report a failure that happened outside the scope's tasks."""
+        """Pass an exception to this task group's failure callback, as if one of its tasks had raised it."""
         self._failed(name, error)
 
     def _on_task_done(self, raises: Errors, task: asyncio.Task[Any]) -> None:

@@ -67,7 +67,7 @@ def check_script_encoding(content: bytes) -> None:
 def check_utf8(content: bytes, *, allows_bom: bool) -> None:
     """Raise TextDecodeError unless source code is valid UTF-8.
 
-    A byte order mark needs ``allows_bom`` to be set.
+    A leading byte order mark is accepted only if ``allows_bom`` is set.
     """
     encoding = _detect_unicode_encoding(content)
     if encoding == "UTF-8" and not allows_bom:

@@ -96,10 +96,13 @@ class AccessLimitChecker:
         *,
         is_build: bool = False,
     ) -> tuple[MountPoint, ...]:
-        """Check a new container against the access limit in its spec, and return the mounts that it may use.
+        """Check that a container created through docker.sock stays within its creator's access limit.
 
-        Raises Forbidden if the container would exceed the limit. With ``is_build``, bind mounts do not count
-        as access to the real machine, because the image builder mounts only its own copies of files.
+        The limit is taken from ``spec``. Return the mounts that the new container may use, or raise
+        Forbidden.
+
+        Set ``is_build`` for the containers of `docker build`. Their bind mounts do not count as access to the
+        real machine, because the builder mounts only its own copies of files.
         """
         limit = spec.access_limit
         if limit is None:
@@ -222,9 +225,10 @@ class AccessLimitChecker:
     def _access_needed_for_shared_volumes(
         self, mounts: Sequence[MountPoint], limit: RealMachinePermissions
     ) -> RealMachinePermissions:
-        """Return the extra rights that these mounts require because they share volumes with other containers.
+        """Return the permissions needed to write to volumes that are shared with more privileged containers.
 
-        Writing to a volume requires a right of its own if a container that exceeds ``limit`` also uses it.
+        There is one permission for each writable volume in ``mounts`` that is also used by a container with
+        more access to the real machine than ``limit`` allows.
         """
         shared = [
             mount

@@ -106,7 +106,10 @@ class ContainerNetworkConnector:
     def _copy_record_with_networks(
         self, container: ContainerRecord, networks: dict[str, EndpointSpec]
     ) -> ContainerRecord:
-        """Return a copy of a container's record with new networks and its current published ports."""
+        """Return a copy of a container's record that lists ``networks`` as the container's networks.
+
+        The list of published ports is brought up to date as well.
+        """
         state = msgspec.structs.replace(container.state, ports=self._sandboxes.published_ports(container))
         return msgspec.structs.replace(container, networks=networks, state=state)
 

@@ -36,9 +36,9 @@ class ContainerRecordStore:
         return sorted(self._cache.view.containers.values(), key=lambda c: (c.created, c.id), reverse=True)
 
     def stored_ids(self) -> set[str]:
-        """Return the ids of all containers in the store, even if their records cannot be decoded.
+        """Return the ids of all containers in the store, including those with unreadable records.
 
-        The files of all these containers must be kept.
+        Cleanup code must not delete the files of any of these containers.
         """
         view = self._cache.view
         return {*view.containers, *(key.removeprefix(keys.CONTAINERS) for key in view.undecodable)}

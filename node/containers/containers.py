@@ -107,8 +107,8 @@ class Containers:
     ) -> tuple[str, Sequence[str]]:
         """Create a container, and return its id and any warnings for the user.
 
-        If ``unlisted`` is given, it is used instead of looking up the spec's image. `docker build` passes its
-        intermediate images this way.
+        The image is normally looked up by the name in ``spec``. The intermediate images of `docker build`
+        cannot be looked up, so the builder passes the image's record as ``unlisted``.
         """
         self.check_spec(spec, self._find_network)
         record = unlisted or self._images.find(spec.image)
@@ -340,9 +340,9 @@ def _grace_period_s(container: ContainerRecord, timeout_s: int | None) -> int:
 
 
 def _built_in_substitute_warning(reference: str, image: catalogue.Image) -> str:
-    """Return a warning if the user asked for a specific image version but gets Shoal's built-in image.
+    """Return a warning that Shoal's built-in image stands in for a specific version, such as nginx:1.27.
 
-    Otherwise return "".
+    The result is empty if the user asked for no specific version, or got the original image.
     """
     name = parse_image_reference(reference)
     return (

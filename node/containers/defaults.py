@@ -91,10 +91,11 @@ def resolve_link_targets(spec: ContainerSpec, records: ContainerRecordStore) -> 
 
 
 def _find_link_target(name: str, records: ContainerRecordStore) -> ContainerRecord:
-    """Find the container that a `--link` points to.
+    """Find the container that a `--link` option points to.
 
-    If it runs with `--network container:OTHER`, return OTHER instead. A missing container raises
-    InvalidParameter, because clients would take NotFound to mean a missing image (moby#39823).
+    If the named container runs with `--network container:OTHER`, return OTHER instead. If it does not exist,
+    raise InvalidParameter rather than NotFound, which Docker clients would report as a missing image
+    (moby#39823).
     """
     try:
         target = records.find(name)
@@ -116,8 +117,8 @@ def with_log_and_swap_defaults(spec: ContainerSpec) -> ContainerSpec:
 def resolve_namespace_owner_ids(spec: ContainerSpec, records: ContainerRecordStore) -> ContainerSpec:
     """Replace the names in `--network container:NAME` and `--pid container:NAME` with container ids.
 
-    Unlike names, ids never change. If `--pid` names a missing container, InvalidParameter is raised, because
-    clients would take NotFound to mean a missing image.
+    This keeps the options valid if the other container is renamed. If `--pid` names a missing container,
+    raise InvalidParameter rather than NotFound, which Docker clients would report as a missing image.
     """
     host = spec.host_config
     kind, _, term = host.get("PidMode", "").partition(":")
@@ -233,7 +234,7 @@ def arguments_of(spec: ContainerSpec) -> tuple[str, ...]:
     """Return the argv of a container's main program: the entrypoint followed by the command.
 
     Raises InvalidParameter if the argv is empty, or if the environment, working directory, stop signal or
-    health check is invalid. These settings may have come from the image.
+    health check is invalid. These settings are checked even if they were inherited from the image.
     """
     _check_process_settings(spec)
     validate_health_check(spec.config)

@@ -171,7 +171,7 @@ class ContainerExecManager:
             self._execs[identity] = msgspec.structs.replace(record, **fields)
 
     def consoles_of_running_execs(self, container: str) -> list[tuple[Console, bool]]:
-        """Return the console of each running exec in a container, and whether it has a TTY."""
+        """Return a (console, has TTY) pair for each `docker exec` command that is running in a container."""
         running = ((self._execs[identity], console) for identity, console in self._consoles.items())
         return [(console, record.spec.tty) for record, console in running if record.container == container]
 

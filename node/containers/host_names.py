@@ -39,10 +39,11 @@ class HostDnsSettings:
         return ()
 
     def parse_add_host_option(self, text: str, host_gateway: str) -> tuple[str, str]:
-        """Parse an `--add-host` value into a hostname and an IP address.
+        """Parse an `--add-host NAME:ADDRESS` value into a hostname and an IP address.
 
-        The special address `host-gateway` normally becomes ``host_gateway``. For host.docker.internal, it
-        becomes the LAN's gateway if ports of the real machine are reachable there.
+        If ADDRESS is the keyword `host-gateway`, the address in ``host_gateway`` is used. The exception is a
+        name for the real machine, such as host.docker.internal: if the user has given containers access to
+        ports of the real machine, it gets the address of the LAN's gateway, which forwards those ports.
         """
         means_machine = self.has_host_ports and text.partition(":")[0] in MACHINE_NAMES
         return files.parse_extra_host(text, self.gateway if means_machine else host_gateway)

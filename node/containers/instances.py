@@ -80,10 +80,7 @@ class ContainerInstance:
         return self.task
 
     def close_stdin(self) -> None:
-        """Close the stdin of the container's main program.
-
-        If it has not started yet, do so when it starts.
-        """
+        """Close the stdin of the container's main program, either now or as soon as the program starts."""
         if self.task is not None:
             self.task.close_stdin()
         else:

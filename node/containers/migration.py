@@ -27,9 +27,10 @@ async def migrate_containers(records: ContainerRecordStore) -> None:
 
 
 def _find_legacy_built_in_image(container: ContainerRecord) -> catalogue.Image | None:
-    """Find the built-in image of a container that Shoal 0.1.0 or 0.2.0 stored; None if there is none.
+    """Return the built-in image used by a container from Shoal 0.1.0 or 0.2.0, or None if none matches.
 
-    The search uses the image ids of those releases, because the user may have given an id instead of a name.
+    Images are matched by the ids that they had in those releases. Matching by name would fail for a container
+    that was created from an image id.
     """
     for image in catalogue.IMAGES:
         if container.image_id == "sha256:" + hashlib.sha256(f"shoal image {image.name}".encode()).hexdigest():

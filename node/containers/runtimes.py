@@ -81,9 +81,10 @@ class Runtimes:
 
 
 def _describe_unsupported_host_mount(mounts: Sequence[MountPoint]) -> str:
-    """Return an error message if a mount needs a path of the emulated host that stub programs cannot use.
+    """Return an error message if a container mounts a path that is available only to real programs.
 
-    A stub program would see the real machine's files at that path. Return "" if all mounts are supported.
+    This applies to most paths of the emulated host, because a stub program would see the real machine's files
+    there instead. Return "" if stub programs can use all the mounts.
     """
     paths = [mount.source for mount in mounts if mount.host_path not in ("", DEVICES, SHARED_MEMORY)]
     return f"only real programs, in a live cluster, can mount {paths[0]} of their host" if paths else ""

@@ -41,8 +41,8 @@ JOINED_PREFIX = "container:"
 class SandboxBuilder:
     """Creates, updates and removes the network sandboxes of containers.
 
-    The ``_find_network`` callback looks up a network by name or id, or raises NotFound. Faults use
-    ``_name_failpoint`` to delay or drop the containers' DNS queries.
+    The ``_find_network`` callback looks up a network by name or id, or raises NotFound. ``_name_failpoint``
+    is a fault injection hook that can delay or drop the containers' DNS queries.
     """
 
     _host: Sandbox

@@ -231,10 +231,10 @@ class ContainerSupervisor:
     def restart_later(
         self, container: ContainerRecord, instance: ContainerInstance, *, with_node: bool = False
     ) -> None:
-        """Schedule a container's restart after the back-off delay.
+        """Schedule a container's restart, after a delay that grows with each consecutive restart.
 
-        ``with_node`` means that the restart is due to node startup. A failed start is then retried, because
-        the container's dependencies may still be starting.
+        Set ``with_node`` if the container is restarting because its node has just booted. In that case a
+        failed start is retried, since whatever the container depends on may not be up yet.
         """
         delay = restart_delay_seconds(instance.restarts_in_a_row)
         instance.restarts_in_a_row += 1

@@ -172,7 +172,7 @@ class Volumes:
             self._events.emit("volume", "create", volume.name, {"driver": VOLUME_DRIVER})
 
     async def delete_files(self, volumes: Iterable[VolumeRecord]) -> None:
-        """Delete the files of volumes whose records are gone."""
+        """Delete the files of the given volumes, which have already been removed from the store."""
         for volume in volumes:
             for files in self._runtimes.volume_storage_backends:
                 await files.remove(volume)

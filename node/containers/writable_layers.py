@@ -134,7 +134,7 @@ class WritableLayerStore:
         files.listeners.append(changed)
 
     def remove(self, identity: str) -> None:
-        """Remove the layer of a removed container."""
+        """Stop saving a removed container's files and log, and schedule their deletion from the store."""
         layer = self._layers.pop(identity, None)
         self._changed.pop(identity, None)
         if layer is not None:
@@ -145,7 +145,7 @@ class WritableLayerStore:
                 self._schedule_flush()
 
     def close(self) -> None:
-        """Schedule no more writes, because the node is stopping."""
+        """Stop scheduling saves of the containers' files and logs, because the node is shutting down."""
         self._closed = True
 
     def _schedule_flush(self) -> None:
@@ -161,7 +161,10 @@ class WritableLayerStore:
         self._writing = False
 
     async def write(self) -> bool:
-        """Flush all pending changes. Return False if the store is unavailable or full."""
+        """Write all unsaved changes of the containers' files and logs to the node's store.
+
+        Return False if the store is unavailable or full.
+        """
         async with self._lock:
             try:
                 while self._changed:

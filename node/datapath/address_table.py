@@ -78,10 +78,9 @@ class NeighborTable:
         self.entries: dict[bytes, bytes] = {}
 
     def set_mac(self, address: bytes, mac: bytes) -> None:
-        """Map an IP address to a MAC address, replacing any earlier entry.
+        """Set the MAC address for an IP address in the proxy ARP table, replacing any earlier entry.
 
-        Asserts that the table is not full, which holds because a network has fewer addresses than the table
-        has room for.
+        The table has room for more addresses than a network can have, so a full table is treated as a bug.
         """
         assert len(self.entries) < NEIGHBORS_MAX, f"no room for neighbor {format_ipv4(address)}"
         self.entries[address] = mac
@@ -92,9 +91,9 @@ class NeighborTable:
             del self.entries[address]
 
     def proxy_arp_reply(self, frame: bytes) -> bytes | None:
-        """Return the proxy ARP reply to an ARP frame; None unless it is a request for a remote endpoint.
+        """Build the reply to an ARP request for an endpoint on another node (proxy ARP).
 
-        Raises Malformed.
+        Return None for any other ARP frame. Raises MalformedPacket if the frame cannot be parsed.
         """
         if not self.entries:
             return None

@@ -68,9 +68,9 @@ class Counters:
         self.passed_in += received
 
     def record_drop(self, name: DropReason, frames: int = 1) -> None:
-        """Count a frame that was dropped after it left the switchboard, and notify the packet observers.
+        """Count frames that a sandbox's network stack or an injected fault has dropped.
 
-        Such drops are made by a sandbox's network stack or by a fault. ``name`` is the reason.
+        ``name`` is the reason for the drop. Observers such as packet captures are notified too.
         """
         self.count_segment_drops(name, "", frames)
         self.observers.report_current_frame_dropped(name)
@@ -103,7 +103,10 @@ class Counters:
         self.observers.report_incoming_fault_drop(channel, network, source, datagram, now)
 
     def count_segment_drops(self, name: DropReason, segment: str = "", frames: int = 1) -> None:
-        """Add ``frames`` to the drop counter for the reason ``name`` on a network segment ("" for none)."""
+        """Count dropped frames under their drop reason (``name``) and their network segment.
+
+        Leave ``segment`` empty if the frames were dropped outside any segment.
+        """
         key = (segment, name)
         if key not in self.drops:
             self.drops[key] = 0

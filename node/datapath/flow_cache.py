@@ -28,7 +28,10 @@ WITH_PORTS = frozenset((6, 17))
 
 @dataclass(slots=True)
 class CachedFlow:
-    """A cached forwarding decision: the tunnel endpoint for a port's frames with a given Ethernet header."""
+    """A cached forwarding decision that says which remote node receives an outgoing flow's frames.
+
+    It applies only to frames from the same bridge port and with the same Ethernet header.
+    """
 
     port: Port
     segment: Segment
@@ -42,7 +45,8 @@ class CachedFlow:
 class FlowCache:
     """Caches forwarding decisions for outgoing and incoming frames.
 
-    The switchboard reads both tables directly, because a method call would add a tenth to the cost of a hit.
+    The switchboard reads the dicts ``outgoing`` and ``incoming`` directly, because a lookup method would make
+    each cache hit about 10% slower.
     """
 
     __slots__ = ("_observers", "incoming", "outgoing")

@@ -55,7 +55,7 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
     """Addresses that containers have added themselves, as their ARP and neighbour discovery show."""
 
     def remove_port_addresses(self, port: AnyPort) -> None:
-        """Remove all addresses of a container's port."""
+        """Forget all IP addresses that are mapped to an ipvlan container's port."""
         for table in (self.static, self.learned):
             for address in [address for address, owner in table.items() if owner is port]:
                 del table[address]
@@ -93,9 +93,10 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
         return out if self.flag is IpvlanIsolationMode.BRIDGE or self.hairpin else DropReason.HAIRPIN
 
     def drop_reason(self, port: AnyPort, out: AnyPort) -> DropReason | None:
-        """Return why a broadcast cannot pass from ``port`` to ``out``; None if it can.
+        """Return the reason to drop a broadcast between two ipvlan ports, or None to deliver it.
 
-        The ipvlan flag (bridge, private or vepa) has no effect on broadcasts.
+        ``port`` is the sender and ``out`` the receiver. The network's isolation mode (bridge, private or
+        vepa) does not affect broadcasts.
         """
         with_host = port is self.parent or out is self.parent
         return DropReason.IPVLAN_PARENT if with_host and not self.hairpin else None
@@ -122,7 +123,8 @@ class IpvlanDemultiplexer(Generic[AnyPort]):
     def _learn_container_address(self, port: AnyPort, frame: bytes) -> None:
         """Learn a container's IP address from an ARP or neighbour discovery frame that it sends.
 
-        Linux's ipvlan driver is notified when a container adds an address, but Shoal sees only the frames.
+        This is necessary because Shoal, unlike Linux's ipvlan driver, is not told when a container adds an
+        address to its interface.
         """
         address, _ = (
             source_and_destination_ips(frame)

@@ -19,7 +19,10 @@ from .drops import DropReason
 from .hop import ObservationPoint
 
 Observer = Callable[[float, ObservationPoint, bytes], None]
-"""Takes (time, point, frame). Allocating a Hop for each call would be too slow (hop.py)."""
+"""A callback that is given the time, the observation point and the frame at each forwarding step.
+
+These are separate arguments, because allocating an ObservedFrameHop (hop.py) for each call would be too slow.
+"""
 
 
 class FrameObserverRegistry:
@@ -65,7 +68,11 @@ class FrameObserverRegistry:
         self.emit(at, point, frame)
 
     def report_current_frame_dropped(self, name: DropReason) -> None:
-        """Report that the stack or underlay has dropped the frame that it is processing."""
+        """Tell observers, such as packet captures, that the most recently forwarded frame was dropped.
+
+        This is for drops by the IP stack or the underlay that the frame was handed to. ``name`` is the
+        reason.
+        """
         if self.emit is not None and self.current is not None:
             at, point, frame = self.current
             self.emit(at, replace(point, stage="drop", drop=name, reached=point.stage), frame)

@@ -62,7 +62,11 @@ class EncryptedTunnel:
                 )
 
     def decrypt_packet(self, source: str, labelled: bytes, now: float) -> tuple[Segment, bytes] | None:
-        """Decrypt the ESP packet ``labelled``; return its network segment and frame, or None if dropped."""
+        """Decrypt an IPsec ESP packet from another node, and return its network segment and inner frame.
+
+        ``labelled`` is the packet as it arrived. If it cannot be decrypted or has an unknown VNI, count it as
+        dropped and return None.
+        """
         opened = self._encryption.decrypt_packet(source, labelled)
         if isinstance(opened, DropReason):  # the label's VNI only names the network of the drop
             refusal, frame, vni = opened, b"", int.from_bytes(labelled[4:7], "big")

@@ -53,9 +53,9 @@ class Port:
 
 
 class Bridge:
-    """Finds the port for a hardware address, as a learning bridge does (IEEE 802.1D-2004).
+    """The ports and the MAC address table of an emulated learning bridge (IEEE 802.1D-2004).
 
-    It does not move frames; switchboard.py does.
+    The switchboard (switchboard.py) consults this state when it forwards frames.
     """
 
     __slots__ = ("addresses", "ports", "static")

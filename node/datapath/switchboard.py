@@ -351,7 +351,11 @@ def _receive_esp(board: Switchboard, channel: Channel, source: str, datagram: by
 
 
 def _must_split_super_frame(board: Switchboard, frame: SuperFrame, port: Port | None = None) -> bool:
-    """Whether a super-frame must be split: it is multicast, is captured, or has segments over the MTU."""
+    """Return whether a TCP super-frame must be split into ordinary frames before it is forwarded.
+
+    It must be split if it is multicast, if a packet capture needs the individual frames, or if those frames
+    exceed the MTU of ``port``.
+    """
     is_too_long = port is not None and frame.longest_segment_length > port.mtu + ETHERNET_BYTES
     return is_too_long or board.observers.need_all or bool(frame[0] & 1)
 

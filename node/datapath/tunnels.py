@@ -23,9 +23,10 @@ Outer = tuple[str, int, Channel, int]
 
 
 class TunnelSegmentIndex:
-    """An index of the network segments that have a VXLAN tunnel, by channel (overlay or LAN) and VNI.
+    """An index for finding the network segment to which an incoming VXLAN datagram belongs.
 
-    The segments of VLANs are not in ``by_vni``, but in the ``vlans`` of the segment whose tunnel they share.
+    Segments are keyed by kind of traffic (overlay or LAN) and by VNI. A VLAN has no tunnel of its own, so its
+    segment is kept in the ``vlans`` attribute of the untagged segment instead.
     """
 
     def __init__(self) -> None:

@@ -19,7 +19,10 @@ class DnsZoneRegistry:
         """All zones, by the id of their network."""
 
     def create_zone(self, network: NetworkRecord) -> None:
-        """Create the DNS zone for a network, unless it has no name service, like the default bridge."""
+        """Create the DNS zone for a network.
+
+        Networks without DNS, such as the default bridge, are skipped.
+        """
         if network.has_interfaces and not network.config_only and not network.is_default_bridge:
             self.by_network[network.id] = Zone(network.name, network.labels.get(ALIAS_LABEL, ""))
 

@@ -94,9 +94,10 @@ class Driver:
         return ""
 
     async def ensure_activated(self) -> None:
-        """Activate the driver, if it is a plugin. Raises NotFound or Failed.
+        """Make this driver ready for use, which for a Docker plugin means doing the activation handshake.
 
-        Before this call, only the driver's ``name`` attribute may be used.
+        Call this before using anything but the driver's ``name``. Raises NotFound or Failed if the plugin
+        cannot be activated.
         """
 
     async def prepare_new_network(self, network: NetworkRecord) -> Mapping[str, str]:
@@ -116,9 +117,9 @@ class Driver:
         """Make the network usable on this node."""
 
     def close(self, network: NetworkRecord) -> None:
-        """Remove the network from this node, undoing ``set_up_network``.
+        """Remove a network from this node, undoing ``set_up_network``.
 
-        The network has no endpoints left.
+        This is called only after all of the network's endpoints have been removed.
         """
 
     async def add_endpoint_interface(
@@ -162,9 +163,10 @@ class NetworkDriverRegistry(dict[str, Driver]):
         return driver
 
     async def find_and_activate(self, name: str) -> Driver:
-        """Look up a network driver by name, activate it, and return it.
+        """Look up a network driver by name, and return it ready for use.
 
-        Raises NotFound or Failed if a plugin cannot be activated. The plugin is then not added to the table.
+        An unknown name is taken to be a Docker plugin, which is activated and then registered. If the
+        activation fails, NotFound or Failed is raised, and the plugin is not registered.
         """
         driver = self.get(name) or self._remote(name)
         await driver.ensure_activated()

@@ -231,7 +231,10 @@ def _veth_name(endpoint: EndpointRecord) -> str:
 
 
 def gateway_mode(options: Mapping[str, str], family: Family) -> str:
-    """Parse the gateway mode of an address family. Raises InvalidParameter."""
+    """Return a bridge network's IPv4 or IPv6 gateway mode, such as "nat" or "routed", from its options.
+
+    Raises InvalidParameter if the mode is unknown.
+    """
     mode = options.get(MODE_OPTIONS[family], NAT)
     if mode not in MODES:
         raise invalid_option_error(MODE_OPTIONS[family], mode, f"unknown gateway mode {mode}")
@@ -267,7 +270,10 @@ def _validate_ipv6_subnets(network: NetworkRecord) -> None:
 
 
 def _host_has_no_address(options: Mapping[str, str], family: Family) -> bool:
-    """Whether the host has no address of this family on the bridge."""
+    """Return whether a bridge's options leave the emulated host without an IP address on that bridge.
+
+    ``family`` selects IPv4 or IPv6.
+    """
     inhibited = family == 4 and boolean_option(options, INHIBIT_OPTION, default=False)
     return inhibited or gateway_mode(options, family) == ISOLATED
 

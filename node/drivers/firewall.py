@@ -135,9 +135,11 @@ class Firewall:
             self.translator.remove_entries_for_address(serving[0])
 
     def allow_direct_access(self, protocol: str, serving: End) -> None:
-        """Allow packets from outside to reach the container (address, port) ``serving`` without NAT.
+        """Let packets from outside the host reach a container's port directly, without NAT.
 
-        This takes effect only if the bridge has gateway mode "routed", or trusts the incoming host interface.
+        ``serving`` is the container's (address, port). The rule takes effect only if the container's bridge
+        network has Docker's gateway mode "routed", or is configured to trust the interface on which a packet
+        arrives.
         """
         self._direct[PROTOCOLS[protocol], serving] += 1
 
@@ -187,7 +189,10 @@ class Firewall:
         )
 
     def _is_own_address(self, address: bytes, interface: str = "") -> bool:
-        """Return whether the host has this address, on ``interface`` if one is given."""
+        """Return whether an IP address belongs to the emulated host.
+
+        If ``interface`` is given, only the addresses of that interface count.
+        """
         interfaces = self._host.stack.interfaces
         chosen = [interfaces[interface]] if interface else interfaces.values()
         return any(own.address == address for device in chosen for own in device.addresses)

@@ -19,9 +19,10 @@ class NullDriver(Driver):
 
 
 class HostDriver(NullDriver):
-    """The driver of the network `host`: a container shares the host's sandbox (moby: drivers/host).
+    """The driver for `--network host`, where a container shares the emulated host's network stack.
 
-    It uses the host's interfaces, ports and routes, so two such containers cannot bind the same port.
+    All such containers use the same interfaces, ports and routes, so no two of them can bind the same port
+    (moby: drivers/host).
     """
 
     name = "host"

@@ -106,7 +106,10 @@ class OverlayDriver(Driver):
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
     ) -> NetworkJoinResult:
-        """Connect a new interface of the sandbox to its subnet's segment, which is created if needed."""
+        """Connect a sandbox to an overlay network through a new interface.
+
+        The overlay's bridges and VXLAN tunnels on this node are created if they do not exist yet.
+        """
         if is_encrypted(network):
             self._refuse_encryption_with_static_peers(network)
             if self._machine.switchboard.encryption.ring is None:

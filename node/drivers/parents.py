@@ -44,9 +44,10 @@ class ParentInterfaceManager:
         self._parents: dict[str, ParentInterface] = {}
 
     def require_available(self, name: str, kind: str) -> None:
-        """Raise Failed if a parent interface does not exist and cannot be created.
+        """Check that the parent interface for a macvlan or ipvlan network exists or can be created.
 
-        ``kind`` is "a macvlan" or "an ipvlan". Messages and order of checks are the engine's (moby:
+        Otherwise raise Failed. ``kind`` is the phrase "a macvlan" or "an ipvlan", for use in error messages.
+        The messages and the order of the checks match Docker's (moby:
         libnetwork/drivers/macvlan/macvlan_setup.go).
         """
         if name == LAN_INTERFACE or name in self._parents:
@@ -142,7 +143,7 @@ class ParentInterfaceDriverBase(Driver):
         parent.segment.networks[network.name] = None
 
     def close(self, network: NetworkRecord) -> None:
-        """Release the parent interface."""
+        """Remove a macvlan or ipvlan network from this node, and release the host interface that it used."""
         del self._open.pop(network.id).segment.networks[network.name]
         self._parents.release_for_network(self.parent_name(network), network.id)
 

@@ -125,7 +125,11 @@ class RemoteDriver(Driver):
     async def add_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
     ) -> NetworkJoinResult:
-        """Let the plugin create and join the endpoint, then connect its interface. Raises NodeError."""
+        """Connect a sandbox to a network that a Docker plugin manages.
+
+        The plugin is sent CreateEndpoint and Join requests, and the interface is set up from its responses.
+        On failure, these steps are rolled back and NodeError is raised.
+        """
         try:
             await self.ensure_activated()
             await self._create_network_on_this_node(network, endpoint)
@@ -190,7 +194,7 @@ class RemoteDriver(Driver):
 
 
 def _local_network_cleanup_key(network: NetworkRecord) -> str:
-    """Return the key under which this node records how to clean up a plugin's swarm network locally."""
+    """Return the key for the saved cleanup call that makes this node's plugin delete a swarm network."""
     return f"{network.id} here"
 
 

@@ -63,7 +63,10 @@ class PluginNetworkSegmentManager:
         sandbox.announce_addresses(endpoint.interface, parse_gratuitous_arp_schedule(network.options))
 
     def unplug_endpoint(self, network_id: str, endpoint_id: str, sandbox: Sandbox) -> None:
-        """Disconnect an endpoint, if it is connected. The segment is removed with its last endpoint."""
+        """Disconnect an endpoint from a plugin's network, if it is connected.
+
+        If it was the network's last endpoint on this node, the network's local bridge is removed too.
+        """
         remote = self._open.get(network_id)
         if remote is None or endpoint_id not in remote.ports:
             return
@@ -108,14 +111,20 @@ class PluginNetworkSegmentManager:
     # -- endpoints on other nodes -----------------------------------------------------------------
 
     def add_peer(self, network_id: str, peer: RemoteEndpointAddresses) -> None:
-        """Remember a remote endpoint, and add its node as a VXLAN peer if the segment exists here."""
+        """Register an endpoint that a plugin's network has on another node.
+
+        If this node already has a VXLAN tunnel for the network, the other node becomes a peer of that tunnel.
+        """
         self.remove_peer(network_id, peer.endpoint)
         self._peers.setdefault(network_id, {})[peer.endpoint] = peer.underlay_address
         if (remote := self._open.get(network_id)) and remote.segment.vtep is not None:
             remote.segment.vtep.add_peer(peer.underlay_address)
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
-        """Forget a remote endpoint, and release its node as a VXLAN peer. Unknown endpoints are ignored."""
+        """Unregister an endpoint that a plugin's network had on another node; ignore an unknown endpoint.
+
+        The other node remains a peer of the VXLAN tunnel until its last endpoint in the network is gone.
+        """
         peers = self._peers.get(network_id, {})
         underlay_address = peers.pop(endpoint, None)
         if not peers:

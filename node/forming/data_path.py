@@ -18,8 +18,8 @@ ADVICE = "free it, or form the swarm with another --data-path-port"
 class VxlanPortBinding:
     """Manages the UDP port that a node uses for the VXLAN traffic of overlay networks.
 
-    The port is bound on the real machine, and also inside the emulated host, where it is then in use just as
-    on a real Linux host.
+    The traffic goes through a port of the real machine. The port is also bound inside the emulated host, so
+    that programs there find it in use, as they would on a real Docker host.
     """
 
     _config: NodeConfig

@@ -213,7 +213,10 @@ class SwarmLifecycle:
             raise Unavailable(TOO_SLOW) from None
 
     async def leave_swarm(self, *, force: bool) -> None:
-        """Leave the swarm. Raises Unavailable for a manager without ``force``."""
+        """Make this node leave its swarm, as `docker swarm leave` does.
+
+        Raises Unavailable if the node is a manager and ``force`` is not set.
+        """
         if self._joining is not None:
             self._joining.cancel()
             self._joining = None
@@ -290,9 +293,9 @@ class SwarmLifecycle:
             return
 
     async def _enter_swarm(self, enrolment: LocalSwarmMembershipRecord, *, keep: bool = False) -> None:
-        """Start taking part in the swarm that ``enrolment`` describes.
+        """Connect this node to the swarm described by its membership record, ``enrolment``.
 
-        With ``keep``, also save ``enrolment``, so that the node rejoins the swarm after a restart.
+        If ``keep`` is set, the record is also saved, so that the node rejoins the swarm after a restart.
         """
         assert enrolment.node is not None
         self.participation.data_path.bind_swarm_port(enrolment.data_port, enrolment.data_address)

@@ -110,7 +110,7 @@ class JoinListener:
         self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the emulated host
 
     async def listen_while_manager(self, tasks: TaskScope) -> None:
-        """Listen on the host's LAN whenever this node is a manager, until cancelled."""
+        """Accept `docker swarm join` requests whenever this node is a manager. Runs until it is cancelled."""
         while True:
             await self._cache.wait_until(lambda _: self._membership.is_manager)
             try:

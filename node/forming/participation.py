@@ -60,7 +60,10 @@ class SwarmBackgroundWorkRunner:
     _tasks: TaskScope | None = None
 
     async def enter_swarm(self, store: Store, record: NodeRecord, lease_s: float) -> None:
-        """Enter the swarm kept in ``store``. If the store is unreachable, the node becomes a member later."""
+        """Register this node in a swarm's store, and start the background tasks of a swarm member.
+
+        An unreachable store is not an error: the node registers once the store becomes reachable.
+        """
         cache, clock, membership, name = self.cache, self.clock, self.membership, record.name
         self.store.current, cache.is_present = store, True
         membership.reset_for_new_swarm(record, format_rfc3339(clock.wall()), self.data_path.current_udp_port)

@@ -156,17 +156,18 @@ class BuildFileManager(Protocol):
 
 
 class ImageOperationRunner(Protocol):
-    """Temporary access to the store of image layers, for one operation such as a pull or a build.
+    """The interface through which one image operation, such as a pull or a build, reads and writes layers.
 
-    The layers that it finds or creates are protected from deletion until it ends (containerd: leases).
+    Every layer that the operation uses or creates is protected from deletion until the operation ends, as
+    with a lease in containerd.
     """
 
     @property
     def build_files(self) -> BuildFileManager:
-        """The file operations for an image build. Their temporary files last until this lease ends."""
+        """The file manager for an image build. Its temporary files are deleted when the build ends."""
 
     def protect_image_layers(self, image: ImageRecord) -> None:
-        """Protect an image's layers from deletion until the lease ends."""
+        """Protect an image's layers from deletion until the current operation, such as a build, ends."""
 
     async def pull_image(
         self,
@@ -227,10 +228,11 @@ class ImageContentStore(Protocol):
     """Whether the configuration allows pulls from Docker Hub or a mirror."""
 
     def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageContentStore:
-        """Return a restricted version of the layer store, for requests that come from a container.
+        """Return a restricted view of the image store, for API requests that come from a container.
 
-        It cannot reach registries on the real machine, and does not share the user's earlier pulls or build
-        cache. ``check`` is called for each image that an operation uses, and may raise Forbidden.
+        Through this view, the container cannot reach registries on the real machine, or reuse the user's
+        earlier pulls and build cache. ``check`` is called for each image that is used, and may reject the
+        image by raising Forbidden.
         """
 
     def open_operation_runner(self) -> AbstractAsyncContextManager[ImageOperationRunner]:

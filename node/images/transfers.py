@@ -71,10 +71,10 @@ class ImageTransferManager:
         credentials: RegistryCredentials,
         report_progress: ReportProgress,
     ) -> ImageRecord:
-        """Pull an image from its registry, and add it to this host.
+        """Pull an image from its registry, and add it to this emulated host.
 
-        If the registry is unavailable and the host has no copy yet, fall back to a copy that was pulled
-        earlier, or else to the built-in image of the same name.
+        If the registry is unavailable and this host does not have the image yet, use the copy that an earlier
+        pull left in the cache shared by all hosts. Failing that, use Shoal's built-in image of the same name.
         """
         before = self.find_local_image(str(name))
         if before is not None and catalogue.can_only_name_built_in_image(name):

@@ -176,7 +176,10 @@ class Gateway:
     async def _open_outbound_connection(
         self, protocol: str, address: bytes, port: int
     ) -> AbortableConnection:
-        """Open the real connection for a flow, if the node's settings allow it. Raises OSError."""
+        """Open a real connection to the internet or the real machine on behalf of an emulated client.
+
+        Raises OSError if the connection fails, or if the node's settings do not allow the destination.
+        """
         if address == self._address and port in self._config.host_ports:
             return await self._internet.connect_to_localhost(protocol, port)
         if address == self._address and port != NAME_SERVER_PORT:
@@ -222,7 +225,11 @@ class Gateway:
 def _connect_to_lan(
     config: NodeConfig, machine: HostNetworkHardware, sandbox: Sandbox, link: FaultyLanLink
 ) -> None:
-    """Connect the gateway to the LAN, through a link that is subject to the host's LAN faults."""
+    """Attach the internet gateway to the emulated LAN.
+
+    The gateway's frames pass through ``link``, so that faults injected into the host's LAN traffic also
+    affect its internet traffic.
+    """
     board, now, receive = machine.switchboard, sandbox.clock.now, sandbox.frame_receiver_for(LAN_INTERFACE)
     network = IPv4Interface(config.lan_address).network
 

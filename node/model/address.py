@@ -101,8 +101,8 @@ def is_multicast_or_broadcast(mac: bytes) -> bool:
 def mac_from_ipv4(address: bytes) -> bytes:
     """Return the MAC address of an overlay endpoint: 02:42 followed by its IPv4 address.
 
-    Before Docker Engine 28 every endpoint had such a MAC. If another node reuses the IPv4 address, the MAC
-    stays the same and only the VTEP changes (moby: libnetwork/netutils, GenerateMACFromIP).
+    An IPv4 address therefore keeps its MAC address even when it is reused on another node. Before version 28,
+    Docker derived the MAC addresses of all endpoints this way (moby: libnetwork/netutils, GenerateMACFromIP).
     """
     return b"\x02\x42" + address
 

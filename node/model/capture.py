@@ -78,9 +78,10 @@ class CapturePoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CapturedFrames(msgspec.Struct, frozen=True, kw_only=True):
-    """A batch of captured frames in chronological order, stored by column.
+    """A batch of frames from a packet capture, in chronological order.
 
-    One record per frame would cost more than forwarding the frame.
+    Times, capture points and contents are kept in separate lists, because creating an object for each frame
+    would take longer than forwarding the frame.
     """
 
     interfaces: tuple[CaptureInterface, ...] = ()

@@ -76,14 +76,17 @@ def record_choice(
 
 
 def recorded_choice(rng: random.Random, what: str) -> str | int | None:
-    """Return the id, name, address or port that the replayed run chose for the key ``what``, or None."""
+    """During a replay, return the id, name, address or port that was chosen in the original run.
+
+    ``what`` identifies the choice, as in "id of network web". Return None if no value was recorded for it.
+    """
     return rng.shared.recorded.get(what) if isinstance(rng, RecordedRng) else None
 
 
 def values_reserved_for_replay(rng: random.Random) -> dict[str | int, None]:
-    """Return the ids, names, addresses and ports that the replayed run chose; empty outside a replay.
+    """During a replay, return all ids, names, addresses and ports that were chosen in the original run.
 
-    Newly generated values must avoid them.
+    Callers must not hand out these values for anything else. Outside a replay, the result is empty.
     """
     return rng.shared.reserved if isinstance(rng, RecordedRng) and rng.shared.is_replaying else {}
 

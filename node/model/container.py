@@ -38,14 +38,20 @@ class Health(msgspec.Struct, frozen=True):
 
 
 class RestartPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
-    """When to restart: "no", "always", "unless-stopped" or "on-failure". ``retries`` 0 means no limit."""
+    """A container's restart policy: "no", "always", "unless-stopped" or "on-failure".
+
+    ``retries`` is the maximum number of restarts for "on-failure", or 0 for no limit.
+    """
 
     name: str = "no"
     retries: int = 0
 
 
 class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The options of `docker create`. In a ContainerRecord, the image's defaults are merged in."""
+    """The options with which a container is created (`docker create`).
+
+    Before they are stored in the container's record, unset options are filled in from the image.
+    """
 
     image: str
     command: tuple[str, ...] = ()

@@ -78,9 +78,9 @@ def mask_variable_path_parts(path: str) -> str:
 
 
 def count_disk_call(counts: Counter[DiskCallPattern], site: DiskCallPattern) -> None:
-    """Count one occurrence of ``site``, a kind of disk call on a file pattern.
+    """Increment the counter for one kind of disk call, such as a sync of files matching "wal/#.log".
 
-    Once ``counts`` has SITES_MAX entries, new sites are ignored.
+    At most SITES_MAX different kinds are counted, and any further kinds are ignored.
     """
     if site in counts or len(counts) < SITES_MAX:
         counts[site] += 1

@@ -76,7 +76,10 @@ class FileWithUnsyncedChanges(NamedTuple):
         return min(max(self.flushed.size, self.sizes.lowest), self.sizes.current_size)
 
     def revertible_blocks(self) -> dict[int, bytes]:
-        """Return the old content of the overwritten blocks that a power failure can revert, by offset."""
+        """Return the file's overwritten blocks that could get their old content back in a power failure.
+
+        The result maps each block's offset to its old content.
+        """
         if self.flushed.has_blocks:
             return {}
         blocks = overwritten_blocks(self.synced, self.sizes, self.read)

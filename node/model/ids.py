@@ -40,7 +40,7 @@ PEOPLE = """
 def random_local_object_id(rng: random.Random) -> str:
     """Generate a random id of 64 hexadecimal digits for a container or another node-local object.
 
-    The first 12 digits serve as a hostname, so they always include a letter.
+    The first 12 characters are never all numeric, because they become a container's default hostname.
     """
     while True:
         identity = f"{rng.getrandbits(256):064x}"

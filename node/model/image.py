@@ -67,9 +67,10 @@ class Platform(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def _parse_platform(text: str) -> Platform:
-    """Parse and normalize a Linux platform (containerd/platforms).
+    """Parse an image platform such as "linux/arm/v7", normalizing its names as containerd/platforms does.
 
-    The name of any other operating system is parsed as if it were an architecture.
+    Only Linux is recognized as an operating system: in "windows/amd64", "windows" is read as the
+    architecture.
     """
     parts = (_ALSO_CALLED.get(part, part) for part in text.lower().split("/") if part != "linux")
     architecture, _, variant = "/".join(parts).partition("/")
@@ -195,7 +196,7 @@ class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     @property
     def root_filesystem_sources(self) -> ImageBaseAndLayers:
-        """The base and layer ids from which a runtime assembles the root filesystem."""
+        """The parts of the image's root filesystem: its built-in base image, if any, and its layer ids."""
         return ImageBaseAndLayers(self.parsed_oci_config.base, tuple(layer.id for layer in self.layers))
 
     @property

@@ -222,7 +222,7 @@ class EndpointSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class EndpointOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds a user's options for an endpoint and its container. The remote driver sends them to plugins."""
+    """The user's settings, such as MAC address and ports, that a network plugin gets for a new endpoint."""
 
     driver_options: dict[str, str] = {}
     mac: str = ""

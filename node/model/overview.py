@@ -30,7 +30,10 @@ class NetworkOverview(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class HostOverview(msgspec.Struct, frozen=True, kw_only=True):
-    """The slowly changing part of a node's overview: role, containers, networks and services."""
+    """An emulated host as the live page shows it: its swarm role, containers, networks and services.
+
+    Fast-changing data, such as the host's drop counters, is kept separately.
+    """
 
     role: str = ""
     """ "manager" or "worker"; "" without a swarm."""

@@ -193,7 +193,10 @@ class SecretRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class SecretKeyRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """A secret's key, encrypted for one node: a manager, or a node with a task that uses the secret."""
+    """The key that decrypts a swarm secret, itself encrypted with one node's public key.
+
+    Such a record exists for each manager, and for each node with a task that uses the secret.
+    """
 
     secret: str
     """The secret's id."""

@@ -224,7 +224,10 @@ class ReplicatedJob(_DockerSpecBase, frozen=True):
 
 
 class GlobalServiceMode(_DockerSpecBase, frozen=True):
-    """The global and global-job modes: one task on each eligible node. They have no options."""
+    """Marks a service as global or as a global job, which runs one task on each eligible node.
+
+    The class has no fields, because these modes have no settings.
+    """
 
 
 class ServiceMode(_DockerSpecBase, frozen=True):

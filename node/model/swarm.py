@@ -26,7 +26,7 @@ class Orchestration(_SwarmSpecPart, frozen=True):
 
 
 class Raft(_SwarmSpecPart, frozen=True):
-    """Docker's Raft settings. They have no effect here, because etcd has its own."""
+    """A swarm's Raft settings. They have no effect, because Shoal keeps the swarm's state in etcd."""
 
     snapshot_interval: int = 10_000
     keep_old_snapshots: int = 0
@@ -88,7 +88,10 @@ class SwarmRecord(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LocalSwarmMembershipRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """A node's local record of its swarm membership. ``store`` is empty if the node is in no swarm."""
+    """The record, kept in a node's local store, of which swarm the node belongs to.
+
+    ``store`` lists the addresses of the swarm's shared store, and is empty if the node is not in a swarm.
+    """
 
     store: tuple[str, ...] = ()
     """The addresses of the swarm's store."""

@@ -106,7 +106,10 @@ class FileSizesSinceSync:
         return size
 
     def synced_and_hole_ranges(self) -> list[tuple[int, int]]:
-        """Return the byte ranges that no append has written: the file's synced part, and its holes."""
+        """Return the byte ranges of a file that hold no data appended since the last sync.
+
+        These are the part that already existed at that sync, and any holes after it.
+        """
         ends = [self.lowest, *(end for _, end in self.steps)]
         holes = [(end, start) for end, (start, _) in zip(ends, self.steps, strict=False) if end < start]
         return [(0, self.lowest), *holes]
@@ -179,9 +182,10 @@ def _random_version_with_truncate_undone(synced: FileVersion, lowest: int, rng: 
 
 
 def overwritten_blocks(synced: FileVersion, sizes: FileSizesSinceSync, read: Read) -> dict[int, bytes]:
-    """Return the old content of each block that was overwritten since the file's last sync, by offset.
+    """Find the blocks of a file that were overwritten since its last sync.
 
-    Truncations are assumed to have reached the disk, so bytes that they cut off are zeros.
+    Return a dict from each block's offset to its old content. If the file was truncated in the meantime, the
+    truncation is assumed to be durable, so the old content has zeros in place of the removed bytes.
     """
     overwritten, filled = {}, sizes.synced_and_hole_ranges()
     for at, block in synced.blocks.items():

@@ -84,7 +84,7 @@ class BalancerSandboxManager:
                     self._wakeup.set()
 
     async def follow_swarm_changes(self, clock: Clock, telemetry: Telemetry) -> None:
-        """Connect and disconnect balancers as the swarm changes, until cancelled."""
+        """Keep this node's load balancers attached to the networks that need them, until cancelled."""
         self.attempted.clear()
         self._backing_off.clear()
         while True:
@@ -106,7 +106,10 @@ class BalancerSandboxManager:
         clock.call_at(clock.now() + pause_s, end_backoff)
 
     async def _sync_balancers(self) -> dict[str, str]:
-        """Connect and disconnect balancers as needed. Return the errors of failed connects, by network id."""
+        """Create this node's missing load balancers, and remove those that their network no longer needs.
+
+        Return an error message, keyed by network id, for each load balancer that could not be connected.
+        """
         wanted, reasons = self._networks_needing_balancer(), {}
         for identity in self._pauses_s.keys() - wanted.keys():
             del self._pauses_s[identity]
@@ -184,6 +187,10 @@ class BalancerSandboxManager:
         return None
 
     def close(self) -> None:
-        """Close the sandboxes at shutdown. The node's endpoint in the ingress network stays in the store."""
+        """Close the sandboxes of all load balancers when the node shuts down.
+
+        The ingress load balancer's endpoint is left in the store, so that it keeps its address after a
+        restart.
+        """
         for running in self.running.values():
             running.close()

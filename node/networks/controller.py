@@ -122,8 +122,8 @@ class NetworkController:
     def node_local_network_record(self, network: NetworkRecord) -> NetworkRecord:
         """Return the record that holds a network's subnets and options on this node.
 
-        A swarm network with a local driver, such as macvlan, has a separate record on each node that uses it.
-        Otherwise the result is ``network`` itself.
+        For most networks this is ``network`` itself. A swarm-scoped network with a single-host driver, such
+        as macvlan, has a separate record on each node that uses it, and this node's record is returned.
         """
         return (
             local_network_for(self._caches["local"].view, network) if network.node_local else None
@@ -139,7 +139,10 @@ class NetworkController:
         return [e for e in self.network_endpoints(network) if e.node == self._node]
 
     def overlay_peer_nodes(self, network: NetworkRecord) -> Sequence[tuple[str, str]]:
-        """Return ("name-shortid", LAN address) for each live node with an endpoint in an overlay."""
+        """List the running nodes that have an endpoint in an overlay network, as (name, LAN address) pairs.
+
+        Each name has the node's short id appended to it.
+        """
         if network.driver != "overlay":
             return []
         nodes = dict.fromkeys(endpoint.node for endpoint in self.network_endpoints(network))

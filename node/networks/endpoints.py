@@ -130,9 +130,10 @@ class EndpointLifecycle:
     async def connect_balancer(
         self, running: RunningSandbox, network: NetworkRecord, earlier: EndpointRecord | None
     ) -> EndpointRecord:
-        """Connect one of this node's load balancers to its network. Raises NodeError after rolling back.
+        """Connect one of this node's load balancers to a network, and return its endpoint.
 
-        ``earlier`` is an endpoint from before the node's restart, to be reused.
+        To reuse the endpoint that the load balancer had before the node restarted, pass it as ``earlier``. On
+        failure, the changes are rolled back and NodeError is raised.
         """
         if earlier is None:
             endpoint = await self._allocate_endpoint(

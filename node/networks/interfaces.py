@@ -74,13 +74,13 @@ def _random_veth_name(rng: random.Random) -> str:
 
 
 def add_sysctls(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
-    """Register the spec's sysctls, which are written when the interface is created in the kernel."""
+    """Save an endpoint's sysctl settings, to be applied when its interface is created in the kernel."""
     if interface and running.sandbox.sysctls is not None:
         running.sandbox.sysctls.update(sysctls_of(spec, interface, emulated=False))
 
 
 def add_link_local_addresses(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
-    """Add the spec's link-local addresses to an interface. Does nothing if ``interface`` is ""."""
+    """Add the addresses given with `--link-local-ip` to an endpoint's interface, if it has an interface."""
     if not interface:
         return
     for address in dict.fromkeys(map(ip_address, spec.link_local)):

@@ -34,7 +34,10 @@ from .validate_network import check_ip_versions
 
 
 class NetworkChangedConcurrently(Exception):
-    """Raised if a concurrent write alters a new network's record after a driver plugin has accepted it."""
+    """Raised when the creation of a network must be retried because of a concurrent write to the store.
+
+    As a result of that write, the network would get different settings than its driver plugin has accepted.
+    """
 
 
 @dataclass(eq=False, repr=False)
@@ -123,7 +126,10 @@ class NetworkLifecycle:
     def _build_create_transaction(
         self, view: View, spec: NetworkSpec, new: NewNetworkProperties
     ) -> tuple[NetworkRecord, Transaction]:
-        """Compute the network's record and transaction against ``view``. Raises NodeError."""
+        """Return a new network's record, and the store transaction that would save it.
+
+        Raises NodeError, for example if the network conflicts with an existing network in ``view``.
+        """
         record, transaction = transactions.create_network(
             view, spec, new, self._pools.with_swarm_pools(view.swarm)
         )

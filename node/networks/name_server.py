@@ -46,7 +46,7 @@ class NameServer:
         self._tasks.start(self._accept(), "name server")
 
     def close(self) -> None:
-        """Cancel all pending queries. The sandbox closes the sockets."""
+        """Cancel all pending DNS queries. The server's sockets stay open until the sandbox is closed."""
         self._tasks.cancel()
 
     def _upstream_sockets_for(self, forward: QueryToForward) -> DnsServerSockets:

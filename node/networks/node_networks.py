@@ -84,7 +84,7 @@ class NodeLocalNetworkManager:
         return self._own.view.networks[identity]
 
     async def remove_unused(self) -> None:
-        """Remove the local networks that were made from swarm networks and have no endpoints left."""
+        """Remove this node's instances of swarm-scoped networks, such as macvlan, that no container uses."""
         for network in [record for record in self._own.view.networks.values() if record.swarm_id]:
             async with self._lock:
                 view = self._own.view

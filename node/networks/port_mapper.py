@@ -65,7 +65,7 @@ Gateways = dict[Family, SandboxNetworkAttachment]
 
 @dataclass(frozen=True, slots=True)
 class HostPortBinding:
-    """A forwarding from a host address to a container's port, in one address family."""
+    """Maps one IPv4 or IPv6 address of the emulated host to the container behind a published port."""
 
     address: str
     target: TextAddress
@@ -156,7 +156,10 @@ class PortMapper:
     def _publish_requested_port(
         self, container: str, request: PortPublishRequest, gateways: Gateways, opened: contextlib.ExitStack
     ) -> list[PublishedPort]:
-        """Publish one requested port, and register its cleanup in ``opened``. Raises Failed."""
+        """Publish one container port on the emulated host, and return the resulting port mappings.
+
+        Callbacks that close the port again are added to ``opened``. Raises Failed if it cannot be published.
+        """
         if request.protocol not in PROTOCOLS:
             port = f"{request.container_port}/{request.protocol}"
             raise Failed(f"port {port} cannot be published: only TCP and UDP are supported")
@@ -224,9 +227,11 @@ class PortMapper:
     ) -> Callable[[], None]:
         """Forward a port of the emulated host to ``target``, and return a function that closes the port.
 
-        The port is reachable from the host itself and from the LAN. If ``is_real`` is set, it is also opened
-        on the real machine. Raises OSError if the port is in use, except that ``may_be_shared`` tolerates a
-        conflict on the real machine, for example with another emulated host.
+        The port is reachable from the emulated host and from the LAN. If ``is_real`` is set, it is also
+        opened on the real machine.
+
+        Raises OSError if the port is in use. With ``may_be_shared``, it is not an error if only the real
+        machine's port is taken, for example by another emulated host.
         """
         firewall, proxy = self._machine.firewall, self._start_proxy(port, target)
         opened = (self._outside if is_real else NullPortPublisher()).open_real_port(
@@ -307,7 +312,10 @@ def _endpoint_ids(gateways: Gateways) -> dict[Family, str]:
 
 
 def _default_host_address(network: NetworkRecord) -> str:
-    """Return the host IP address for ports that are published without one; "" means all IPv4 and IPv6."""
+    """Return the IP address on which a network publishes ports when `-p` does not specify an address.
+
+    An empty result stands for all IPv4 and IPv6 addresses of the emulated host.
+    """
     address = network.options.get(BINDING_OPTION, "")
     return "" if address == ANY_IPV4 else address
 

@@ -158,7 +158,7 @@ class NetworkStateReconciler:
                 self._drivers[network.driver].add_peer(network, peer)
 
     def _refresh_task_dns_and_back_ends(self, tasks: Collection[str]) -> None:
-        """Refresh the DNS names and service back ends of tasks whose records have changed."""
+        """Update the DNS records and load balancer entries of the given swarm tasks, which have changed."""
         view = self._swarm.view
         self._lan_names.refresh_task_names(tasks)
         for task in view.services.tasks_with_endpoints(tasks):

@@ -43,7 +43,7 @@ class RoutingMesh:
         return tuple(port for _, port in self._open)
 
     async def sync_ports_forever(self, clock: Clock, telemetry: Telemetry) -> None:
-        """Open and close ports as services come and go, until cancelled."""
+        """Keep the published ports of all swarm services open on this emulated host, until cancelled."""
         missing: dict[IngressPort, str] = {}
         try:
             while True:
@@ -63,7 +63,10 @@ class RoutingMesh:
             self._open.clear()
 
     def _sync_ports(self) -> dict[IngressPort, str]:
-        """Open and close ports to match the services. Return the error of each port that failed to open."""
+        """Open the ports that swarm services currently publish, and close those that are no longer needed.
+
+        Return an error message for each port that could not be opened.
+        """
         address = self._balancers.ingress_gwbridge_address
         wanted = {(address, port) for port in self._services.open_ports} if address else set()
         for key in [key for key in self._open if key not in wanted]:

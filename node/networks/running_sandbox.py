@@ -192,9 +192,9 @@ class RunningSandbox:
                 self.sandbox.stack.routes.add(EVERYWHERE[family], way[0] or None, way[1])
 
     async def apply_pending_changes(self) -> None:
-        """Wait until changes to the sandbox's network and /etc files are visible to programs.
+        """Apply pending changes to the sandbox's network and /etc files, and wait until programs see them.
 
-        Raises Failed.
+        Raises Failed if the changes cannot be applied.
         """
         await self.sandbox.apply_pending_changes(self.files)
 

@@ -35,7 +35,10 @@ _SWARM_NAME = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_-]*[A-Za-z0-9])?")
 
 
 def validate_network(spec: NetworkSpec) -> None:
-    """Validate a network spec on its own. Raises InvalidParameter, Forbidden, Failed, NotImplemented."""
+    """Validate the options of `docker network create`, without comparing them with existing networks.
+
+    Depending on the problem, raises InvalidParameter, Forbidden, Failed or NotImplemented.
+    """
     checked = spec.subnets + (spec.subnets6 if spec.enable_ipv6 else ())  # the engine skips the others, too
     problems = [problem for subnet in checked for problem in _subnet_problems(subnet)]
     if problems:
@@ -83,7 +86,8 @@ def validate_swarm_network(spec: NetworkSpec) -> None:
 def validate_swarm_name(name: str) -> None:
     """Raise InvalidParameter if a swarm network's name is not a valid DNS label.
 
-    Source: swarmkit manager/controlapi/common.go (validateAnnotations), in its order.
+    The checks run in the same order as in Docker (swarmkit: manager/controlapi/common.go,
+    validateAnnotations).
     """
     if not _SWARM_NAME.fullmatch(name):
         reason = "name must be valid as a DNS name component"

@@ -162,7 +162,10 @@ def _combine_predicates(first: Test, second: Test, *, is_and: bool) -> Test:
 
 
 def _select_source_or_destination(both: tuple[End, End], direction: str) -> tuple[End, ...]:
-    """Pick the side of a (source, destination) pair that a filter tests: "src", "dst", or both for ""."""
+    """Return the elements of a (source, destination) pair that a tcpdump filter should test.
+
+    ``direction`` is "src" or "dst" to select one element, or empty to select both.
+    """
     if direction:
         return both[:1] if direction == "src" else both[1:]
     return both

@@ -116,9 +116,9 @@ class PacketCaptureManager:
         )
 
     def container_names(self) -> dict[str, str]:
-        """Return the display names for labelling capture interfaces, keyed by short container id.
+        """Map short container ids to container names, for labelling the interfaces in a packet capture.
 
-        An extra entry maps the node's own name to "host".
+        The node's own name is mapped to "host", which gives labels such as "host docker0".
         """
         names = {
             short(container.id): container.name for container in self._container_records.all_newest_first()

@@ -17,7 +17,10 @@ from ..model.metrics import LATENCY_BOUNDS_S, Latency
 
 
 class LatencyRecorder:
-    """Latency histograms by operation name. The names come from the code, so their number is bounded."""
+    """Keeps a latency histogram for each kind of operation, such as a store request or an RPC.
+
+    Operation names are fixed in the code, so the number of histograms cannot grow without bound.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -104,7 +107,11 @@ class TimedControlRpcTransport:
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """Stream a log without timing it: its length says nothing about the other node's latency."""
+        """Stream a container's log from another node.
+
+        No latency is recorded, because the duration of a log stream does not show how fast that node
+        responds.
+        """
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
 
     def serve_control_calls(self, answers: ControlRpcHandler) -> None:

@@ -60,7 +60,10 @@ class NodeStatusReader:
     clock: Clock
 
     def read(self) -> NodeStatus:
-        """Return the node's status. The fields ``memory_bytes`` and ``now`` are not filled in, and stay 0."""
+        """Return the node's status report: its identity, container counts, open ports and swarm state.
+
+        This method leaves the report's ``memory_bytes`` and ``now`` fields at 0.
+        """
         containers = self.container_records.all_newest_first()
         status = NodeStatus(
             name=self.config.name,

@@ -62,7 +62,10 @@ class TelemetryReporter:
         self._metrics_due = 0.0
 
     def event_message(self, event: str, fields: Mapping[str, object], at: str) -> MqttMessage:
-        """Return the MQTT message for an event such as "container.start", and remember it as recent."""
+        """Build the MQTT message for an event such as "container.start".
+
+        The event is also added to the list of recent events, which is published for late subscribers.
+        """
         kind, dot, action = event.partition(".")
         if not dot:
             kind, action = "node", event

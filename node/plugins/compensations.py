@@ -75,7 +75,10 @@ class PluginUndoLog:
         return self._in_use.keys()
 
     def mark_resource_in_use(self, owner: str) -> None:
-        """Mark a network or endpoint id as in use, so that background cleanup keeps its plugin resources."""
+        """Mark the network or endpoint with the id ``owner`` as in use on this node.
+
+        While it is marked, the background cleanup does not ask Docker plugins to free its resources.
+        """
         self._in_use[owner] = None
 
     def mark_resource_unused(self, owner: str) -> None:
@@ -185,7 +188,10 @@ class PluginUndoLog:
             return False
 
     def _endpoint_record_may_exist(self, endpoint: str) -> bool:
-        """Return whether an endpoint's record may still exist. If so, its address must stay allocated."""
+        """Return whether an endpoint is still in a store, or might be because a store is unreachable.
+
+        While this is true, plugins must not be told to release the endpoint's IP address.
+        """
         return any(
             (cache.is_present and not cache.connected)
             or endpoint in cache.view.endpoints_on_node(self._node)

@@ -69,9 +69,10 @@ class IpamPlugin:
         self._compensations = compensations
 
     async def activate(self) -> bool:
-        """Activate the IPAM plugin, and fetch its capabilities. Raises NotFound, Failed.
+        """Activate the IPAM plugin and fetch its capabilities, unless that has already been done.
 
-        Return True on the first activation if the plugin needs existing allocations to be requested again.
+        Return True if the caller must now request the pools of existing networks again, because the newly
+        activated plugin does not remember them (RequiresRequestReplay). Raises NotFound or Failed.
         """
         if self.can is not None:
             return False
@@ -182,7 +183,10 @@ class IpamPlugin:
 
 
 class AllocationOwner(msgspec.Struct, frozen=True):
-    """The network or endpoint that gets a pool or address. ``network_scope`` is empty for an endpoint."""
+    """Identifies the network or endpoint for which an IPAM plugin allocates a subnet or an address.
+
+    ``network_scope`` is "local" or "swarm" for a network, and empty for an endpoint.
+    """
 
     id: str
     network_scope: str = ""

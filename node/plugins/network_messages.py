@@ -105,7 +105,10 @@ class JoinEndpointResponse(msgspec.Struct, frozen=True):
         return (name.DstPrefix or "eth") if name is not None and name.SrcName else ""
 
     def validate(self) -> None:
-        """Validate the response. Raises ValueError, with the engine's message where it has one."""
+        """Check the interface name, gateway and routes in a network plugin's response to a Join request.
+
+        Raises ValueError if any is invalid. Where Docker makes the same check, the message is Docker's.
+        """
         if self.interface_name_prefix and not _PREFIX.fullmatch(self.interface_name_prefix):
             raise ValueError(
                 f'failed to set interface name: "{self.interface_name_prefix[:40]}" is not a valid prefix'

@@ -67,9 +67,9 @@ class NetworkPlugin:
         return capabilities
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Ask the plugin whether to skip allocating a gateway address for a network (GwAllocCheck).
+        """Ask the plugin whether a network can do without a gateway address (GwAllocCheck).
 
-        A gateway that the user gives is allocated in any case.
+        If the user has specified a gateway address, it is allocated regardless of the answer.
         """
         answer = await self._call_plugin(
             "GwAllocCheck", {"Options": _network_options(spec)}, GatewayAllocationCheckResponse
@@ -192,7 +192,10 @@ def _endpoint_ids(endpoint: EndpointRecord) -> dict[str, Any]:
 
 
 def _network_options(network: NetworkSpec | NetworkRecord) -> dict[str, Any]:
-    """The options of a network as the engine sends them, with the user's `-o` (moby: libnetwork/netlabel)."""
+    """Return a network's options, including the user's `-o` options, as Docker sends them to plugins.
+
+    The keys are defined in moby's libnetwork/netlabel.
+    """
     options: dict[str, Any] = {
         LABEL + "enable_ipv4": network.enable_ipv4,
         LABEL + "enable_ipv6": network.enable_ipv6,

@@ -72,7 +72,10 @@ class PluginOutcomeUnknown(Failed):
 
 
 class Plugin:
-    """The HTTP client of one plugin. Every call may raise Failed; ``activate`` also NotFound."""
+    """The HTTP client for one Docker plugin.
+
+    Any request may raise Failed. In addition, ``activate`` raises NotFound if the plugin does not exist.
+    """
 
     def __init__(self, name: str, plugins: Plugins, clock: Clock, timeout_s: float) -> None:
         self.name = name
@@ -99,7 +102,10 @@ class Plugin:
 
     @property
     def exists(self) -> bool:
-        """Whether the plugin's address is known. It is looked up on each access, and kept once found."""
+        """Whether a Docker plugin with this name has been found.
+
+        Each access looks up the plugin's address again. If the lookup fails, the last known address is kept.
+        """
         if _NAME.fullmatch(self.name):
             self._address = self._plugins.find_plugin_address(self.name) or self._address
         return bool(self._address)

@@ -228,10 +228,10 @@ class InMemoryFileSystem:
     def set_writable_layer_storage(
         self, storage: MutableMapping[str, bytes | DirectoryOrWhiteoutMarker], bytes_max: int
     ) -> None:
-        """Keep the changes that programs make in ``storage``, such as a mapping backed by a folder on disk.
+        """Use ``storage`` as the container's writable layer, which holds the files that programs change.
 
-        ``bytes_max`` is the new limit on written data. Changes that are kept on disk are not included when
-        the node saves the container's state.
+        ``storage`` may be backed by a folder on disk, in which case the node does not save its contents with
+        the container's state. ``bytes_max`` is the new limit on the total size of the written files.
         """
         self._changes, self._bytes_max = storage, bytes_max
         for listener in self.listeners:

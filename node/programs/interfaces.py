@@ -55,7 +55,10 @@ def run_ip_link_set(process: Process, words: Sequence[str]) -> None:
 
 
 def lower_mtu(interface: Interface, text: str) -> None:
-    """Lower an interface's MTU. Raises UnsupportedUsage if the new MTU is larger, or too small for IP."""
+    """Lower an interface's MTU to the number of bytes in ``text``.
+
+    Raises UnsupportedUsage if that is above the current MTU, or below the minimum that IP requires.
+    """
     mtu = whole(text, interface.mtu, "mtu")
     if mtu < (ipv6.MTU_MIN_BYTES if interface.link_local else MTU_MIN_BYTES):
         raise UnsupportedUsage(f"mtu {text}")

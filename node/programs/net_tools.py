@@ -161,7 +161,10 @@ def _configure_interface(interface: Interface, words: list[str]) -> None:
 
 
 def _replace_address(interface: Interface, prefix: str) -> None:
-    """Replace the first IPv4 address. As on Linux, the routes that depend on it vanish."""
+    """Replace an interface's first IPv4 address with ``prefix``, an address such as "10.0.0.2/24".
+
+    As on Linux, the routes that depend on the old address are removed.
+    """
     wanted = str(routes.parse_prefix(prefix, 4))
     present = [
         f"{format_ip(own.address)}/{own.prefix}" for own in interface.addresses if len(own.address) == 4

@@ -20,10 +20,10 @@ class UnsupportedUsage(Exception):
         return f"{program}: {self} is not known to this stub of {program}: {REAL_ONES}"
 
     def print_error(self, process: Process, program: str) -> int:
-        """Print this usage error on the process's stderr, and return the exit code for the program.
+        """Print this usage error on stderr, and return the exit code that the stub program should use.
 
-        The unsupported option or argument is also reported as a limitation of Shoal's stub program. A missing
-        argument is not reported in this way.
+        Unless the error is just a missing argument, it is also reported as a feature that Shoal does not
+        emulate.
         """
         if not isinstance(self, MissingArgument):
             process.userland.report_gap(program, str(self))

@@ -160,7 +160,10 @@ async def traceroute(process: Process) -> int:
 
 
 async def _wait_for_reply(socket: PingSocket, number: int, wait_s: float) -> EchoReply | EchoError | None:
-    """Wait for the reply or error for one sequence number; None on timeout."""
+    """Wait for the echo reply or ICMP error that answers the ping with sequence number ``number``.
+
+    Return None if neither arrives within ``wait_s`` seconds.
+    """
     try:
         async with asyncio.timeout(wait_s):
             while (reply := await socket.receive()).sequence != number:

@@ -53,7 +53,10 @@ class SignalHandlers:
 
 
 class ShellLimitExceeded(Exception):
-    """A shell exceeded its task or memory limit; the message is that of a real shell."""
+    """Raised when the stub shell starts too many processes or uses too much memory.
+
+    The exception's text is the error message that a real shell would print.
+    """
 
 
 @dataclass(slots=True)
@@ -171,7 +174,7 @@ class Process:
     ) -> asyncio.Task[Result]:
         """Start ``work(*arguments)`` as a background asyncio task, which the caller must cancel when done.
 
-        OSError and BrokenPipe end the task without a report. Any other exception is reported as a bug.
+        If the task raises anything other than OSError or BrokenPipe, that is reported as a bug in Shoal.
         """
         running = self.run_pausable(work, *arguments, **named)
         return start_task(running, f"task of {self.arguments[0]}", raises=(OSError, BrokenPipe))

@@ -109,7 +109,10 @@ async def resolve_host_name(process: Process, name: str, version: int = 4) -> li
 
 
 def requested_ip_version(process: Process, options: ParsedArguments) -> int:
-    """Return the IP version that -4, -6 or a name such as ping6 asks for; 0 for any."""
+    """Return the IP version selected by the option -4 or -6, or by a command name such as ping6.
+
+    Return 0 if the command line does not select a version.
+    """
     if "-6" in options or process.arguments[0].endswith("6"):
         return 6
     return 4 if "-4" in options else 0

@@ -51,9 +51,10 @@ def expand_abbreviated_keyword(word: str, keywords: Sequence[str]) -> str:
 
 
 def check_may_configure_network(process: Process, usage: str) -> None:
-    """Check that a process may change its network configuration.
+    """Check that a process may change its container's network configuration.
 
-    Raises OSError EPERM without CAP_NET_ADMIN, and UnsupportedUsage if the process uses a host's network.
+    Raises OSError (EPERM) if the process lacks CAP_NET_ADMIN, and UnsupportedUsage if the container shares
+    the emulated host's network (`--network host`).
     """
     if not process.is_network_admin:
         raise os_error(errno.EPERM)

@@ -69,7 +69,7 @@ class SimulatedTask:
 
     @property
     def pid(self) -> int:
-        """The PID as the host sees it."""
+        """The program's PID as seen from the emulated host, rather than from inside the container."""
         return self.userland.pid_base + self.process.pid
 
     @property
@@ -201,7 +201,7 @@ class SimulatedTask:
         return task
 
     async def list_processes(self) -> list[DockerTopRow]:
-        """List all processes of the container, as the host sees them."""
+        """List the container's processes for `docker top`, with their PIDs on the emulated host."""
         base = self.userland.pid_base
         return [
             DockerTopRow(

@@ -33,7 +33,10 @@ class Pipe:
         self._since_turn = 0
 
     def write_nowait(self, data: bytes) -> None:
-        """Write bytes to the pipe without blocking, even if it is full. Await drain() for backpressure."""
+        """Write bytes to the pipe without blocking, even if it is full.
+
+        To avoid getting too far ahead of the reader, the caller should await drain() afterwards.
+        """
         if not self._ended and not self._abandoned:
             self._buffer += data
             self._wake_waiters()

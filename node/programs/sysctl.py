@@ -92,9 +92,9 @@ def read_file(process: Process, name: str) -> bytes | None:
 
 
 def report_unemulated_kernel_file(process: Process, path: str) -> None:
-    """Report that Shoal does not emulate a file, if its ``path`` is in /proc or /sys.
+    """Report a missing file under /proc or /sys as a feature that Shoal does not emulate.
 
-    Call this for a file that was not found, since a real kernel might have provided it.
+    Such a file might exist on a real Linux system. Paths outside these two directories are ignored.
     """
     if path.startswith(("/proc/", "/sys/")):
         process.userland.report_gap("the kernel", path)

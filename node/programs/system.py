@@ -154,7 +154,7 @@ def _evaluate_condition(process: Process, words: tuple[str, ...]) -> bool:
 
 
 async def print_hello_world(process: Process) -> int:
-    """Print what the image hello-world prints."""
+    """Print the greeting of Shoal's built-in hello-world image."""
     process.stdout.write(
         "\nHello from Shoal!\n"
         "This message shows that your emulated Docker host works: the docker CLI asked it for a\n"

@@ -23,9 +23,9 @@ def find(name: str, own: Mapping[str, Program]) -> Program | None:
 
 
 def find_program_or_report_missing(name: str, process: Process) -> Program | None:
-    """Return the stub program for a command name.
+    """Return the stub program that implements a command, or None if there is no such stub.
 
-    If there is none, report the command as a feature that the emulation lacks, and return None.
+    A missing stub is also reported as a feature that Shoal does not emulate.
     """
     program = find(name, process.userland.programs)
     if program is None:

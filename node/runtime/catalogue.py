@@ -68,7 +68,10 @@ class Image:
 
     @property
     def imitation_warning(self) -> str:
-        """A warning that this built-in image only imitates its Docker Hub original; "" if not needed."""
+        """A warning that this image is Shoal's imitation of the Docker Hub image with the same name.
+
+        The warning is empty if the image is not an imitation.
+        """
         if self.name == "host" or self.stored:
             return ""
         return f"{self.name} is Shoal's own small image, not the original: {self.description}"
@@ -155,7 +158,10 @@ def find_built_in_image(reference: str) -> Image | None:
 
 
 def can_only_name_built_in_image(name: ImageReference) -> bool:
-    """Return whether a reference can only mean a built-in image, so that no registry is contacted."""
+    """Return whether an image reference explicitly names one of Shoal's built-in images.
+
+    An example is a reference with a built-in image's digest. Such references are never sent to a registry.
+    """
     return name.tag == TAG or name.repository_name == "host" or name.digest in built_in_image_records()
 
 
@@ -170,9 +176,10 @@ def image_from_base_and_layers(files: ImageBaseAndLayers, name: str) -> Image:
 
 
 def image_of_container(container: ContainerRecord) -> Image:
-    """Return a container's image.
+    """Return the image that a container was created from.
 
-    If an older Shoal stored the container without its image's layers, the image is looked up by name.
+    Container records from older Shoal releases do not list the image's layers, so their image is looked up by
+    name.
     """
     return image_from_base_and_layers(
         container.files or ImageBaseAndLayers(container.spec.image), container.spec.image

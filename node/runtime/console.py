@@ -99,7 +99,7 @@ class ConsoleReader:
             self.close()
 
     def close(self) -> None:
-        """Signal EOF; output already queued can still be read."""
+        """Stop sending new output to this client. It can still read the queued output, and then gets EOF."""
         if not self._ended:
             self._ended = True
             self._drained.set()
@@ -157,7 +157,10 @@ class Console:
         self._readers: dict[ConsoleReader, None] = {}
 
     def enable_rotation(self, rotation: LogRotation | None) -> None:
-        """Enable log rotation (`--log-opt max-size`), including existing lines. Later calls are ignored."""
+        """Turn on rotation of the container's log (`--log-opt max-size`), unless it is already on.
+
+        The lines that are already in the log count towards the size limit.
+        """
         if self._rotation is None and rotation is not None:
             self._rotation = rotation
             for number, line in enumerate(self._log, self.forgotten):
@@ -210,13 +213,13 @@ class Console:
         return list(islice(self._log, max(0, number - self.forgotten), None))
 
     def preload_saved_log(self, number: int, lines: Iterable[Output]) -> None:
-        """Preload the lines of a saved log; ``number`` is the line number of the first one."""
+        """Fill the container's log with previously saved lines, the first of which is line ``number``."""
         self.forgotten = number
         self._log.extend(lines)
         self._log_bytes = sum(len(line.data) for line in self._log)
 
     async def wait_for_slow_readers(self) -> None:
-        """Wait until slow readers have caught up."""
+        """Wait until no `docker logs` or `docker attach` client has a large backlog of unread output."""
         for reader in list(self._readers):
             await reader.wait_until_drained()
 

@@ -154,7 +154,7 @@ class Task(Protocol):
 
     @property
     def pid(self) -> int:
-        """The PID as the host sees it."""
+        """The program's PID as seen from outside its container."""
 
     @property
     def user(self) -> User:
@@ -166,7 +166,7 @@ class Task(Protocol):
 
     @property
     def out_of_memory(self) -> bool:
-        """Whether the OOM killer killed a process of the container; valid after ``wait``."""
+        """Whether the OOM killer killed a process of the container. Read this only after wait() returns."""
 
     @property
     def ended_cpu_s(self) -> float:
@@ -228,9 +228,9 @@ class Runtime(Protocol):
         """A message for users about how this runtime works on this machine; "" if there is none."""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """Return a message on why this runtime cannot run an image with these mounts; "" if it can.
+        """Explain why this runtime cannot run an image with these mounts, or return "" if it can.
 
-        Raises InvalidParameter if a path on the machine does not exist or must not be mounted.
+        Raises InvalidParameter if a mount's source on the real machine does not exist or may not be mounted.
         """
 
     def drop_unsupported_options(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:

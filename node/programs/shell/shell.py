@@ -138,7 +138,10 @@ class Shell(ShellState):
                 writes.close_write_end()
 
     async def _run_background_job(self, commands: Commands, process: Process) -> int:
-        """Run a background job. Nothing awaits it, so its exceptions are handled here."""
+        """Run a shell job that was started with `&`, and return its exit code.
+
+        Exceptions are caught and turned into exit code 1, because no caller is waiting to handle them.
+        """
         try:
             return await self.run_in_subshell(commands, process)
         except BrokenPipe:

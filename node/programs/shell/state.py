@@ -53,7 +53,11 @@ class ShellState:
         self.background: list[asyncio.Task[int]] = above.background if above else []
 
     def set_variable(self, name: str, value: str) -> None:
-        """Set a variable. Raises ShellLimitExceeded if there are too many, or if they are too long."""
+        """Set a shell variable.
+
+        Raises ShellLimitExceeded if the shell's variables would exceed the limit on their number or total
+        size.
+        """
         environment = self.process.environment
         environment[name] = value
         if len(environment) > VARIABLES_MAX or sum(map(len, environment.values())) > VARIABLES_LENGTH_MAX:
