@@ -1,11 +1,11 @@
 """The errors of a store.
 
     StoreError
-    ├── StoreUnavailable   not reached: nothing was changed
-    ├── WriteOutcomeUnknown     sent, but no response: it may or may not have been applied
-    ├── HistoryCompacted   the requested history is gone: list again
-    │   └── StoreRevisionWentBack   the store is behind the requested revision: list again
-    └── LeaseExpired       the lease is gone, and so are its keys
+    ├── StoreUnavailable            the store was not reached, and nothing was changed
+    ├── WriteOutcomeUnknown         a write got no response, so it may or may not have been applied
+    ├── HistoryCompacted            the requested history is gone, so the caller must list the keys again
+    │   └── StoreRevisionWentBack   the store is behind the requested revision, with the same consequence
+    └── LeaseExpired                the lease is gone, and so are its keys
 
 An invalid argument (an empty key, a negative time) is a bug in the caller and raises ValueError.
 """

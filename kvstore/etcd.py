@@ -1,7 +1,7 @@
-"""The Store on etcd v3, shared by many nodes. It uses aetcd's generated messages and stubs.
+"""Implements the key-value Store protocol (store.py) on an etcd v3 cluster that many nodes share.
 
-aetcd's own client and watcher are not used: the client does not report unknown outcomes, and the
-watcher loses events when a connection breaks.
+From the aetcd library it uses only the generated gRPC messages and stubs. The library's client does not
+report when a write's outcome is unknown, and its watcher loses events when a connection breaks.
 """
 
 from __future__ import annotations

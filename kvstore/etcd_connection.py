@@ -110,7 +110,10 @@ class EtcdConnection:
         return await self._call_rpc(method, request, WriteOutcomeUnknown, wait_for_ready=False)
 
     async def call_streaming_rpc_once(self, method: Callable[..., Any], request: object) -> Any:
-        """Send one idempotent message on a new stream, and return the first response."""
+        """Call a streaming etcd RPC with a single request, and return the first response.
+
+        The request must be idempotent. Raises StoreUnavailable if etcd does not answer.
+        """
         stream = method(wait_for_ready=True)
         try:
             async with timeouts.timeout(self._timeout_s):

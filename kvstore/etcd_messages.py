@@ -11,7 +11,11 @@ MATCHES_ALL = b"\0"
 
 
 def encode_key(key: str) -> bytes:
-    """Encode a key for etcd. Other programs' keys that are not UTF-8 survive the round trip."""
+    """Encode a key as UTF-8 for etcd.
+
+    Another program may have stored a key that is not valid UTF-8. If decode_key() has decoded such a key,
+    this function restores its original bytes.
+    """
     return key.encode(errors="surrogateescape")
 
 
@@ -37,7 +41,7 @@ def decode_key_value(message: rpc.KeyValue) -> KeyValue:
 
 
 def decode_event(message: rpc.Event) -> KeyChangeEvent:
-    """Convert etcd's watch event to an Event."""
+    """Convert etcd's watch event to a KeyChangeEvent."""
     deleted = message.type == rpc.Event.DELETE
     return KeyChangeEvent(decode_key(message.kv.key), None if deleted else decode_key_value(message.kv))
 

@@ -1,4 +1,4 @@
-"""Watches a prefix on etcd over a dedicated gRPC stream, and groups the events into one Batch per revision.
+"""Watches a prefix on etcd over a dedicated gRPC stream, and groups the events into one batch per revision.
 
 Opening a watch checks that etcd still has the requested history. When the stream has been silent for a
 second, the watch sends a progress request. If that gets no response, the stream counts as broken.
@@ -91,7 +91,7 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
     # -- the stream -------------------------------------------------------------------------------
 
     async def _create_stream(self, start: int) -> int:
-        """Open a stream, and return etcd's current revision."""
+        """Open a gRPC watch stream that begins at revision ``start``, and return etcd's current revision."""
         key, range_end = self._range
         create = rpc.WatchCreateRequest(key=key, range_end=range_end, start_revision=start, fragment=True)
         self._call = self._stub.Watch(metadata=ONLY_WITH_LEADER, wait_for_ready=True)

@@ -40,12 +40,14 @@ async def list_and_watch_prefix(
     random: Random,
     on_state: Callable[[bool, str], None] = ignore_connection_state,
 ) -> AsyncGenerator[Snapshot | WatchEventBatch, None]:
-    """Yield a Snapshot of the keys under ``prefix``, then each later Batch of changes, once and in order.
+    """Yield a Snapshot of the keys under ``prefix``, then each later batch of changes, once and in order.
 
-    A later Snapshot means that history was lost: it replaces the reader's state. ``on_state(connected,
-    reason)`` is called when the store becomes unreachable, with the error message, and when it is back.
+    If the store has discarded changes that were not yet yielded, a new Snapshot follows, which replaces the
+    caller's copy of the keys. ``on_state(connected, reason)`` is called when the store becomes unreachable,
+    with the error message, and again when it is back.
+
     Retries back off with ``sleep``, from 50 ms up to 1 s. Jitter shortens each delay by up to a half, so that
-    many followers do not reconnect together.
+    many clients do not reconnect together.
     """
     state = ConnectionStateNotifier(on_state)
     revision: int | None = None

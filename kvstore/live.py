@@ -67,7 +67,7 @@ class WatchEventQueue(AsyncIterator[WatchEventBatch]):
 
 
 class WatchGroup:
-    """Sends batches to a group of open watches, in the order in which they were opened."""
+    """Distributes a store's change events to its open watches, starting with the oldest watch."""
 
     def __init__(self) -> None:
         self._open: dict[WatchEventQueue, None] = {}
@@ -163,7 +163,7 @@ class WatchableStore:
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[WatchEventQueue]:
-        """Open a watch that gets every batch from ``revision`` on, until the context ends."""
+        """Stream the changes under ``prefix`` from ``revision`` on, until the ``async with`` block ends."""
         self._expire_leases()
         try:
             watch = WatchEventQueue(prefix, self._mvcc.batches_since(prefix, revision))

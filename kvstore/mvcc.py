@@ -1,10 +1,8 @@
 """Keeps the state of a store: ordered keys, one revision counter, leases, and a limited history.
 
-Each transaction, and each lease that ends with keys, yields a batch of events. The batch goes first to a
-journal callback, which may refuse it. Then it is applied, and returned to the caller for the watches.
-
-It does no I/O, and time is an argument. Every change is first computed as one Batch, so that a journal can
-persist it before it takes effect, and restore the same keys later.
+Each transaction, and the end of each lease that has keys, produces a batch of change events. The batch first
+goes to a journal callback, which can persist or refuse it. Then it is applied, and returned so that the
+caller can notify watchers. The module itself does no I/O, and callers pass in the current time.
 
 It behaves as etcd v3 does (etcd.io/docs/v3.5/learning/api); a differential test compares the two.
 """
@@ -69,7 +67,7 @@ class VersionedKeyValueState:
         self._items = {item.key: item for item in items}
         self._order = sorted(self._items)
         self._history: deque[WatchEventBatch] = deque()
-        """One Batch for every revision after ``compacted``."""
+        """One batch of changes for every revision after ``compacted``."""
         self._leases: dict[int, Lease] = {}
         self._newest_lease = 0
         self._deadlines: list[tuple[float, int]] = []
@@ -154,7 +152,10 @@ class VersionedKeyValueState:
         self._extend_lease(lease, self._require_live_lease(lease, now).ttl_s, now)
 
     def revoke_lease(self, lease: int) -> WatchEventBatch | None:
-        """End the lease and delete its keys at one revision. Return None if it had no keys."""
+        """End a lease, and atomically delete the keys attached to it.
+
+        Return the deletion events, or None if the lease is unknown or had no keys.
+        """
         if lease not in self._leases:
             return None
         keys = [key for key in self._order if self._items[key].lease == lease]
@@ -228,7 +229,7 @@ class VersionedKeyValueState:
 
 
 def filter_by_prefix(prefix: str, batch: WatchEventBatch) -> WatchEventBatch | None:
-    """Return the part of a batch that a watch on this prefix sees, or None."""
+    """Reduce a batch of change events to the keys under ``prefix``. Return None if no key matches."""
     events = tuple(event for event in batch.events if event.key.startswith(prefix))
     if len(events) == len(batch.events):
         return batch

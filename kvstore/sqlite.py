@@ -5,7 +5,7 @@ The keys are also kept in memory (mvcc.py). Each change is written to the file b
 The file has two tables: ``state`` (one row, the revision) and ``item`` (the current keys). History and leases
 are not persisted: the watches and lease holders that need them end with the process, too.
 
-One Batch is one SQLite transaction, in WAL mode with synchronous=NORMAL. The kernel has the data
+Each revision is one SQLite transaction, in WAL mode with synchronous=NORMAL. The kernel has the data
 when the call returns, so it survives a crash of this process, and nobody waits for the disk. If the
 machine loses power, the newest changes may be missing, but the rest is consistent
 (sqlite.org/pragma.html#pragma_synchronous). That is enough for the state of one simulated host.
@@ -56,7 +56,7 @@ CHECKPOINT_PAGES = 200
 
 
 class SqliteJournal:
-    """Persists batches in the SQLite file. Only one process can have the file open."""
+    """Saves a key-value store's changes in a SQLite file, which only one process can have open at a time."""
 
     def __init__(self, path: Path) -> None:
         """Open the file, or create it, readable by its owner alone.
@@ -87,7 +87,7 @@ class SqliteJournal:
             return self._query_scalar("SELECT revision FROM state"), [KeyValue(*row) for row in items]
 
     def write(self, batch: WatchEventBatch) -> None:
-        """Store a change completely or not at all. Raises StoreUnavailable if it cannot be written."""
+        """Atomically save one revision's changes in the SQLite file. Raises StoreUnavailable on failure."""
         try:
             try:
                 self._write(batch)
@@ -185,7 +185,10 @@ class SqliteStore(WatchableStore):
     """
 
     def __init__(self, path: Path, now: Callable[[], float]) -> None:
-        """Open the file or create it, mode 0600. Raises StoreError if it cannot be used as it is."""
+        """Open the store in the SQLite file ``path``, creating the file with mode 0600 if it is missing.
+
+        Raises StoreError if the file is unusable, for example because it is damaged.
+        """
         self._journal = SqliteJournal(path)
         mvcc = VersionedKeyValueState(self._journal.write, *self._journal.read())
         super().__init__(mvcc, now, f"the store in {path}")

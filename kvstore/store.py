@@ -1,6 +1,6 @@
 """Defines the Store protocol, a small ordered map with revisions, leases and watches, and its values.
 
-    commit(Transaction) ----> one revision ----> Batch of events ----> every watch
+    commit(Transaction) ----> one revision ----> batch of events ----> every watch
 
 A store maps text keys to byte values under one counter, the **revision**. A transaction compares
 what its author read. If none of it has changed, all operations are applied at one new revision;
@@ -150,9 +150,9 @@ class Store(Protocol):
         """
 
     async def grant(self, ttl_s: float) -> int:
-        """Create a lease, and return its id. It lasts ttl_s seconds from now and from each renewal.
+        """Create a lease that expires ``ttl_s`` seconds after its creation or last renewal; return its id.
 
-        etcd rounds up to whole seconds. Raises ValueError unless ttl_s is above 0.
+        etcd rounds the TTL up to whole seconds. Raises ValueError unless ``ttl_s`` is above 0.
         """
 
     async def renew(self, lease: int) -> None:

@@ -46,7 +46,7 @@ OPEN: Mapping[str, str] = {
     """,
     "DELETE": "/containers/* /networks/* /volumes/* /images/* /services/* /secrets/* /configs/*",
 }
-"""Routes that touch only the emulated host, or that pass Backend.limit on."""
+"""Routes that touch only the emulated host, or whose handlers pass on the client's access limit."""
 CONTROLLING: Mapping[str, str] = {
     "HEAD": "/containers/*/archive",
     "GET": "/containers/*/archive /containers/*/export /containers/*/changes /containers/*/attach/ws",

@@ -77,9 +77,9 @@ def demultiplex_text(data: bytes | bytearray, streams: Collection[int] = range(S
 class LogStreamEncoder:
     """Encodes a container's output, chunk by chunk, for the response to `docker logs`.
 
-    ``timestamps`` prefixes each line with its time. ``details`` adds ``attributes`` (which may be empty) and
-    a space to the prefix. As in Docker, a very long line is split into parts that each get a prefix. With
-    ``is_text``, bytes that are not valid UTF-8 are replaced.
+    If ``timestamps`` is true, each line is prefixed with its time. If ``details`` is true, the prefix also
+    includes the text ``attributes`` and a space. As in Docker, a very long line is split into parts that each
+    get a prefix. If ``is_text`` is true, bytes that are not valid UTF-8 are replaced.
     """
 
     def __init__(

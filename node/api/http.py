@@ -34,7 +34,11 @@ _NUMBER_MAX = 2**63
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """Holds one request. Header names are lower case. Routes get ``path`` without its version prefix."""
+    """An HTTP request to the Engine API.
+
+    Header names are in lower case. An API version prefix such as "/v1.47" is removed from ``path`` before the
+    request reaches its handler.
+    """
 
     method: str
     path: str

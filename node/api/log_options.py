@@ -26,10 +26,16 @@ def parse_log_options(request: Request, now: float) -> DockerLogsOptions:
 
 
 def _parse_tail(text: str) -> int | None:
-    """Parse `tail`, a line count. Anything else, such as "all", means all lines (moby: daemon/logs.go)."""
+    """Parse the value of `docker logs --tail` into a number of lines.
+
+    Returns None, meaning all lines, for a non-numeric value such as "all" (moby: daemon/logs.go).
+    """
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 else None
 
 
 def stream_content_type(request: Request, *, tty: bool) -> str:
-    """Return the content type of an output stream: raw or multiplexed."""
+    """Return the HTTP Content-Type for a container's output.
+
+    It is Docker's raw stream type for a TTY or an old API version, and the multiplexed type otherwise.
+    """
     return RAW_STREAM if tty or request.version < MULTIPLEXED_SINCE else MULTIPLEXED_STREAM

@@ -138,7 +138,8 @@ def restart_policy(fields: JsonFieldReader) -> RestartPolicy:
 def _parse_endpoints(body: JsonFieldReader, mode: str) -> dict[str, EndpointSpec]:
     """Parse a new container's endpoint settings, and return them by network name.
 
-    Old clients send a container-wide MAC address. It is applied to the network that ``mode`` names.
+    Old clients send one MAC address for the whole container. That address is applied to the container's main
+    network, which is named by ``mode``, the value of `--network`.
     """
     named = body.read_object("NetworkingConfig").read_object_map("EndpointsConfig")
     endpoints = {name: parse_endpoint_spec(settings) for name, settings in named.items()}
@@ -231,7 +232,10 @@ def parse_exec_spec(body: JsonFieldReader) -> ExecSpec:
 
 
 def console_size(body: JsonFieldReader) -> tuple[int, int]:
-    """Read rows and columns of the client's terminal; zeros if they are not set. Raises InvalidParameter."""
+    """Return the size of the client's terminal as (rows, columns), from the request's ConsoleSize field.
+
+    Returns (0, 0) if the field is missing or out of range. Raises InvalidParameter if it has the wrong type.
+    """
     size = body.read_int_list("ConsoleSize")
     if len(size) != 2 or not all(0 <= number <= SIZE_MAX for number in size):
         return 0, 0

@@ -45,7 +45,7 @@ def registry_host_from_url(address: str) -> str:
 
 
 def parse_auth_config(fields: JsonFieldReader) -> RegistryCredentials:
-    """Parse an AuthConfig object into Credentials."""
+    """Read a user's registry credentials from Docker's AuthConfig JSON object."""
     return RegistryCredentials(
         *map(fields.read_string, ("username", "password", "identitytoken", "registrytoken"))
     )
@@ -78,7 +78,7 @@ def _unique_tags(names: Sequence[ImageReference]) -> Sequence[str]:
 
 
 def parse_commit_options(request: Request) -> CommitOptions:
-    """Read the options of POST /commit, or of an import."""
+    """Parse the query parameters of a `docker commit` or `docker import` request."""
     name = request.query_value("repo")
     return CommitOptions(
         tags=_unique_tags([parse_image_reference(name, request.query_value("tag"))] if name else []),

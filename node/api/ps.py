@@ -53,9 +53,10 @@ _COLUMNS: Mapping[str, Column] = {
 def process_table(
     rows: Sequence[DockerTopRow], options: str, now: float
 ) -> tuple[Sequence[str], Sequence[Sequence[str]]]:
-    """Return the column titles and rows for these ps options. ``now`` is in seconds since 1970.
+    """Format a container's processes for `docker top`, and return the column titles and the rows.
 
-    Raises InvalidParameter for unsupported options, and Failed if there is no PID column.
+    ``options`` are ps(1) arguments such as "aux", and ``now`` is in seconds since 1970. Raises
+    InvalidParameter for unsupported options, and Failed if they select no PID column.
     """
     columns = [_COLUMNS[name] for name in _column_names(options.strip())]
     titles = [title for title, _ in columns]

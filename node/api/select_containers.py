@@ -185,7 +185,10 @@ def _matches_volume_filter(container: ContainerRecord, filters: Filters) -> bool
 
 
 def _matches_network_filter(shown: ContainerDetails, filters: Filters) -> bool:
-    """Match the `network` filter against network names and id prefixes."""
+    """Return whether a container passes the `network` filter of `docker ps`.
+
+    The filter may give a network's name or a prefix of its id.
+    """
     names = tuple(shown.container.networks)
     ids = tuple(shown.network_id(name) for name in names)
     wanted = filters.get("network", ())

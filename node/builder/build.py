@@ -91,7 +91,7 @@ class DockerfileBuild:
         )
 
     async def run(self) -> ImageRecord:
-        """Build the target stage, by default the last one, and return its image."""
+        """Build the Dockerfile stage that `--target` names, or else the last stage, and return its image."""
         options, names = self._options, [stage.name for stage in self._stages]
         if options.target and options.target.lower() not in names:
             known = ", ".join(filter(None, names)) or "none with a name"
@@ -212,8 +212,9 @@ class DockerfileBuild:
     async def _resolve_onbuild_source(self, number: int, name: str) -> Folder | ImageBaseAndLayers:
         """Return the files that `--from=NAME` refers to in a base image's ONBUILD instruction.
 
-        The base image is untrusted. So InstructionError is raised if NAME is in a registry on the real
-        machine, or is based on a built-in image, which contains files of the real machine.
+        A base image is untrusted, and must not read data from the user's machine. So this raises
+        InstructionError if the image NAME is in a registry on that machine, or is based on a built-in image,
+        which contains that machine's files.
         """
         if name and self._earlier_stage_index(number, name) is None and parse_image_reference(name).is_local:
             raise InstructionError(

@@ -66,7 +66,7 @@ class ImageBuilder:
     async def build(
         self, archive: AsyncIterator[bytes], options: BuildOptions, report_progress: ReportProgress
     ) -> str:
-        """Build the Dockerfile in a tar archive, the build context."""
+        """Run `docker build` with the tar stream ``archive`` as the build context; return the image's id."""
         native = Platform("linux", self.content.architecture)
         if options.platform and not native.runs_on_platform(options.platform):
             raise InvalidParameter(

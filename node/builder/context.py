@@ -46,7 +46,10 @@ async def open_context(files: BuildFileManager, folder: Folder, path: str) -> Bu
 
 
 def _decode_file(name: str, data: bytes) -> str:
-    """Decode a file as text. As in Docker, invalid bytes are allowed in comment lines."""
+    """Decode the bytes of a Dockerfile or .dockerignore to text.
+
+    Undecodable bytes raise InvalidParameter, except in comment lines, where Docker allows them too.
+    """
     try:
         return decode_text(data)
     except TextDecodeError as error:

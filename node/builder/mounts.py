@@ -64,7 +64,10 @@ def _parse_mount(text: str, value_of: Expand) -> dict[str, str]:
 
 
 def is_writable(mount: Mapping[str, str]) -> bool:
-    """Return whether a bind or cache mount may be written. Raises InstructionError."""
+    """Return whether a `RUN --mount` is writable. By default, cache mounts are and bind mounts are not.
+
+    Raises InstructionError if the option `rw` or `ro` is not a valid boolean.
+    """
     if "rw" in mount:
         return parse_boolean_option("rw", mount["rw"])
     return not parse_boolean_option("ro", mount["ro"]) if "ro" in mount else mount["type"] == "cache"

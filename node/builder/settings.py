@@ -92,7 +92,10 @@ def apply_instruction(config: ImageConfig, instruction: Instruction, value_of: E
 
 
 def apply_dockerfile_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
-    """Apply `--change` of `docker commit` or `import`. Raises InvalidParameter."""
+    """Apply the Dockerfile instructions in ``changes`` to an image configuration, and return the result.
+
+    This implements `--change` of `docker commit` and `docker import`. Raises InvalidParameter.
+    """
     for instruction in parse("\n".join(changes)):
         variables = image_environment(config)
         config = apply_instruction(

@@ -33,7 +33,10 @@ class BuildStepInputs:
         return {**self.arguments, **image_environment(self.image.container_defaults)}
 
     def value_of(self, word: str) -> str:
-        """Expand the variables in a word. Raises InstructionError."""
+        """Expand the ARG and ENV variables in an argument of a Dockerfile instruction, and remove quotes.
+
+        Raises InstructionError if the argument is malformed.
+        """
         return expand_variables_and_quotes(word, self.arg_and_env_variables, self.instruction.escape)
 
     def flag_value(self, name: str) -> str:

@@ -20,7 +20,10 @@ SKEWED_MAX = 4096
 
 
 class FaultyClock:
-    """A Clock that ClockSkew faults apply to. now() never goes backwards; wall() may."""
+    """A clock that injected faults can speed up, slow down or offset.
+
+    Its monotonic time, now(), never goes backwards, but its wall-clock time, wall(), can.
+    """
 
     def __init__(self, inner: Clock, table: FaultTable) -> None:
         self._inner = inner
@@ -70,12 +73,18 @@ class FaultyClock:
         return self._pace
 
     async def sleep(self, seconds: float) -> None:
-        """Sleep for ``seconds`` of this clock. A later change of rate does not affect the sleep."""
+        """Sleep for ``seconds``, as measured at this clock's current speed.
+
+        If a fault changes the clock's speed during the sleep, the wake-up is not rescheduled.
+        """
         self.now()
         await self._inner.sleep(seconds / self._pace.rate)
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """Call ``callback`` when now() reaches ``when``. A later change of rate does not move the timer."""
+        """Schedule ``callback`` for the moment when this clock reaches the monotonic time ``when``.
+
+        If a fault changes the clock's speed in the meantime, the timer is not rescheduled.
+        """
         true = self._inner.now()
         own = self._apply_skew_and_count_fault_hits(true)
         if own == true and self._pace.rate == 1.0:

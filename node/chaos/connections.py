@@ -176,7 +176,7 @@ class ConnectionTracker:
         return entry if entry is not None and now - entry.used_at < IDLE_S else None
 
     def record_new_connection(self, tracked: PacketConntrackState | None, now: float) -> None:
-        """Add a connection to the table, if ``tracked`` describes the first packet of a connection.
+        """Start to track a connection, if the packet that ``tracked`` describes opens a new one.
 
         Call this only after the packet has passed all faults without being dropped.
         """

@@ -117,7 +117,8 @@ class ContainerFaultInterceptor:
     def _intercept_frame(self, port: Port, frame: bytes, _now: float, is_outgoing: bool) -> bool:
         """Apply faults to a frame that passes through a switchboard port.
 
-        Return True if the frame was taken over here, and False if the switchboard should forward it as usual.
+        Return True if this method takes care of delivering or dropping the frame, and False if the
+        switchboard should forward it as usual.
         """
         place = self._places.find_by_port(port.name)
         if place is None:
@@ -147,9 +148,10 @@ class ContainerFaultInterceptor:
         return True
 
     def _tracking_state(self, frame: bytes) -> PacketConntrackState | None:
-        """Return the connection-tracking state of a TCP frame, if a fault needs it; otherwise None.
+        """Look up a TCP frame's connection, for partitions that cut only new or only established ones.
 
-        Other protocols cannot be tracked here, because frames are not intercepted before a fault starts.
+        Return None if no fault needs connection tracking, or if the frame is not TCP. Frames are intercepted
+        only during a fault, so only TCP, with its SYN, reveals whether a connection is new.
         """
         connections = self._table.connections
         if connections.are_selected and read_addresses_and_ports(frame)[2] is IpProtocol.TCP:
@@ -240,10 +242,10 @@ class ContainerFaultInterceptor:
         return (() if current is None else others), others
 
     def _record_sender_before_nat(self, port: Port, frame: bytes) -> ContainerLocation:
-        """Remember which container sent a frame, before the host or a balancer applies NAT to the frame.
+        """Remember which container sent a frame, before the emulated host or a balancer applies NAT to it.
 
-        If the frame is addressed to containers that run with ``--network host``, return their location.
-        Otherwise return the empty location NO_PLACE.
+        The return value identifies the frame's receivers if they are containers with ``--network host``, so
+        that their faults can be applied too. For any other frame it is the placeholder NO_PLACE.
         """
         transit, router = self._transit, self._transit.router_owning_port(port.name)
         if router is None or (piece := transit.flow_of_frame(frame)) is None:
@@ -253,10 +255,11 @@ class ContainerFaultInterceptor:
         return place if place.names and transit.is_for_host_program(piece.flow) else NO_PLACE
 
     def _restore_sender_after_nat(self, port: Port, frame: bytes) -> ContainerLocation:
-        """Find out which container sent a frame before NAT, and record it as the frame's sender.
+        """Look up and record which container originally sent a frame whose addresses NAT has rewritten.
 
-        This is called as the frame leaves the host or a balancer. If the frame comes from containers that run
-        with ``--network host``, return their location. Otherwise return the empty location NO_PLACE.
+        This is called as the frame leaves the emulated host or a balancer. The return value identifies the
+        senders if they are containers with ``--network host``, so that their faults can be applied too. For
+        any other frame it is the placeholder NO_PLACE.
         """
         transit, router = self._transit, self._transit.router_owning_port(port.name)
         self._senders.current = None

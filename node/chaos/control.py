@@ -55,9 +55,9 @@ class FaultyControlChannel:
                 yield piece
 
     def serve_control_calls(self, answers: ControlRpcHandler) -> None:
-        """Serve control calls from other nodes with the handler ``answers``, subject to faults.
+        """Serve RPCs from other nodes with the handler ``answers``, subject to the active faults.
 
-        If a fault prevents a response, the call raises Unreachable or RpcDroppedByFault.
+        An RPC that a fault blocks raises NodeUnreachable or RpcDroppedByFault instead of being answered.
         """
         self._inner.serve_control_calls(FaultyControlHandler(answers, self._table, self._clock))
 
@@ -89,9 +89,10 @@ class FaultyControlChannel:
 
 
 class FaultyControlHandler:
-    """Applies faults to the control calls that arrive from other nodes, and to their responses.
+    """Applies faults to the control calls (RPCs) that arrive from other nodes, and to their responses.
 
-    A method raises RpcDroppedByFault if a fault drops the call, and Unreachable if a fault rejects the call.
+    Each method raises RpcDroppedByFault if a fault silently drops the call, and NodeUnreachable if a fault
+    rejects it.
     """
 
     def __init__(self, inner: ControlRpcHandler, table: FaultTable, clock: Clock) -> None:

@@ -59,9 +59,9 @@ def apply_published_port_faults(
 
 
 def apply_stale_entry_faults(table: FaultTable, clock: Clock, plane: Plane) -> PacketFaultEffect:
-    """Decide whether a fault prevents the removal of a stale entry from one of the host's tables.
+    """Decide whether a fault makes an emulated host keep an outdated entry that it is about to remove.
 
-    ``plane`` selects the table: TRACKING for tracked connections, BALANCERS for the balancers' tasks.
+    ``plane`` is TRACKING for a connection-tracking entry, or BALANCERS for a load balancer's backend.
     """
     if table.is_empty:
         return OPEN

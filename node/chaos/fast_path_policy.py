@@ -48,7 +48,10 @@ class LinkLossRates(NamedTuple):
 
 
 class OffloadedConnection(NamedTuple):
-    """A balancer's connection that is offloaded to the kernel, with its segment, node and MAC addresses."""
+    """A load-balanced connection that the kernel should forward instead of the switchboard.
+
+    ``segment`` names its Ethernet segment, and ``task_node`` is the node that runs the chosen task.
+    """
 
     sandbox: LoadBalancerSandbox
     connection: TrackedConnection

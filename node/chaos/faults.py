@@ -80,7 +80,8 @@ class TrafficAttributes(msgspec.Struct, frozen=True, gc=False):
 class Scope:
     """A filter that selects the traffic to which a fault applies.
 
-    Empty ``peers`` selects all other nodes. Creating an invalid filter raises InvalidParameter.
+    ``peers`` names the nodes at the other end of the traffic; if it is empty, all other nodes match. The
+    constructor raises InvalidParameter for an invalid filter.
     """
 
     peers: tuple[str, ...] = ()
@@ -192,7 +193,10 @@ class Scope:
         )
 
     def _covers_esp(self, traffic: TrafficAttributes) -> bool:
-        """Return whether the traffic is IPsec ESP and this scope selects ESP. Port filters ignore ESP."""
+        """Return whether the traffic is IPsec ESP and the fault's protocol filter includes ESP.
+
+        ESP has no ports, so such traffic matches regardless of any port filter.
+        """
         return traffic.protocol is IpProtocol.ESP and IpProtocol.ESP in self.protocols
 
 
@@ -239,7 +243,10 @@ class FaultInjectionRequest:
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """A fault that is active from ``start`` until just before ``end`` (seconds of the unskewed clock)."""
+    """An injected fault, which is active from the time ``start`` until just before ``end``.
+
+    Both times are in seconds, on a clock that clock faults do not affect.
+    """
 
     id: str
     kind: Kind

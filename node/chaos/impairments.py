@@ -109,9 +109,10 @@ class FaultApplier:
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 
     def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
-        """Add ``times`` to the fault's counters for an effect applied elsewhere, such as clock skew.
+        """Record that the fault has taken effect ``times`` more times.
 
-        ``is_own`` is True if the fault affected the node itself rather than a container.
+        This is for effects that the caller applies itself, such as clock skew. ``is_own`` is True if the
+        fault affected the node itself rather than one of its containers.
         """
         self.hits += times
         self.matched += times

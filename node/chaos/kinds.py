@@ -76,7 +76,7 @@ class Mode(StrEnum):
 
 
 class Flows(StrEnum):
-    """Which connections a partition cuts (connections.py)."""
+    """Selects which connections a partition cuts, such as only new or only established ones."""
 
     ALL = "all"
     ESTABLISHED = "established"
@@ -229,7 +229,10 @@ class Corrupt:
 
 @dataclass(frozen=True, slots=True)
 class Bandwidth:
-    """Limits traffic to each peer to ``bits_per_s``. Up to ``queue_bytes`` are queued, the rest dropped."""
+    """A fault that limits the bandwidth to each peer to ``bits_per_s``.
+
+    Excess packets wait in a queue of ``queue_bytes`` bytes, and are dropped when that queue is full.
+    """
 
     planes: ClassVar[tuple[Plane, ...]] = _DATAGRAMS
     bits_per_s: float
@@ -297,7 +300,7 @@ class StalledWatch:
 
 @dataclass(frozen=True, slots=True)
 class ClockSkew:
-    """Makes the node's clock run ``rate`` times as fast, and its wall-clock time ``offset_s`` ahead."""
+    """A fault that multiplies a clock's speed by ``rate``, and shifts its wall time by ``offset_s``."""
 
     planes: ClassVar[tuple[Plane, ...]] = (Plane.CLOCK,)
     rate: float = 1.0
@@ -333,7 +336,7 @@ Kind = (
 
 
 def needs_connection_tracking(kind: Kind) -> bool:
-    """Return whether this is a partition that needs connection tracking."""
+    """Return whether a fault needs connection tracking, like a partition that cuts only new connections."""
     return isinstance(kind, Partition) and kind.flows is not Flows.ALL
 
 

@@ -36,7 +36,7 @@ WAITING_MAX = 1024
 
 
 class FaultyLanLink:
-    """Applies faults of the LAN to the bytes that real programs exchange with a host."""
+    """Applies LAN faults, such as loss, to traffic between the real machine and an emulated host."""
 
     def __init__(self, table: FaultTable, clock: Clock) -> None:
         self._table = table
@@ -115,7 +115,10 @@ class FaultyLanLink:
 
 
 def _is_lost(treatment: CombinedFaultEffect) -> bool:
-    """Return whether a packet is lost. A flipped bit counts as a loss, because checksums find it."""
+    """Return whether faults have dropped or corrupted a packet.
+
+    Corruption counts as loss, because the receiver would discard a packet with a bad checksum.
+    """
     return treatment.mode is not None or treatment.flipped_bit is not None
 
 
@@ -124,9 +127,9 @@ PassPort = Callable[[PacketConntrackState], Awaitable[None]]
 
 
 class FaultyStream:
-    """A TCP connection between a program of the real machine and a host, subject to the LAN's faults.
+    """A TCP connection from a program on the real machine to an emulated host, subject to LAN faults.
 
-    Delayed data holds up the data behind it.
+    Data stays in order, so if a fault delays one chunk, all later chunks wait for it.
     """
 
     def __init__(

@@ -78,7 +78,10 @@ class FaultyPortPublisher:
         return self._inner.list_open_ports()
 
     async def wait_until_port_open(self, tracked: PacketConntrackState) -> None:
-        """Wait until no fault drops traffic to the port. Raises OSError ECONNREFUSED if one rejects it."""
+        """Wait for as long as a fault silently drops a client's traffic to a published port.
+
+        Raises OSError (ECONNREFUSED) if a fault actively rejects the traffic instead.
+        """
         while True:
             treatment = fault_effects_at_published_port(self._table, self._clock.now(), tracked)
             if treatment.mode is Mode.REJECT:

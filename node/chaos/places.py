@@ -42,7 +42,10 @@ def container_selector_names(container: str, *, is_task: bool) -> tuple[str, ...
 
 
 def namespace_owner(container: ContainerRecord, containers: Mapping[str, ContainerRecord]) -> str:
-    """Return the id of the container whose network namespace a container uses, or HOST."""
+    """Return the id of the container that owns the network namespace in which ``container`` runs.
+
+    This is its own id, unless it uses `--network container:NAME`. For `--network host`, return HOST.
+    """
     for _ in containers:  # bounded: containers can be created with a cycle, though they never start
         mode = container.spec.network_mode
         if not mode.startswith(JOINED):
@@ -81,12 +84,18 @@ class ContainerLocator:
         return None if place is None else self._with_containers_sharing_namespace(place)
 
     def find_host_network_containers(self) -> ContainerLocation:
-        """Return the containers that use this host's network namespace; ``names`` is empty if none do."""
+        """Return one ContainerLocation that stands for all local containers with `--network host`.
+
+        Its ``names`` field is empty if there are no such containers.
+        """
         self._rebuild_if_stale()
         return self._with_containers_sharing_namespace(ContainerLocation((), self._node, HOST, owner=HOST))
 
     def find_by_address(self, address: bytes, seen_from: ContainerLocation) -> ContainerLocation:
-        """Return the containers with this IP address; NO_PLACE if there are none."""
+        """Find the containers that have an IP address, preferring the network of ``seen_from``.
+
+        Return the placeholder NO_PLACE if none is found.
+        """
         self._rebuild_if_stale()
         holders = self._addresses.get(address)
         if holders is None:

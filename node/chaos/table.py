@@ -124,7 +124,11 @@ class FaultTable:
         return not self._active
 
     def inject_fault(self, injection: FaultInjectionRequest, now: float) -> Fault:
-        """Start a fault. Raises Conflict if its id is in use, Unavailable beyond FAULTS_MAX."""
+        """Start the requested fault, and return it.
+
+        Raises Conflict if an active fault has the same id, and Unavailable if too many faults are active
+        (FAULTS_MAX).
+        """
         self._remove_expired_faults(now)
         if len(self._active) >= FAULTS_MAX:
             raise Unavailable(f"{FAULTS_MAX} faults are in force already: heal some first")
@@ -196,8 +200,8 @@ class FaultTable:
     ) -> CombinedFaultEffect:
         """Return the combined effect of the active faults on one packet, call or store operation.
 
-        Pass ``can_wait=False`` if the traffic cannot be delayed. Delay faults then leave it out of their
-        counters.
+        Pass ``can_wait=False`` if the caller is unable to delay the traffic, so that delay faults do not
+        count it as affected.
         """
         if not self._active:
             self.connections.record_new_connection(traffic.tracked, now)

@@ -58,7 +58,10 @@ class NatSenderTracker:
         self._fragmented.clear()
 
     def router_owning_port(self, port: str) -> Sandbox | None:
-        """Return the host or balancer that owns a switchboard port; None for any other port."""
+        """Return the sandbox behind a switchboard port, if it is the emulated host's or a balancer's.
+
+        Return None for any other port, such as a container's.
+        """
         name = port.rpartition("/")[0]
         return next((router for router in (self.host, *self._balancers()) if router.name == name), None)
 
@@ -104,18 +107,19 @@ class NatSenderTracker:
         return None if self._firewall.is_published(flow.protocol, flow.source) else flow
 
     def sender_of(self, router: Sandbox, came: Flow, *, is_error: bool) -> TrafficAttributes | None:
-        """Return the container that sent the latest packet of the incoming flow ``came``; None if unknown.
+        """Look up which container sent the latest packet of a flow. Return None if that is unknown.
 
-        ``router`` is the host or balancer that received the packet.
+        ``router`` is the emulated host or balancer that received the packet, and ``came`` holds the flow's
+        addresses and ports before NAT.
         """
         return self._by_flow.get(_sender_key(router, came, is_error=is_error))
 
     def is_from_host(self, flow: Flow) -> bool:
-        """Return whether the source of a flow is an address of the host."""
+        """Return whether a flow's source IP address belongs to the emulated host itself."""
         return self.host.stack.own.is_local(flow.source[0])
 
     def is_for_host_program(self, flow: Flow) -> bool:
-        """Return whether a packet that the host receives is for a local program, and is not forwarded."""
+        """Return whether an incoming flow ends at the emulated host itself, rather than being forwarded."""
         if self.host.stack.own.is_group(flow.destination[0]):
             return True
         if self._firewall.is_published(flow.protocol, flow.destination):

@@ -45,9 +45,9 @@ LostArriving = Callable[[Channel, str, str, bytes, float], None]
 
 
 class NodeAndNetworkNameLookup(Protocol):
-    """Looks up the names of nodes and networks.
+    """Translates underlay addresses to node names, and VNIs to network names, for faults to match on.
 
-    An unknown name is "", which matches only faults that do not filter by node or network.
+    A failed lookup returns "". Faults that are limited to certain nodes or networks then do not apply.
     """
 
     def node_at_underlay_address(self, underlay_address: str) -> str:

@@ -37,7 +37,11 @@ TICKS = 10
 
 
 class LeaseRevocationInfo(msgspec.Struct, frozen=True):
-    """The content of a file that tells the node's supervisor how to revoke a lease."""
+    """An etcd lease's id and TTL, and the addresses of the etcd that granted it.
+
+    A node saves this in a file, so that its parent process can revoke the lease if the node dies or is
+    paused.
+    """
 
     lease: int
     ttl_s: int
@@ -60,10 +64,11 @@ def lease_ttl_margin_s() -> float:
 def open_store(
     config: NodeConfig, endpoints: tuple[str, ...], credentials: Callable[[], Any], supervisor: int
 ) -> Store:
-    """Connect to a swarm's etcd. Raises ValueError.
+    """Create a client for a swarm's etcd. Raises ValueError if ``endpoints`` is invalid.
 
-    ``supervisor`` is the PID of the process that supervises this node, or 0 if there is none. With a
-    supervisor, leases in the cluster's own etcd survive stalls of the machine.
+    ``supervisor`` is the PID of the process that supervises this node, or 0 if there is none. If there is
+    one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
+    because the machine is overloaded.
     """
     store = EtcdStore(endpoints, credentials=credentials)
     block = config.underlay_address.rpartition(".")[0]

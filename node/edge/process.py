@@ -259,9 +259,9 @@ def _open_configured_store(
 
 
 async def _wait_for_members(agent: Agent, names: tuple[str, ...]) -> None:
-    """Wait until the node has joined its cluster's swarm and sees the nodes ``names`` as alive.
+    """Wait until the node has joined its configured swarm, and sees all nodes in ``names`` as alive.
 
-    Returns at once if the node has left that swarm. Raises TimedOut.
+    Returns at once if the node has left that swarm. Raises TimedOut if the swarm does not form in time.
     """
     membership, deadline = agent.membership, timeouts.Deadline()
     is_in_it = agent.formation.participation.join_listener.store == agent.config.store

@@ -22,10 +22,11 @@ from .held_leases import open_store
 
 
 class SwarmEtcdManager(NullSwarmStoreProvider):
-    """Starts, connects to and removes the etcd of a swarm that a user creates (SwarmStoreProvider).
+    """Starts, connects to and removes the etcd of a swarm that a user creates with `docker swarm init`.
 
-    Starting and removing are requests to the unix socket ``config.store_starter``. ``credentials`` returns
-    the gRPC credentials for etcd. ``supervisor`` is the PID of the process that supervises the node, or 0.
+    It implements SwarmStoreProvider. To start or remove an etcd, it sends a request to the node's supervising
+    process, over the unix socket ``config.store_starter``. ``supervisor`` is that process's PID, or 0 if
+    there is none. ``credentials`` returns the gRPC credentials for etcd.
     """
 
     def __init__(self, config: NodeConfig, credentials: Callable[[], Any], supervisor: int = 0) -> None:

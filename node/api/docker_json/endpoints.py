@@ -1,6 +1,7 @@
 """Builds EndpointSettings: a container's settings in each network (moby: api/types/network/endpoint.go).
 
-While a container does not run, its addresses and endpoint ids are blank. The user's settings stay.
+For a container that is not running, the assigned addresses and endpoint ids are blank. Settings that the user
+chose, such as aliases, are still shown.
 """
 
 from __future__ import annotations
@@ -64,7 +65,10 @@ def networks_for_docker_ps(
 
 
 def _endpoint_settings(spec: EndpointSpec, endpoint: EndpointRecord | None) -> dict[str, Any]:
-    """Build the settings of one endpoint, without DNSNames, which `settings_by_network` adds."""
+    """Build the JSON that describes a container's connection to one network (EndpointSettings).
+
+    The field DNSNames is left null for the caller to fill in.
+    """
     address, _, prefix = endpoint.address.partition("/") if endpoint else ("", "", "")
     address6, _, prefix6 = endpoint.address6.partition("/") if endpoint else ("", "", "")
     return {

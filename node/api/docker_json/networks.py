@@ -98,7 +98,7 @@ def _driver_options(network: NetworkRecord) -> dict[str, str]:
 
 
 def _subnets_in_display_order(network: NetworkRecord) -> list[Subnet]:
-    """Return the user's subnets, then the automatically allocated subnets.
+    """Return a network's subnets in Docker's order: user-specified first, then automatically allocated.
 
     Source: moby daemon/network.go, buildIPAMResources.
     """

@@ -29,7 +29,7 @@ def swarm_info(swarm: SwarmMembershipInfo) -> dict[str, Any]:
 
 
 def cluster_info(swarm: SwarmMembershipInfo) -> dict[str, Any]:
-    """Build the description of the swarm, without its nodes."""
+    """Build the JSON with a swarm's id, spec and address pools (Docker's ClusterInfo object)."""
     return {
         "ID": swarm.cluster_id,
         "Version": {"Index": swarm.version},

@@ -26,7 +26,7 @@ class ExecRoutes:
 
     @route("POST", "/containers/{name}/exec")
     async def create(self, request: Request, name: str) -> Answer:
-        """Create an exec, but do not start it. Return its id."""
+        """Register a `docker exec` command without starting it yet, and respond with its id."""
         spec = parse_exec_spec(request.json_field_reader())
         parse_detach_keys(spec.detach_keys)
         return json_response({"Id": await self._execs.create(name, spec)}, 201)
@@ -67,7 +67,7 @@ class ExecRoutes:
 
     @route("GET", "/exec/{id}/json")
     async def inspect_exec(self, _request: Request, identity: str) -> Answer:
-        """Return the state of an exec. The CLI reads the exit code from it."""
+        """Respond with the state of a `docker exec` command, which is how the CLI learns its exit code."""
         return json_response(_exec_json(self._execs.find(identity)))
 
 

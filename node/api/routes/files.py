@@ -87,7 +87,7 @@ class ContainerFileRoutes:
 
 
 def encode_path_stat(found: PathStat) -> str:
-    """Build the header X-Docker-Container-Path-Stat."""
+    """Encode a file's metadata as base64 JSON, for the HTTP header X-Docker-Container-Path-Stat."""
     shape = {
         "name": found.name,
         "size": found.size,

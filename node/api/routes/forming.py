@@ -60,7 +60,7 @@ class SwarmRoutes:
 
     @route("POST", "/swarm/leave")
     async def leave_swarm(self, request: Request) -> Answer:
-        """Leave the swarm. A manager needs `force`."""
+        """Handle `docker swarm leave`. A manager can leave only with `--force`."""
         await self._formation.leave_swarm(force=request.query_bool("force"))
         return Response(200)
 

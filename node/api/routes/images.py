@@ -81,7 +81,7 @@ class ImageRoutes:
 
     @route("GET", "/images/{name}/history")
     async def get_image_history(self, _request: Request, name: str) -> Answer:
-        """Return the steps that made an image, the last one first."""
+        """Handle `docker history`: list the build steps of an image, newest first."""
         return json_response(image_json.render_image_history(self._images.find(name)))
 
     @route("POST", "/images/{name}/tag")
@@ -121,7 +121,7 @@ class ImageRoutes:
 
     @route("POST", "/build/prune")
     async def prune_build_cache(self, request: Request) -> Answer:
-        """Handle `docker builder prune`: delete the cached layers that no host uses.
+        """Handle `docker builder prune`: delete the cached image layers that no emulated host uses.
 
         If the request sets `reserved-space`, up to that many bytes of the newest layers are kept.
         """

@@ -66,7 +66,10 @@ class ContainerProcessRoutes:
 
     @route("GET", "/containers/{name}/attach/ws")
     async def attach_websocket(self, request: Request, name: str) -> Answer:
-        """Attach over a WebSocket, for browsers. The output has no multiplexing headers."""
+        """Attach a client, such as a browser, to a container's input and output over a WebSocket.
+
+        The output is sent without the headers that normally tell stdout from stderr.
+        """
         self._containers.find(name)
         if request.headers.get("upgrade", "").lower() != "websocket":
             raise InvalidParameter("not websocket protocol")

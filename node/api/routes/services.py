@@ -36,7 +36,10 @@ class ServiceRoutes:
 
     @route("GET", "/services")
     async def list_services(self, request: Request) -> Answer:
-        """Return the services that the filters select; with `status`, also their task counts."""
+        """Handle `docker service ls`: list the services that match the request's filters.
+
+        If the query parameter `status` is set, each entry also includes the service's task counts.
+        """
         found, counted = self._services.list(), request.query_bool("status")
         filters = by.parse(request.query_value("filters"), select.SERVICE_FILTERS)
         return json_response(
@@ -63,10 +66,11 @@ class ServiceRoutes:
     def _spec_warnings(
         self, request: Request, spec: ServiceSpec, ports: set[tuple[int, str]]
     ) -> Sequence[str] | None:
-        """Return the warnings for creating or updating a service; None if there are none.
+        """Return the warnings to show when a service is created or updated, or None if there are none.
 
-        They cover published ports that cannot be opened on the real machine, registry credentials (which
-        hosts do not keep), and problems with the Go templates in the spec.
+        The user is warned if a published port cannot be opened on the real machine, or if a Go template in
+        the spec has a problem. Sending registry credentials also causes a warning, because Shoal does not
+        store them.
         """
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
@@ -88,7 +92,10 @@ class ServiceRoutes:
 
     @route("GET", "/services/{id}")
     async def inspect_service(self, request: Request, term: str) -> Answer:
-        """Return one service by id, name or id prefix; `insertDefaults` fills in the spec's defaults."""
+        """Handle `docker service inspect` for the service whose id, name or id prefix is ``term``.
+
+        If the query parameter `insertDefaults` is set, unset fields are shown with their default values.
+        """
         service = self._services.find(term)
         version = self._services.version_of(service)
         if request.query_bool("insertDefaults"):

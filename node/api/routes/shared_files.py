@@ -32,7 +32,10 @@ class _SecretOrConfigBody(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 class SecretAndConfigRoutes:
-    """Routes for secrets and configs, which share their handlers; the path selects the kind."""
+    """Routes for `docker secret` and `docker config`.
+
+    Each handler serves both commands, and tells them apart by the URL path (/secrets or /configs).
+    """
 
     def __init__(self, backend: EngineApiBackend) -> None:
         self._files = {"secrets": backend.secrets, "configs": backend.configs}

@@ -104,7 +104,7 @@ class ImageTransferRoutes:
 
     @route("GET", "/images/get", "/images/{name}/get")
     async def export_images(self, request: Request, *names: str) -> Answer:
-        """Return images as an archive."""
+        """Handle `docker save`: stream the requested images as a tar archive."""
         pieces = self._transfers.export_archive(names or request.query_values("names"))
         first = await anext(pieces)  # raise any error before the headers are sent
 

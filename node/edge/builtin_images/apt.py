@@ -78,7 +78,7 @@ class AptRunner:
         return list(dict.fromkeys((*packages, *re.findall(r"^Inst (\S+)", plan, re.MULTILINE))))
 
     def download_and_unpack(self, packages: Sequence[str], folder: Path) -> None:
-        """Download packages, and unpack them into a folder. None of their scripts runs."""
+        """Download Debian packages and extract them into ``folder``, without running install scripts."""
         # apt 3 can leave a refused file behind, and a second attempt in that folder would take it unchecked.
         with tempfile.TemporaryDirectory(dir=folder) as downloads:
             self.run("apt-get", "download", *packages, folder=Path(downloads))

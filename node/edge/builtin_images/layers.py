@@ -99,7 +99,10 @@ def _make_world_readable(folder: Path) -> None:
 
 
 def cache_key(*parts: object) -> str:
-    """Return a layer's cache key: a hash of its inputs and of this package's code."""
+    """Return the cache key for a built-in image's layer.
+
+    The key is a hash of the layer's inputs, ``parts``, and of the source code that builds the layers.
+    """
     return hashlib.sha256(f"{_layer_builder_source_digest()} {parts!r}".encode()).hexdigest()[:12]
 
 
@@ -111,7 +114,7 @@ def _layer_builder_source_digest() -> str:
 
 
 def write_image_skeleton(folder: Path, image: Image) -> None:
-    """Write the folders and files that every image has."""
+    """Create the standard directories and /etc files of a built-in image in ``folder``."""
     for name in FOLDERS:
         (folder / name).mkdir(parents=True)
     for name in FOR_ALL:

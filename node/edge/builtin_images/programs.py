@@ -46,7 +46,11 @@ class DebianPackageCache:
     downloads: bool = True
 
     def ensure_unpacked(self, names: Sequence[str]) -> Path:
-        """Unpack packages and their missing dependencies; return the directory. Raises Unavailable."""
+        """Return a cached directory with the files of these Debian packages and their missing dependencies.
+
+        The packages are downloaded and unpacked on first use. Raises Unavailable if they cannot be
+        downloaded.
+        """
         folder = self.cache / f"package-{'+'.join(names)}"
         if not (self.downloads or folder.is_dir()):
             raise Unavailable("this cluster has no internet")
@@ -60,9 +64,9 @@ def find_installed_program(name: str) -> ProgramLocation | None:
 
 
 def find_or_download_program(name: str, package: str, packages: DebianPackageCache) -> ProgramLocation:
-    """Find a program, or download its package.
+    """Locate the program ``name`` on this machine, or else download the Debian package that contains it.
 
-    Raises Unavailable with the command that installs the package.
+    If the download fails, raises Unavailable with a message that tells the user how to install the package.
     """
     if program := find_installed_program(name):
         return program

@@ -111,11 +111,11 @@ def _write_mount_points(folder: Path) -> None:
 async def builtin_root_file_system(
     image: Image, cache: Path, python: Path | None, *, downloads: bool = True
 ) -> MountableRootFileSystem:
-    """Return the root file system of a built-in image; build it if it is not cached.
+    """Return the root file system of a built-in image, building it first if it is not cached.
 
-    ``cache`` is shared by all nodes of the user. ``python`` is the interpreter for the image "python"; None
-    means the one that runs Shoal. Without ``downloads``, it uses only what the machine or the cache has.
-    Raises Failed and Unavailable with a message that says what to do.
+    The directory ``cache`` is shared by all of the user's nodes. ``python`` is the interpreter for the image
+    "python", or None to use Shoal's own. If ``downloads`` is false, missing Debian packages are not
+    downloaded. Raises Failed or Unavailable, with advice for the user.
     """
     return await asyncio.to_thread(
         _build_root_file_system, image, DebianPackageCache(cache, downloads), python

@@ -104,8 +104,9 @@ class FastPathConnection:
 def _advance_counter(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
     """Bring an interface's traffic counter up to the totals that the kernel reports.
 
-    Returns the number of packets and bytes added, which the caller attributes to the fast path. This can
-    overcount by a few frames that are still queued for the switchboard, but later calls make up for it.
+    Returns the number of packets and bytes added, which the caller counts as fast path traffic. The result
+    may include a few frames that are still queued for the switchboard; later calls then return
+    correspondingly less.
     """
     more, more_bytes = max(0, packets - counter.packets), max(0, size - counter.bytes)
     counter.packets += more
@@ -216,9 +217,10 @@ class FastPathClient:
             self._wait_for_response(self._send_forwarding_request())
 
     def _wait_for_response(self, number: int) -> bool:
-        """Block until the fast path process has answered message ``number``, or has disconnected.
+        """Block until the fast path process has answered the request with this sequence number.
 
-        Returns False if neither happens within BLOCK_S seconds.
+        Returns True once the process has answered or disconnected, and False after a timeout of BLOCK_S
+        seconds.
         """
         self._urgent, deadline = number, time.monotonic() + BLOCK_S
         while not self.is_closed and self._answered < number:

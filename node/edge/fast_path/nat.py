@@ -108,7 +108,11 @@ class ServiceNatManager:
 
 
 def nat_commands(verb: str, marks: Mapping[FastPathEntry, int]) -> Iterator[str]:
-    """Yield the nft commands that add or delete the NAT map elements for the given packet marks."""
+    """Yield the nft commands that add or delete the address translations of fast path forwarding entries.
+
+    ``verb`` is "add" or "delete". ``marks`` maps each entry to the packet mark (fwmark) by which the kernel
+    looks up its translation.
+    """
     maps: dict[str, list[str]] = {}
     for way, mark in marks.items():
         new = way.rewrite

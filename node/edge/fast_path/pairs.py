@@ -101,8 +101,9 @@ def flow_name(source: TcpPeer, destination: TcpPeer) -> str:
 class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A node's message to the fast path process, which lists all traffic that the kernel may forward for it.
 
-    Nodes are named by their underlay addresses. The fields after ``wanted`` may be sent only if the fast path
-    process has announced support for loss and NAT (``has_ways``).
+    Nodes are identified by their underlay addresses. A node may set ``lossy``, ``connections`` and the
+    ``asks_*`` fields only if the process has announced support for packet loss and NAT, with the flag
+    ``has_ways`` in its first response.
     """
 
     number: int

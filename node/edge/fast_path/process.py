@@ -41,10 +41,16 @@ A node's interface indexes start at its number << 16.
 
 
 class FastPathController:
-    """Answers the nodes' messages, and installs the forwarding rules that the nodes agree on."""
+    """Handles the nodes' requests to the fast path process, and updates the kernel's forwarding rules.
+
+    A rule is installed only if both the sending and the receiving node permit its traffic.
+    """
 
     def __init__(self, remedy: str) -> None:
-        """Create the nftables table. The process must have its own network namespace. Raises OSError."""
+        """Create the fast path's nftables table. Raises OSError if that fails.
+
+        The calling process must already be in a network namespace of its own.
+        """
         self._remedy = remedy
         self._rules = ForwardingRuleManager()
         self._namespace_fds = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]

@@ -98,8 +98,8 @@ class _ForwardingEntryFinder:
     def _entry_if_permitted(self, node: str, segment: str, mac: str, other: str) -> FastPathEntry | None:
         """Build the fast path entry for frames that ``node`` sends to a MAC address on the node ``other``.
 
-        Returns None if the address is not there, or if either node requires the frames to use its
-        switchboard.
+        Returns None if ``other`` has no interface with that address, or if either node does not allow these
+        frames on the fast path.
         """
         owner, interface = self._places.get((segment, mac), ("", 0))
         if owner != other:

@@ -53,10 +53,10 @@ class InjectionResult(NamedTuple):
 
 
 class NodeClient:
-    """Calls the node at "IPv4 address:port"; use it as an async context manager.
+    """A gRPC client for injecting faults into one node and inspecting it. Use it with ``async with``.
 
-    Every method raises Unreachable if no answer comes within ``timeout_s``, and a NodeError if the node
-    reports an error.
+    The node's address has the form "IPv4 address:port". Every call raises NodeUnreachable if it times out,
+    and a NodeError if the node reports an error.
     """
 
     def __init__(
@@ -170,7 +170,10 @@ class NodeClient:
         return protobuf_to_struct(NodeStatus, response)
 
     async def fetch_overview(self) -> tuple[Overview, tuple[ActiveFault, ...], float]:
-        """Return the node's data for the live page, its active faults, and its clock's time in seconds."""
+        """Fetch what the live page shows about this node.
+
+        Returns an overview of the node's state, its active faults, and its current time in seconds.
+        """
         response = await self._call_rpc(self._inspection.Overview, inspection_pb2.OverviewRequest())
         faults = tuple(parse_active_fault(fault) for fault in response.faults)
         return msgspec.json.decode(response.overview, type=Overview), faults, response.now

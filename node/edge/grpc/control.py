@@ -99,7 +99,7 @@ class GrpcControlTransport:
         return kind(f"no answer from {address}: {code}: {error.details()}")
 
     async def _report_certificate_failure(self, address: str, error: Any) -> None:
-        """Check whether a failed gRPC call was due to a TLS certificate, and if so, emit "call.refused"."""
+        """Emit the telemetry event "call.refused" if a gRPC call failed because of a TLS certificate."""
         now = self.clock.now()
         if self._credentials is None or self._telemetry is None or now - self._diagnosed_at < LOOKS_APART_S:
             return

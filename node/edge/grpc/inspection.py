@@ -129,7 +129,10 @@ class InspectionService:
             capture.close()
 
     async def _wait_for_fast_path(self) -> None:
-        """Wait until the kernel sends all frames through the switchboard. Raises Unavailable."""
+        """Wait until no frames take the fast path any more, so that a new packet capture sees them all.
+
+        Raises Unavailable on a timeout.
+        """
         deadline = self._clock.now() + FAST_PATH_S
         while self._faults.is_bypassed:
             if self._clock.now() >= deadline:

@@ -95,9 +95,9 @@ class HttpServer:
         await self.serve(listening)
 
     async def serve(self, listening: socket.socket) -> None:
-        """Start to serve on a unix socket that already listens, and on the TCP address, if there is one.
+        """Start to serve the Engine API on the unix socket ``listening``, and over TCP if configured.
 
-        The socket's file is not deleted when the server stops.
+        The socket must already be listening. Its file is not deleted when the server stops.
         """
         self._http = web.Server(
             self._handle_request,

@@ -70,7 +70,10 @@ class HijackedConnection(asyncio.Protocol):
         return True
 
     def _watch_hangup(self) -> None:
-        """Watch for the client's disconnect, which the event loop does not report after EOF."""
+        """Use epoll to detect when the client disconnects completely.
+
+        asyncio no longer reports a disconnect once the client has closed its sending side.
+        """
         if self._hangup is None and not self._gone.is_set():
             self._hangup = select.epoll()
             self._hangup.register(self._transport.get_extra_info("socket").fileno(), 0)  # hang-ups only
@@ -168,7 +171,10 @@ async def _wait_until_headers_read(client: object) -> None:
 
 
 async def hijack_connection(request: web.BaseRequest, answer: HijackResponse) -> None:
-    """Take an HTTP connection over from aiohttp, and let ``answer`` use it as a raw stream until it ends."""
+    """Turn an HTTP connection into a raw two-way stream, for `docker attach` or `docker exec`.
+
+    This sends the response headers, runs the callback ``answer.talk`` on the stream, and then closes it.
+    """
     handler, transport = request.protocol, request.transport
     if transport is None:
         return

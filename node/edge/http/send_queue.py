@@ -40,9 +40,10 @@ def bytes_unread_by_client(connection: Any) -> int | None:
 
 
 def _receive_queue_bytes(family: int, own: tuple[Any, ...], peer: tuple[Any, ...]) -> int | None:
-    """Count the unread bytes of the TCP socket from ``own`` to ``peer``.
+    """Ask the kernel how many unread bytes are in a TCP socket's receive queue.
 
-    Returns None if that socket is not on this machine. Raises OSError.
+    The socket is identified by its local address ``own`` and its remote address ``peer``. Returns None if
+    this machine has no such socket. Raises OSError.
     """
     places = [
         part

@@ -116,7 +116,10 @@ async def _manifest_for_platform(
 
 
 def _index_entries_for_platforms(index: Manifest, wanted: Sequence[str]) -> list[Descriptor]:
-    """Return the index entries for the wanted platforms, best first, then the entries without a platform."""
+    """List the manifests of a multi-platform image that may suit the ``wanted`` platforms, best first.
+
+    Manifests that declare no platform come last.
+    """
     entries = []
     for platform in wanted:
         fitting = [

@@ -61,8 +61,8 @@ class _JsonResponse(msgspec.Struct):
 class RegistryClient:
     """An HTTP client for one repository of an image registry.
 
-    It implements Registry (node/images/content.py). Its methods raise NodeError, aiohttp.ClientError and
-    TimeoutError.
+    It implements RegistryClientProtocol (node/images/content.py). Its methods raise NodeError,
+    aiohttp.ClientError and TimeoutError.
     """
 
     def __init__(
@@ -84,9 +84,9 @@ class RegistryClient:
         self._authorization: dict[str, str] = {}
 
     async def select_base_url(self, addresses: Sequence[str]) -> None:
-        """Try the registry's possible base URLs in order, and keep the first that answers.
+        """Try the registry's possible base URLs in order, and use the first that answers from now on.
 
-        Raises Unavailable.
+        Raises RegistryUnreachable if none answers.
         """
         reasons = {}
         for address in addresses:

@@ -85,7 +85,10 @@ class LayerStore:
     """
 
     def __init__(self, root: Path, host: Path) -> None:
-        """Use the layer store in the directory ``root``, for the node whose own directory is ``host``."""
+        """Use the shared layer store in the directory ``root``.
+
+        ``host`` is this node's own directory, where it keeps the list of the layers that it needs.
+        """
         self.root = root
         self._own_list = host.absolute() / "layers"
 
@@ -119,7 +122,10 @@ class LayerStore:
         return self.folder_for_digest("work", secrets.token_hex(8))
 
     def read(self, identity: str) -> StoredLayer:
-        """Read a layer's metadata. A damaged layer is discarded, and raises FileNotFoundError."""
+        """Read the metadata of the image layer with the digest ``identity``.
+
+        If the metadata is damaged, this discards the layer and raises FileNotFoundError.
+        """
         path = self.folder_for_digest("layer", identity) / "layer.json"
         try:
             return msgspec.json.decode(_read_store_file(path), type=StoredLayer)
@@ -128,7 +134,7 @@ class LayerStore:
             raise FileNotFoundError(f"the layer {identity} was damaged, and is removed") from None
 
     def retain_layers(self, layers: Collection[str]) -> None:
-        """Record which layers this host needs."""
+        """Record which image layers this emulated host uses, so that no cleanup deletes them."""
         if _read_layer_list(self._own_list) != set(layers):
             self._own_list.with_suffix(".new").write_text(LAYERS.version_line + "\n".join(sorted(layers)))
             self._own_list.with_suffix(".new").replace(self._own_list)
@@ -138,11 +144,14 @@ class LayerStore:
             link.symlink_to(self._own_list)
 
     def needed_layers(self) -> set[str]:
-        """Return the layers that any host needs."""
+        """Return the digests of the image layers that at least one emulated host still uses."""
         return {layer for link in self.root.glob("hosts/*") for layer in _read_layer_list(link)}
 
     def unneeded_folders(self) -> Iterator[tuple[str, Path]]:
-        """Yield the id and directory of each layer, download and cache mount that no host needs."""
+        """Yield the id and path of each directory in the layer store that may be pruned.
+
+        These hold layers that no emulated host uses, partial downloads, and the files of build cache mounts.
+        """
         kept = self.needed_layers()
         for kind in KINDS:
             for folder in sorted(self.root.glob(f"{kind}-*")):
@@ -158,9 +167,10 @@ class LayerStore:
         return False
 
     def mark_for_deletion(self, identity: str, folder: Path) -> bool:
-        """Mark a directory of the layer store for deletion, by giving it a temporary name.
+        """Rename a directory of the layer store to a temporary name, so that the next cleanup deletes it.
 
-        Returns False, and changes nothing, if the directory is locked or a host still needs its layer.
+        Returns False, and changes nothing, if the directory is locked or holds a layer that an emulated host
+        still uses.
         """
         if (opened := lock(folder, is_exclusive=True)) is None:
             return False

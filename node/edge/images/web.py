@@ -27,7 +27,7 @@ _may_be_here = ContextVar("may_be_here", default=False)
 
 
 class RequestBlocked(aiohttp.ClientError):
-    """A request or redirect was blocked: it leads to this machine, or from HTTPS to HTTP."""
+    """Raised if an HTTP request targets the local machine, or is redirected from HTTPS to plain HTTP."""
 
 
 @functools.cache

@@ -152,7 +152,7 @@ class ImageOperationWorkspace:
     def move_into_store(self, new: Path, folder: Path) -> None:
         """Move the finished directory ``new`` to its final path in the layer store, ``folder``.
 
-        Does nothing if another host has already created the destination.
+        Does nothing if another node that shares the store has already created the destination.
         """
         try:
             new.rename(folder)

@@ -28,8 +28,8 @@ KERNEL_FOLDERS = ("/dev", "/proc", "/sys")
 class ContainerRootfsSpec(TypedDict):
     """Tells the keeper where to find a container's root file system.
 
-    For a running container, ``process`` is its main PID. Otherwise it is 0, and ``layers`` and ``binds`` must
-    be mounted below the container's ``directory``.
+    ``process`` is the container's main PID, or 0 if it is not running. In that case the keeper first mounts
+    the image's ``layers`` and the bind mounts ``binds`` below the container's ``directory``.
     """
 
     directory: str

@@ -41,7 +41,11 @@ def _own_cgroup_path() -> str:
 
 
 def move_to_child_cgroup(group: str) -> None:
-    """Move this process into the cgroup GROUP/keeper, and enable controllers for the containers' cgroups."""
+    """Move this process from the cgroup ``group`` into a new child cgroup named "keeper".
+
+    Then enable resource controllers for the children of ``group``, so that containers can be given limits.
+    Linux allows this only once ``group`` itself has no processes.
+    """
     os.mkdir(f"{group}/keeper")
     Path(f"{group}/keeper/cgroup.procs").write_text("0")  # this process
     deadline = timeouts.Deadline(STARTER_S)

@@ -70,8 +70,8 @@ def pack_matching_files_with_parents(
     """Write the files that match ``source`` to a tar archive, with their parent directories (COPY --parents).
 
     If ``source`` contains "/./", only the parents after that marker are kept. ** matches any number of
-    directories. Returns a digest of the content, the number of base directories, and False for "not a single
-    file".
+    directories. Returns a tuple (content digest, number of base directories searched, is a single file),
+    whose last item is always False.
     """
     above, pivot, pattern = source.partition("/./")
     roots, pattern = _glob(above if pivot else "/"), _absolute_path(pattern if pivot else source)[1:] or "**"
@@ -152,8 +152,8 @@ def extract_copied_files(
 ) -> None:
     """Extract the tar archives of a COPY or ADD into ``destination``, applying --chown and --chmod.
 
-    ``is_file`` says that they hold a single file. ``destination`` is then that file's new path, unless it
-    names a directory.
+    Set ``is_file`` if only a single file is being copied. As with cp(1), ``destination`` is then the file's
+    new path, unless it names a directory.
     """
     ids = _parse_owner(owner) if owner else None
     renames = is_file and not destination.endswith("/") and not os.path.isdir(destination)

@@ -68,7 +68,7 @@ def check_overlayfs(directory: str) -> None:
 
 
 def read_passwd_and_group(directory: str) -> dict[str, str]:
-    """Read /etc/passwd and /etc/group of a mounted container."""
+    """Read /etc/passwd and /etc/group from a container's root file system, which must be mounted."""
     return {name: read(f"{directory}/root", name) for name in USER_FILES}
 
 
@@ -253,7 +253,10 @@ def _make_read_only(tree: int, destination: str) -> None:
 
 
 def unmount_staged_sources(place: str) -> None:
-    """Remove the temporary bind mounts PLACE.0, PLACE.1 and so on, made for a container's start."""
+    """Remove the temporary bind mounts that were made to pass a container's mount sources to crun.
+
+    Their paths consist of the prefix ``place`` followed by ".0", ".1" and so on.
+    """
     number = 0
     while os.path.exists(path := f"{place}.{number}"):
         syscalls.unmount_if_mounted(path)

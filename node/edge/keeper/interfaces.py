@@ -22,9 +22,10 @@ _GET_FLAGS, _SET_FLAGS, _UP = 0x8913, 0x8914, 1
 
 
 def open_packet_sockets(node: int) -> list[int]:
-    """Open the packet sockets that receive the frames of all containers of the node with this number.
+    """Open the packet sockets that receive the frames sent by the containers of node number ``node``.
 
-    Returns five descriptors, for short IPv4, ARP, long IPv4, short IPv6 and long IPv6 frames, in this order.
+    Frames are divided among five sockets by protocol and length. The file descriptors are returned in this
+    order: short IPv4 frames, ARP, long IPv4 frames, short IPv6 frames, long IPv6 frames.
     """
     fds = []
     short, long = (0, SHORT_BYTES_MAX), (SHORT_BYTES_MAX + 1, _ANY_BYTES)

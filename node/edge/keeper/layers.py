@@ -151,7 +151,10 @@ def unpack(pipe: io.BufferedReader[io.FileIO], *, is_layer: bool) -> tuple[int, 
 
 
 def extract_entry(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: str, root: str) -> None:
-    """Extract one entry, replacing what is at ``path``. Hard link targets are relative to ``root``."""
+    """Extract one tar entry to ``path``, replacing any existing file there.
+
+    If the entry is a hard link, its target is resolved relative to the directory ``root``.
+    """
     if not (entry.isdir() and os.path.isdir(path)):
         try:
             os.unlink(path)

@@ -16,7 +16,7 @@ from .programs import ContainerProcessManager
 
 
 class MountSource(TypedDict):
-    """Says how to prepare the source of one mount."""
+    """Tells the keeper how to prepare a volume or a bind-mounted path before a container starts."""
 
     path: str
     subpath: str

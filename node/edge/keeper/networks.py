@@ -54,7 +54,7 @@ table ip shoal {{
 
 
 class InterfaceSpec(TypedDict):
-    """An interface that a container should have. Its addresses have a prefix length."""
+    """The desired configuration of a container's network interface, with addresses in CIDR notation."""
 
     name: str
     mac: str
@@ -162,7 +162,7 @@ class NetworkNamespaceManager:
         return [datagrams.detach(), streams.detach()]
 
     def namespace_proc_path(self, name: str) -> str:
-        """Return the /proc path at which the keeper's child processes can open the namespace."""
+        """Return a /proc path by which the keeper's children can open the network namespace ``name``."""
         return f"/proc/{os.getpid()}/fd/{self._networks[name].namespace}"
 
     def set_interfaces_and_routes(
@@ -264,7 +264,7 @@ class NetworkNamespaceManager:
             network.mirrors.sync_devices(wanted, ends)
 
     def _allocate_veth_name_and_index(self) -> tuple[str, int]:
-        """Allocate a name and an interface index for the outer end of a veth pair."""
+        """Allocate a name and an interface index for the end of a veth pair that is outside the container."""
         self._made += 1
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
 

@@ -35,7 +35,7 @@ FINISH_S = 30
 
 @dataclass(slots=True)
 class PendingProgramStart:
-    """A crun command that is still starting its program."""
+    """A request to start a container or a `docker exec` command, for which crun has not yet finished."""
 
     name: str
     """The name of the container, or of a `docker exec` command."""
@@ -148,9 +148,10 @@ class ContainerProcessManager:
                     del self._ended[next(iter(self._ended))]
 
     def shut_down(self) -> None:
-        """Kill all containers' processes before the keeper exits, and wait for the keeper's workers.
+        """Prepare for the keeper's exit by killing the processes of all containers.
 
-        Workers, which delete files for example, get FINISH_S seconds; then the keeper exits regardless.
+        Then wait for the child processes that are doing jobs for the keeper, such as deleting files. If they
+        take longer than FINISH_S seconds, the keeper exits anyway.
         """
         signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
         signal.alarm(FINISH_S)
@@ -203,7 +204,10 @@ class ContainerProcessManager:
                 self._notify({"event": "oom", "name": name})
 
     def update_resource_limits(self, name: str, resources: dict[str, Any], reply: ReplySender[None]) -> None:
-        """Change the limits of a running container; ``resources`` are as in its config.json."""
+        """Change a running container's resource limits with `crun update`.
+
+        ``resources`` has the format of the "resources" section in an OCI config.json.
+        """
 
         def work() -> None:
             command = ["crun", *self._flags, "update", "--resources", "-", name]
@@ -283,7 +287,10 @@ def all_pids() -> list[int]:
 
 
 def container_pids(process: int) -> list[int]:
-    """Return the PIDs in the same container as ``process``: those in its mount namespace."""
+    """Return the PIDs of all processes in the same container as the PID ``process``.
+
+    Processes count as being in the same container if they share a mount namespace.
+    """
     try:
         namespace = os.readlink(f"/proc/{process}/ns/mnt")
     except FileNotFoundError:

@@ -60,12 +60,15 @@ class NetworkRequestHandlers:
         reply.send(None)
 
     def set_sysctl(self, reply: ReplySender[None], name: str, path: str, value: str) -> None:
-        """Write one of an interface's sysctls."""
+        """Write ``value`` to the sysctl file ``path`` inside the network namespace ``name``."""
         self._networks.set_sysctl(name, path, value)
         reply.send(None)
 
     def mirror(self, reply: ReplySender[None], name: str, devices: list[NetworkDeviceSpec]) -> None:
-        """Create stand-ins for a host's bridges, veths and VLANs in the namespace of `--network host`."""
+        """Make an emulated host's bridges, veths and VLANs visible to containers with `--network host`.
+
+        This creates placeholder devices in those containers' network namespace, ``name``.
+        """
         self._networks.mirror_host_devices(name, devices)
         reply.send(None)
 
@@ -120,7 +123,7 @@ class FileRequestHandlers:
         path: str,
         root: ContainerRootfsSpec,
     ) -> None:
-        """Reply with lstat(2) data of a path in a container, or None (archives.stat_path)."""
+        """Reply with the metadata (lstat) of a path in a container, or with None if it does not exist."""
 
         def work() -> tuple[str, int, int, float, str] | None:
             archives.enter_container_root(**root)
@@ -193,7 +196,7 @@ class ProgramRequestHandlers:
         reply.send(None)
 
     def limit(self, reply: ReplySender[None], name: str, resources: dict[str, Any]) -> None:
-        """Change the limits of a running container."""
+        """Change a running container's resource limits, such as memory and CPU."""
         self._programs.update_resource_limits(name, resources, reply)
 
     def pause(self, reply: ReplySender[None], pid: int) -> None:

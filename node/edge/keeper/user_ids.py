@@ -41,7 +41,10 @@ class ContainerIdMaps:
 
 
 def find(folder: Path = Path("/etc")) -> ContainerIdMaps:
-    """Return the id maps for the current user's containers."""
+    """Build the containers' uid and gid maps from this user's ranges in /etc/subuid and /etc/subgid.
+
+    If no such ranges can be used, only the containers' root user is mapped.
+    """
     user, group = os.geteuid(), os.getegid()
     name = str(user)
     with contextlib.suppress(KeyError):

@@ -61,11 +61,14 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         """Empty until the first start, then one element. All sandboxes in this network share the list."""
 
     def _deliver_to_kernel(self, packet: Packet, now: float) -> None:
-        """Deliver a packet from the host's stack to real programs."""
+        """Pass a packet from the emulated host's network stack to the containers with `--network host`."""
         self._to_kernel(self._mac + ROUTER_MAC + ethernet.IPV4 + packet.emit(), now)
 
     def _handle_kernel_frame(self, frame: bytes, now: float) -> None:
-        """Handle a frame from a real program: answer ARP, and pass IPv4 to the host's stack."""
+        """Handle a frame sent by a container with `--network host`.
+
+        ARP requests are answered directly, and IPv4 packets are passed to the emulated host's network stack.
+        """
         try:
             if frame[12:14] == ethernet.ARP:
                 self._answer_arp(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
@@ -109,9 +112,10 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         return devices + ports
 
     def _on_links_changed(self) -> None:
-        """Tell the keeper that the host's network devices have changed, so that containers see the change.
+        """Send the emulated host's current network devices to the keeper, for `--network host` containers.
 
-        This does not wait, but the keeper applies the change before it starts another program.
+        This does not wait for a response. The keeper handles requests in order, so any program that starts
+        later sees the new devices.
         """
         if self._made:
             with contextlib.suppress(KeeperError):  # then the network has gone with the keeper
@@ -130,7 +134,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
             )
 
     async def _listening_ports(self) -> list[ListeningPort]:
-        """Return the ports on which real programs listen. Raises OSError."""
+        """Return the ports on which real programs with `--network host` are listening. Raises OSError."""
         keeper = await self._keeper()
         ports = await keeper.run_request(NetworkRequestHandlers.listening, name=self.network)
         return [(protocol, address, port) for protocol, address, port in ports]

@@ -119,7 +119,7 @@ class HostNetworkPortSynchronizer:
         return await SocketStream.connect(await self._open_socket(kind), (LOCALHOST, port))
 
     def close(self) -> None:
-        """Close all ports."""
+        """Stop synchronizing ports, and close the sockets that were opened to forward or reserve them."""
         self._following.cancel()
         if self._tunnel is not None:
             self._tunnel[1].close()

@@ -32,9 +32,10 @@ _numbers = itertools.count(1)
 
 
 class NetworkNamespaceSandbox(Sandbox):
-    """A Sandbox backed by a network namespace. The files for /etc are written below ``directory``.
+    """The network sandbox of a real container, implemented as a Linux network namespace.
 
-    Changes reach the kernel only when ``apply_pending_changes`` is called.
+    Changes to its interfaces and routes reach the kernel only when ``apply_pending_changes`` is called.
+    Generated files such as the container's /etc/hosts are written below ``directory``.
     """
 
     def __init__(

@@ -1,6 +1,6 @@
-"""Describes a container for crun: the file config.json (opencontainers/runtime-spec, config.md).
+"""Builds config.json, which describes a container to crun (opencontainers/runtime-spec, config.md).
 
-A pure function of what the user asked for and what the node has prepared.
+The result is computed from the container's options and from the files that the node has prepared for it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,10 @@ class OciConfigInputs:
 
 
 def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[str, Any]:
-    """Build config.json. Raises InvalidParameter, Failed."""
+    """Build the OCI config.json from which crun starts a container.
+
+    Raises InvalidParameter or Failed if one of the container's options is invalid or unsupported.
+    """
     spec, directory = program.container.spec, prepared.directory
     host = spec.host_config
     rights = compute_security_settings(spec, prepared.machine)
@@ -211,7 +214,10 @@ def _secret_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any]
 
 
 def _entry_for_requested_mount(point: MountPoint) -> dict[str, Any]:
-    """Build the entry for one of the user's mounts. Bind mounts are always nosuid and nodev."""
+    """Build the OCI config.json entry for a volume, bind mount or tmpfs that the user has requested.
+
+    Bind mounts always get the options nosuid and nodev.
+    """
     access = "ro" if point.read_only else "rw"
     if point.type == "tmpfs":
         quiet = [option for option in _QUIET if option.removeprefix("no") not in point.options]

@@ -1,6 +1,6 @@
 """Has the keeper mount a fault-injecting FUSE server (keeper/disk/) over each data folder's volume.
 
-Such a volume is called watched.
+In the code, a "watched" volume is a volume that has such a FUSE mount.
 """
 
 from __future__ import annotations

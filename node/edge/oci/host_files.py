@@ -114,7 +114,10 @@ class EmulatedHostFileProvider:
     _closing: set[asyncio.Task[None]] = field(default_factory=set)
 
     async def create_for_container(self, container: ContainerRecord, directory: Path) -> None:
-        """Create the host's files and the Docker socket that a starting container mounts. Raises Failed."""
+        """Create the emulated host's files that a starting container bind-mounts, such as docker.sock.
+
+        Raises Failed if they cannot be created.
+        """
         paths = {mount.host_path for mount in container.mounts} - {"", DEVICES, SHARED_MEMORY}
         try:
             if paths - {RUN, SOCKET}:

@@ -109,7 +109,10 @@ def pid_limit_hooks(host_config: Mapping[str, Any], machine: MachineProperties) 
 
 
 def device_mappings(host_config: Mapping[str, Any]) -> Sequence[tuple[str, str]]:
-    """Return each `--device` as (path on this machine, path in the container). `--gpus` is refused."""
+    """Return a container's `--device` options as pairs of (path on this machine, path in the container).
+
+    Raises Failed if a device is missing or not allowed, or if the container requests `--gpus`.
+    """
     if requests := host_config.get("DeviceRequests"):
         kinds = " ".join(f"[{' '.join(kind)}]" for kind in requests[0].get("Capabilities") or ())
         driver = requests[0].get("Driver", "")

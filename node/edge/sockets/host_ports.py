@@ -36,10 +36,11 @@ Place = tuple[str, ...]
 
 
 class MachinePortPublisher:
-    """Makes an emulated host's ports reachable from this machine (RealMachinePortPublisher).
+    """Makes an emulated host's ports reachable from the real machine, by listening on real sockets.
 
-    ``address`` is the node's real IP address, and ``lan_address`` is the host's address on the emulated LAN.
-    ``on_partly_open(port, reason)`` is called if a port cannot be bound at all its real addresses.
+    It implements RealMachinePortPublisher. ``address`` is the node's real IP address, and ``lan_address`` is
+    its address on the emulated LAN. ``on_partly_open(port, reason)`` is called if binding a port fails on one
+    or more of the real addresses.
     """
 
     def __init__(self, address: str, lan_address: str, on_partly_open: Callable[[int, str], None]) -> None:
@@ -125,10 +126,10 @@ class MachinePortPublisher:
 
 
 class ForwardedMachinePort:
-    """A port of this machine that forwards to a port of an emulated host.
+    """A listening port on the real machine that forwards to a port of an emulated host.
 
-    Addresses that are in use are retried in the background. The port adds itself to ``registry`` until it is
-    closed.
+    If the port is already taken at one of its IP addresses, binding is retried in the background. The object
+    stays in ``registry``, the collection of open ports, until it is closed.
     """
 
     def __init__(

@@ -67,7 +67,10 @@ def _route_type(family: int, address: str) -> int:
 
 
 class RealInternetConnector:
-    """Opens real connections to the internet on behalf of containers (Internet in node/interfaces.py)."""
+    """Opens real connections to the internet on behalf of containers.
+
+    It implements InternetConnector (node/interfaces.py).
+    """
 
     async def connect(self, protocol: str, address: str, port: int) -> SocketStream:
         require_remote_address(address)

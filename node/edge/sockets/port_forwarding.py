@@ -49,7 +49,7 @@ class TcpForwarder:
         self._clients: dict[asyncio.Task[None], None] = {}
 
     def serve(self, listening: Iterable[socket.socket]) -> None:
-        """Accept connections on these sockets."""
+        """Start to accept TCP clients on the ``listening`` sockets, and proxy them in the background."""
         for listener in listening:
             self._sockets.append(listener)
             self._start_accepting(listener)
@@ -119,7 +119,7 @@ class UdpForwarder:
         """The client that has been idle longest comes first, and makes room if the table is full."""
 
     def serve(self, bound: Iterable[socket.socket]) -> None:
-        """Receive datagrams on these sockets."""
+        """Start to forward the datagrams that arrive on the ``bound`` sockets into the emulated network."""
         for receiver in bound:
             self._sockets.append(receiver)
             asyncio.get_running_loop().add_reader(receiver, self._receive_datagrams, receiver)

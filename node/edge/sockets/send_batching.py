@@ -96,9 +96,10 @@ class SendBatcher:
 
 
 def _fits_in_batch(batch: list[bytes], size: int) -> bool:
-    """Return whether a datagram of ``size`` bytes can join a batch.
+    """Return whether a datagram of ``size`` bytes can be sent in the same system call as ``batch``.
 
-    All datagrams of a batch have the same length. Only the last may be shorter, but not empty.
+    UDP_SEGMENT requires datagrams of equal length, except that the last may be shorter. It cannot send an
+    empty datagram.
     """
     full, count = len(batch[0]), len(batch) + 1
     return 0 < size <= full == len(batch[-1]) and count <= TOGETHER_MAX and count * full <= TOGETHER_BYTES_MAX

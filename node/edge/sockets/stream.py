@@ -14,7 +14,7 @@ READ_BYTES_MAX = 256_000
 class SocketStream:
     """Wraps a connected socket for asynchronous reading and writing.
 
-    It implements Stream (node/interfaces.py) and ByteStream (node/stack/name_sockets.py).
+    It implements ProgramConnection (node/interfaces.py) and ByteStream (node/stack/name_sockets.py).
     """
 
     def __init__(self, connection: socket.socket) -> None:

@@ -139,8 +139,8 @@ class UdpUnderlay:
     ) -> bool:
         """Send a delayed datagram, to be delivered at the monotonic time ``due``, at most 1 ms from now.
 
-        A node on this machine gets the datagram at once over a Unix socket, and holds it until then. For any
-        other destination, this node holds it.
+        If the destination node is on the same machine, the datagram is sent at once over a Unix socket, and
+        the receiver delays it. Otherwise the datagram is queued, and sent at ``due``.
         """
         if self._batcher is not None and (
             link := self._links.link_to((destination, self._udp_ports[channel]))
@@ -252,7 +252,7 @@ class DatagramReceiver:
     )
 
     def read(self) -> None:
-        """Drain the socket, and deliver a batch of datagrams."""
+        """Move the UDP socket's waiting datagrams into the queue, and start to deliver them to the node."""
         self._drain_socket()
         if not self._is_due:
             self._deliver_batch()

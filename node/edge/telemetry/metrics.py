@@ -30,7 +30,7 @@ Take = Callable[[], NodeMetrics | None]
 
 
 def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
-    """Convert a snapshot to Prometheus metrics; docs/observing.md lists them."""
+    """Convert a snapshot of a node's metrics to the Prometheus metrics that docs/observing.md lists."""
     frames = snapshot.frames
     moved = {
         "transmitted": frames.transmitted,
@@ -98,7 +98,7 @@ def _latency_metrics(name: str, what: str, latencies: Sequence[Latency]) -> Iter
 
 
 class PrometheusSnapshotCollector:
-    """A prometheus_client collector for the metrics of one snapshot."""
+    """A prometheus_client collector that reports a fixed snapshot of a node's metrics."""
 
     def __init__(self, snapshot: NodeMetrics) -> None:
         self._snapshot = snapshot

@@ -40,7 +40,10 @@ LOCK_TICKS = 100
 
 
 class Opened(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """The record that a node writes when it opens an output journal. It lists the existing containers."""
+    """The first record that a node writes after opening a file in which it logs its containers' output.
+
+    The record lists the containers that exist at that moment.
+    """
 
     containers: tuple[Named, ...]
     """All of the node's containers at this moment."""
@@ -49,7 +52,7 @@ class Opened(msgspec.Struct, frozen=True, tag=True, array_like=True):
 
 
 class Closed(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """A journal record which says that the node has ended, and all its containers' output is written."""
+    """The record that a node appends to its log of container output at shutdown, to mark it as complete."""
 
     at: float
 
@@ -100,7 +103,10 @@ class ContainerOutputJournalWriter:
         """By container: when its last start began, and when the node could read its pipes."""
 
     def subscribe_to_output(self, agent: Agent) -> None:
-        """Subscribe to the agent's container output. Call this before the agent starts."""
+        """Start to copy the output of the node's containers into the journal files.
+
+        Call this before starting ``agent``, which runs the containers, so that no output is missed.
+        """
         self._agent = agent
         subscribe_to_container_output(
             agent.instances, agent.container_records, agent.events, time.monotonic, self._write
@@ -120,7 +126,10 @@ class ContainerOutputJournalWriter:
         self._read_pipes()
 
     def close(self) -> None:
-        """Write the remaining output and a Closed record, once all programs have exited."""
+        """Write the containers' remaining output and an end marker to the journal files, and close them.
+
+        Call this after all containers have exited.
+        """
         self._read_pipes()
         for path in list(self._files):
             self._append_record(path, Closed(time.monotonic()))

@@ -76,7 +76,7 @@ class AuthorizationInterceptor(grpc.aio.ServerInterceptor):
         self._telemetry = telemetry
 
     async def intercept_service(self, continuation: Callable[[Any], Awaitable[Any]], details: Any) -> Any:
-        """Return a handler that checks the caller before it answers."""
+        """Wrap a gRPC method's handler so that it runs only if the caller's certificate permits the call."""
         handler = await continuation(details)
         if handler is None:
             return None

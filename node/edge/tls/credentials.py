@@ -150,7 +150,7 @@ def _read_pem_files(directory: Path) -> PemFiles:
 
 
 def _file_mtimes_and_inodes(directory: Path) -> Stamps:
-    """Return the modification time (ns) and inode of each file, to notice changes."""
+    """Return the mtime (ns) and inode of ca.pem, cert.pem and key.pem, for detecting when they change."""
     stamps = []
     for name in (AUTHORITIES, CERTIFICATE, KEY):
         try:

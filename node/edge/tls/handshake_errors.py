@@ -25,10 +25,11 @@ NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LO
 async def diagnose_handshake(
     address: str, credentials: ReloadingTlsCredentials | None, now: float, server_name: str = ""
 ) -> str:
-    """Try a TLS handshake, and describe which side refuses it and why; "" if it works or nobody answers.
+    """Try a TLS handshake with the server at ``address``, and explain which side refuses it and why.
 
-    ``address`` is "host:port"; its certificate must be for the host, or for ``server_name``. ``now`` is in
-    seconds since 1970.
+    Returns "" if the handshake succeeds or the server does not answer. ``address`` is "host:port". The
+    server's certificate is checked against ``server_name`` if given, and otherwise against the address.
+    ``now`` is in seconds since 1970.
     """
     host, _, port = address.rpartition(":")
     alert = "good-bye"

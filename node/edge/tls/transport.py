@@ -99,9 +99,10 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
     # -- as a transport ---------------------------------------------------------------------------
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        """Return transport details, as in asyncio.
+        """Implement asyncio's Transport.get_extra_info().
 
-        All names but "ssl_object" are looked up on the TCP layer.
+        For "ssl_object", return the connection's SSL object. Pass any other ``name`` on to the underlying TCP
+        transport.
         """
         return self._tls if name == "ssl_object" else self._tcp.get_extra_info(name, default)
 

@@ -34,7 +34,10 @@ HEAP_BLOCK_BYTES = 8 << 20
 
 @dataclass(slots=True, eq=False)
 class VethEnd:
-    """The outer end of a container's veth pair. ``transmit`` gets all frames that the container sends."""
+    """The end of a container's veth pair that lies outside the container.
+
+    The callback ``transmit`` is called with each frame that the container sends.
+    """
 
     name: str
     number: int
@@ -241,5 +244,5 @@ class VethPortLink:
         self._wires.send_to_container(self._name, frame, now)
 
     def close(self) -> None:
-        """Disconnect the interface from its port."""
+        """Stop relaying frames between the container's interface and its switchboard port."""
         self._wires.stop_relaying(self._name)

@@ -99,7 +99,10 @@ class FuseInodeTable:
         return _ATTRIBUTES.pack(inode.number, status.st_size, status.st_blocks, *seconds, *rests, *rest)
 
     def build_lookup_reply(self, inode: Inode, cache_s: int = CACHE_S) -> bytes:
-        """Return the FUSE lookup reply (fuse_entry_out) for an inode, and count the kernel's reference."""
+        """Build the reply to a FUSE lookup that has found ``inode`` (struct fuse_entry_out).
+
+        The reply gives the kernel a reference to the inode, so the inode's lookup count is incremented.
+        """
         answer = pack("=4Q8x", inode.number, 0, cache_s, CACHE_S) + self.packed_attributes(inode)
         self.by_id[inode.number] = inode
         inode.lookups += 1

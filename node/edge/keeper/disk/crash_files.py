@@ -70,7 +70,7 @@ class CrashPointFile:
         self._armed.unlink(missing_ok=True)
 
     def close(self) -> None:
-        """Remove the crash point, so that the disk accepts changes again."""
+        """Remove the crash point. If it has triggered, this also lets programs modify their volumes again."""
         self.disarm()
         self._hit.unlink(missing_ok=True)
 

@@ -73,7 +73,7 @@ class _UnsyncedChangeTracker:
                 self._purge_trashed_file_if_unneeded(removed_number)
 
     def sync_all(self) -> None:
-        """Make all changes of the folder durable."""
+        """Emulate a sync of the whole data folder, so that a power failure cannot undo any earlier change."""
         self.log.mark_all_durable()
         self.names = UnsyncedDirectoryChanges()
         for number in list(self.inodes.trashed):

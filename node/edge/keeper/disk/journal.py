@@ -14,9 +14,9 @@ from .undo_log import Entry, UndoLog
 
 
 class Ext4JournalEmulator:
-    """Tracks what ext4's journal would have committed.
+    """Tracks which unsynced changes would survive a power failure on ext4, because of its journal.
 
-    Each method must be called before the change that it describes. All methods raise OSError.
+    Call each method just before performing the corresponding file operation. Any method may raise OSError.
     """
 
     def __init__(self, log: UndoLog) -> None:
@@ -59,5 +59,5 @@ class Ext4JournalEmulator:
 
 
 def is_commit_due(log: UndoLog, now_ns: int) -> bool:
-    """Return whether ext4 would have committed its journal by now, given the oldest uncommitted change."""
+    """Return whether the oldest uncommitted change is at least as old as ext4's journal commit interval."""
     return now_ns - next(iter(log.uncommitted.values()), now_ns) >= COMMIT_NS

@@ -46,7 +46,7 @@ _FROM_CACHE, _PUNCH_HOLE = 1, 2
 class _DelayedSync:
     """A pending fsync request that a slow-disk fault delays.
 
-    Its data becomes durable only when it completes.
+    Until the request completes, a power failure can still lose the data that is being synced.
     """
 
     due: float
@@ -89,7 +89,7 @@ class VolumeFuseServer:
         """The syncs that a slow disk delays: at most one for each waiting thread."""
 
     def serve(self) -> None:
-        """Answer requests until the volume is unmounted, or has lost its power."""
+        """Handle FUSE requests until the volume is unmounted or an emulated power failure hits it."""
         view = memoryview(bytearray(WRITE_BYTES_MAX + 4096))
         device, buffers, counters, folder = self._device, [view], self._counters, self._folder
         log, trim = folder.log, folder.inodes.close_oldest_descriptors

@@ -82,7 +82,10 @@ class FuseVolumeStatusWriter:
         self.counters = memoryview(mmap.mmap(file, _COUNTERS.size)).cast("Q")
 
     def record_mount(self, lost: LostChanges) -> None:
-        """Record a new mount of the volume, and the changes that were ``lost`` since the previous mount."""
+        """Update a volume's status files when the volume is mounted.
+
+        ``lost`` describes the changes that were discarded if a power failure ended the previous mount.
+        """
         losses = dict(list(_read_lost_changes(self._directory).items())[1 - LOSSES_MAX :])
         first_paths = [path[:PATH_LENGTH_MAX] for path in lost.paths[:PATHS_MAX]]
         losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths)
@@ -97,7 +100,7 @@ class FuseVolumeStatusWriter:
         self.counters[_STARTED] = time.time_ns()
 
     def record_unmount(self) -> None:
-        """Record that the server ends because the volume was unmounted."""
+        """Record in the status file that the FUSE server is exiting because its volume was unmounted."""
         self.counters[_STARTED] = 0
 
 

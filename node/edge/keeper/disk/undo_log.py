@@ -82,7 +82,10 @@ class UndoLog:
         os.close(self._file)
 
     def record_old_size(self, inode: int, size: int) -> FileStateAtLastSync:
-        """Record the size of a file, before its first change since a sync."""
+        """Save a file's size in the undo log, so that a power failure can restore it.
+
+        Call this before the file is first modified after a sync.
+        """
         flushed = WritebackState(size, time.monotonic_ns())
         self._append_to_file(_HEAD.pack(_SIZE, inode, size, 0) + _encode_writeback_record(inode, flushed))
         self.files[inode] = synced = FileStateAtLastSync(size, FileSizesSinceSync(size), flushed=flushed)
@@ -142,7 +145,10 @@ class UndoLog:
         _forget_directory_changes(self, data)
 
     def record_old_owner(self, inode: int, owner: Owner) -> None:
-        """Record mode and owner of an inode, before their first change since a sync."""
+        """Save an inode's mode and owner in the undo log, so that a power failure can restore them.
+
+        Call this before the first chmod or chown after a sync.
+        """
         self._append_to_file(_pack_record(_OWNED, inode, 0, _OWNER.pack(*owner)))
         self.owners[inode] = owner
 
