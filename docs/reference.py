@@ -36,7 +36,7 @@ Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its
 FAULTS = """\
 ## Steps for faults
 
-These inject the [faults](faults.md) of `shoal chaos`. All of them have:
+These steps inject the [faults](faults.md) of `shoal chaos`. Each of them accepts the following keys:
 """
 TYPES = {"string": "text", "boolean": "true or false", "integer": "integer", "number": "number"}
 

@@ -24,7 +24,7 @@ def expand_variables_and_quotes(
 ) -> str:
     """Expand the variables in ``text`` and remove its quotes. Raises InstructionError.
 
-    >>> expand('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})
+    >>> expand_variables_and_quotes('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})
     'nobody lives in /root'
     """
     return _WordExpander(text, variables, escape).expand_until("", 0, is_quoted=not has_quotes)

@@ -59,7 +59,7 @@ class GuestToHostConnection:
         self.send(Deployed())
         fcntl.ioctl(self._file, BRANCH)
         asked = self.receive()
-        assert isinstance(asked, Play), "GuestMachine.play sends it with the kernel's order"
+        assert isinstance(asked, Play), "queue_play_request sends it with the kernel's order"
         with open("/dev/urandom", "wb", buffering=0) as pool:  # random(4)
             pool.write(asked.seed.to_bytes(8))
             fcntl.ioctl(pool, RNDRESEEDCRNG)

@@ -222,7 +222,7 @@ class LoseReplyStep(FaultStep, tag="lose-reply", frozen=True, kw_only=True):
         "lose-reply",
         """Deliver a request that has this word, and reset its connection in place of the reply.
 
-        Every second such request is answered, so that a retry succeeds.
+        Only every other matching request loses its reply, so that a retry succeeds.
 
         shoal chaos lose-reply POST --container web --to payments
         shoal chaos lose-reply COMMIT --container web --port 5432
