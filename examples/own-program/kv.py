@@ -42,8 +42,9 @@ class Member(BaseHTTPRequestHandler):
         value = self.rfile.read(int(self.headers["Content-Length"])).decode()
         copied, _, key = self.path.strip("/").rpartition("/")
         values[key] = value
-        for host in [] if copied else MEMBERS:
-            others.submit(copy, host, key, value)
+        if not copied:
+            for host in MEMBERS:
+                others.submit(copy, host, key, value)
         self.answer("stored")
 
     def answer(self, text):

@@ -72,19 +72,23 @@ class Runtimes:
         reason = ""
         for runtime in [self._runtime_by_name(wanted)] if wanted else list(self._runtimes.values()):
             error = await runtime.unavailable_reason(image, mounts)
-            if runtime.name == "simulated":
-                error = error or _describe_unsupported_host_mount(mounts)
+            if runtime.name == "simulated" and not error:
+                try:
+                    _check_stub_program_mounts(mounts)
+                except InvalidParameter as refusal:
+                    error = str(refusal)
             if not error:
                 return runtime, f"{NO_REAL_PROGRAMS}: {reason}" if reason else runtime.notice
             reason = reason or error
         raise InvalidParameter(f"cannot run the image {image.name}: {reason}")
 
 
-def _describe_unsupported_host_mount(mounts: Sequence[MountPoint]) -> str:
-    """Return an error message if a container mounts a path that is available only to real programs.
+def _check_stub_program_mounts(mounts: Sequence[MountPoint]) -> None:
+    """Raise InvalidParameter if a container mounts a path that is available only to real programs.
 
     This applies to most paths of the emulated host, because a stub program would see the real machine's files
-    there instead. Return "" if stub programs can use all the mounts.
+    there instead.
     """
     paths = [mount.source for mount in mounts if mount.host_path not in ("", DEVICES, SHARED_MEMORY)]
-    return f"only real programs, in a live cluster, can mount {paths[0]} of their host" if paths else ""
+    if paths:
+        raise InvalidParameter(f"only real programs, in a live cluster, can mount {paths[0]} of their host")

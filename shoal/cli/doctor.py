@@ -24,7 +24,7 @@ from shoal.cluster.live.versions import (
     read_program_version_text,
 )
 from shoal.cluster.record import ClusterError, home, make_private_directory
-from shoal.guest.kernel.build import kernel_cache_entry, why_kernel_cannot_be_built
+from shoal.guest.kernel.build import check_kernel_can_be_built, kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
 from shoal.guest.modes import why_no_fast_mode
 from shoal.maelstrom.programs import node_js
@@ -38,7 +38,7 @@ from shoal.node.edge.oci.probe import (
     check_real_container_support,
     probe_limitable_resources,
 )
-from shoal.node.errors import NodeError
+from shoal.node.errors import NodeError, Unavailable
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import Limit
 from shoal.simulator.kernel.fork_server import ForkServer
@@ -256,8 +256,10 @@ def _check_guest_kernel() -> DoctorCheckResult:
         if reason := why_no_fast_mode(kernel):
             return DoctorCheckResult("warning", f"it runs in its safe mode, which is slower: {reason}")
         return DoctorCheckResult("ok", f"Linux {kernel.version} plays real programs from a seed")
-    if reason := why_kernel_cannot_be_built():
-        return DoctorCheckResult("warning", f"real programs cannot run on virtual time: {reason}")
+    try:
+        check_kernel_can_be_built()
+    except Unavailable as error:
+        return DoctorCheckResult("warning", f"real programs cannot run on virtual time: {error}")
     return DoctorCheckResult("ok", "it is built when real programs first need it, in a few minutes")
 
 

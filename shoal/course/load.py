@@ -261,15 +261,14 @@ def _find_check_condition_errors(lab: Lab, condition: Condition) -> Iterator[str
     if lab.cluster is None and not (condition.run or condition.fact):
         yield "this condition needs a lab with a cluster"
     hosts = [node for step in condition.steps for _, node in validation.nodes_named_in_step(step)]
+    known_hosts: list[str] = []
+    if lab.cluster:
+        known_hosts = list(node_names(lab.cluster))
     for what, names, known in (
         ("fact", [condition.fact], [*lab.facts]),
         ("run", [condition.run], [*lab.runs]),
         ("invariant", condition.invariants, [kind.name for kind in KINDS]),
-        (
-            "host",
-            [inspection.on for inspection in inspected] or hosts,
-            node_names(lab.cluster) if lab.cluster else (),
-        ),
+        ("host", [inspection.on for inspection in inspected] or hosts, known_hosts),
     ):
         for name in names:
             if name and name not in known:

@@ -18,7 +18,7 @@ from msgspec import structs
 
 from shoal.cluster.live.downloads import has_internet
 from shoal.cluster.testbed.compose import read_model
-from shoal.cluster.testbed.refusals import describe_why_unplayable
+from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Played, Said
@@ -65,8 +65,7 @@ class Experiment:
         of the option --keep, which is not copied into the guest. ``date`` overrides the Unix time at which
         the guest's clock starts.
         """
-        if reason := describe_why_unplayable(scenario, is_guest=True):
-            raise Unsupported(f"this scenario cannot be played here: {reason}")
+        check_scenario_is_playable(scenario, is_guest=True)
         self._progress = progress = progress or Progress()
         downloads = has_internet()
         if scenario.compose and model is None:

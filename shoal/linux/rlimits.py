@@ -48,14 +48,15 @@ def apply(limits: Limits, *, counts_processes: bool) -> None:
     memory = (resource.RLIMIT_DATA, limits.memory_bytes)
     if limits.counts_addresses:
         memory = (resource.RLIMIT_AS, _address_space_bytes() + limits.memory_bytes)
-    for kind, most in (
+    rlimits = [
         memory,
         (resource.RLIMIT_FSIZE, limits.file_bytes),
         (resource.RLIMIT_NOFILE, limits.open_files),
-        *([(resource.RLIMIT_NPROC, limits.processes)] if counts_processes else []),
-        (resource.RLIMIT_CPU, limits.cpu_s),
-        (resource.RLIMIT_CORE, 0),
-    ):
+    ]
+    if counts_processes:
+        rlimits.append((resource.RLIMIT_NPROC, limits.processes))
+    rlimits += [(resource.RLIMIT_CPU, limits.cpu_s), (resource.RLIMIT_CORE, 0)]
+    for kind, most in rlimits:
         _, before = resource.getrlimit(kind)
         lower = most if before == resource.RLIM_INFINITY else min(most, before)
         resource.setrlimit(kind, (lower, lower))

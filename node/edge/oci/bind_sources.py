@@ -57,14 +57,14 @@ class BindMountChecker:
             if mount.type == "tmpfs" or mount.host_path or (mount.type == "volume" and self._is_volume(path)):
                 continue
             if not mount.follows_links and os.path.realpath(path) != mount.source:  # the keeper enforces it
-                raise InvalidParameter(f"{path} cannot be mounted: {NO_LINKS}")
+                raise _mount_error(path, NO_LINKS)
             try:
-                reason = self._unsafe_mount_reason(path, path.resolve(), read_only=mount.read_only)
+                refusal = self._unsafe_mount_error(path, path.resolve(), read_only=mount.read_only)
                 is_missing = not mount.create_source and not path.exists()
             except (OSError, RuntimeError) as error:  # RuntimeError: a symlink loop
-                raise InvalidParameter(f"{path} cannot be mounted: {error}") from None
-            if reason:
-                raise InvalidParameter(f"{path} cannot be mounted: {reason}")
+                raise _mount_error(path, str(error)) from None
+            if refusal is not None:
+                raise refusal
             if is_missing:
                 raise InvalidParameter(
                     f'invalid mount config for type "{mount.type}": bind source path does not exist: {path}'
@@ -79,25 +79,39 @@ class BindMountChecker:
             is_direct and path.match("*/volumes/*/_data") and path.parents[3:4] == (self._directory.parent,)
         )
 
-    def _unsafe_mount_reason(self, path: Path, real: Path, *, read_only: bool) -> str:
-        """Explain why it is unsafe to bind-mount a path into a container, or return "" if it is safe.
+    def _unsafe_mount_error(self, path: Path, real: Path, *, read_only: bool) -> InvalidParameter | None:
+        """Return the error to raise if it is unsafe to bind-mount a path, or None if it is safe.
 
         ``real`` is the same path with symlinks resolved.
         """
         if real.is_socket() or real.name in SOCKETS:
-            return (
+            return _mount_error(
+                path,
                 "it is a socket, with which a program could control this machine; "
-                "/var/run/docker.sock is that of the emulated host"
+                "/var/run/docker.sock is that of the emulated host",
             )
         if real.parts[1:2] in (("proc",), ("sys",)) and not (read_only and len(real.parts) == 2):
-            return f"its files are settings of this machine; all of /{real.parts[1]} can be mounted with :ro"
+            return _mount_error(
+                path,
+                f"its files are settings of this machine; all of /{real.parts[1]} can be mounted with :ro",
+            )
         if self._home.is_relative_to(real):
             whole = "it is" if real == self._home else "it contains"
-            return f"{whole} your home directory; name only the folder that the program needs"
+            return _mount_error(
+                path, f"{whole} your home directory; name only the folder that the program needs"
+            )
         if self._directory.is_relative_to(real) or real.is_relative_to(self._directory):
-            return "it has files of Shoal itself; name another folder, or use a volume (-v NAME:/path)"
+            return _mount_error(
+                path, "it has files of Shoal itself; name another folder, or use a volume (-v NAME:/path)"
+            )
         for folder in (real, *real.parents):
             for name in SOCKETS:
                 if (folder / name).is_socket():
-                    return f"{folder / name} controls programs of this machine; name a folder elsewhere"
-        return ""
+                    return _mount_error(
+                        path, f"{folder / name} controls programs of this machine; name a folder elsewhere"
+                    )
+        return None
+
+
+def _mount_error(path: Path, reason: str) -> InvalidParameter:
+    return InvalidParameter(f"{path} cannot be mounted: {reason}")

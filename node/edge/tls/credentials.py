@@ -21,6 +21,10 @@ from ...errors import Unavailable
 Stamps = tuple[tuple[int, int], ...]
 
 
+class CertificateRejected(Unavailable):
+    """Peers would reject this program's TLS certificate. The error's text is the reason."""
+
+
 @dataclass(frozen=True, slots=True)
 class PemFiles:
     """The contents of ca.pem, cert.pem and key.pem, plus their mtimes and inodes for detecting changes."""
@@ -74,8 +78,8 @@ class ReloadingTlsCredentials:
             _server_configuration(shown), configuration_if_changed, require_client_authentication=True
         )
 
-    def explain_rejection(self, now: float, holder: tuple[str, str] | None = None) -> str:
-        """Return why peers would reject this TLS certificate at the Unix time ``now``; "" if it is valid.
+    def check_certificate(self, now: float, holder: tuple[str, str] | None = None) -> None:
+        """Raise CertificateRejected if peers would reject this TLS certificate at the Unix time ``now``.
 
         If ``holder`` is given as (node name, swarm role), the certificate must also be issued for that
         holder.
@@ -86,14 +90,14 @@ class ReloadingTlsCredentials:
         key_pair = x509.KeyPair(files.certificate, files.key)
         try:
             if reason := x509.certificate_rejection_reason(files.authorities, key_pair, now):
-                return f"it {reason}"
+                raise CertificateRejected(f"it {reason}")
             subject = x509.certificate_info(files.certificate).subject
         except x509.BadCertificate as error:
-            return str(error)
+            raise CertificateRejected(str(error)) from None
         if holder is None or (subject is not None and (subject.name, subject.part) == holder):
-            return ""
+            return
         found = f"{subject.part} {subject.name}" if subject is not None else "nobody in a swarm"
-        return f"it is for {found}, and this is {holder[1]} {holder[0]}"
+        raise CertificateRejected(f"it is for {found}, and this is {holder[1]} {holder[0]}")
 
     def _current_pem_files(self) -> PemFiles:
         """Return the contents of the PEM files, reloading them if they have changed.
@@ -118,12 +122,14 @@ def load_node_credentials(config: NodeConfig, now: float) -> ReloadingTlsCredent
     if config.certificates is None:
         return None
     credentials = ReloadingTlsCredentials(config.certificates)
-    if reason := credentials.explain_rejection(now, (config.name, config.role)):
+    try:
+        credentials.check_certificate(now, (config.name, config.role))
+    except CertificateRejected as rejection:
         raise Unavailable(
-            f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {reason}; "
+            f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {rejection}; "
             f'"shoal certs node {config.name}" makes one where the authority is; '
             "a node that has joined by token joins again (docs/machines.md)"
-        )
+        ) from None
     return credentials
 
 

@@ -15,7 +15,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY
 from ...errors import Unavailable
-from .credentials import ReloadingTlsCredentials
+from .credentials import CertificateRejected, ReloadingTlsCredentials
 
 TIMEOUT_S = 2.0
 NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")
@@ -37,7 +37,7 @@ async def diagnose_handshake(
         context = _client_context(credentials)
     except OSError as error:
         assert credentials is not None
-        defect = credentials.explain_rejection(now) or error
+        defect = _describe_certificate_defect(credentials, now, fallback=str(error))
         return f"the files in {credentials.directory} are of no use: {defect}"
     try:
         async with asyncio.timeout(TIMEOUT_S):
@@ -59,8 +59,17 @@ async def diagnose_handshake(
         return ""
     if credentials is None:
         return f"{address} wants to see a certificate, and this side has none: see the setting certificates"
-    reason = credentials.explain_rejection(now) or f'it says no more than "{alert}"'
+    reason = _describe_certificate_defect(credentials, now, fallback=f'it says no more than "{alert}"')
     return f"{address} refuses the certificate {credentials.directory / CERTIFICATE}: {reason}"
+
+
+def _describe_certificate_defect(credentials: ReloadingTlsCredentials, now: float, *, fallback: str) -> str:
+    """Describe why peers would reject this side's certificate, or return ``fallback`` if it is valid."""
+    try:
+        credentials.check_certificate(now)
+    except CertificateRejected as rejection:
+        return str(rejection)
+    return fallback
 
 
 async def check_store_tls_handshake(

@@ -14,9 +14,9 @@ from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
-    describe_cluster_mismatch,
-    describe_why_unplayable,
-    local_commands_error_message,
+    check_cluster_fits_scenario,
+    check_scenario_is_playable,
+    refuse_local_commands,
 )
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.networks import address_pool_settings
@@ -29,7 +29,6 @@ from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.schema.variables import variable_values_for_seed
-from shoal.scenario.worlds.testbed import Unsupported
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
 """A hook that takes the cluster's name and testbed, and returns a context to play the scenario in."""
@@ -58,12 +57,11 @@ def play(
     Raises Unsupported before starting if the cluster cannot play the scenario, or if the scenario runs
     commands on the user's machine and ``allow_local`` is false. May also raise ClusterError.
     """
-    if reason := describe_why_unplayable(scenario) or (
-        describe_cluster_mismatch(scenario, name) if name else ""
-    ):
-        raise Unsupported(f"this scenario cannot be played here: {reason}")
-    if not allow_local and (reason := local_commands_error_message(scenario)):
-        raise Unsupported(reason)
+    check_scenario_is_playable(scenario)
+    if name:
+        check_cluster_fits_scenario(scenario, name)
+    if not allow_local:
+        refuse_local_commands(scenario)
     scenario = generate_scenario_for_seed(
         scenario, seed
     )  # after the check, so that a refusal does not depend on the seed

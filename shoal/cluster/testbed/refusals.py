@@ -1,4 +1,4 @@
-"""Says why a live cluster cannot play a scenario."""
+"""Refuses scenarios that a live cluster cannot play."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
+from shoal.scenario.worlds.testbed import Unsupported
 
 
-def describe_why_unplayable(scenario: model.Scenario, *, is_guest: bool = False) -> str:
-    """Explain why a scenario cannot run on a live cluster, or return "" if it can.
+def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = False) -> None:
+    """Raise Unsupported if a scenario cannot run on a live cluster.
 
     With ``is_guest``, the check is for a cluster inside the guest kernel rather than directly on this
     machine.
@@ -29,52 +30,64 @@ def describe_why_unplayable(scenario: model.Scenario, *, is_guest: bool = False)
             EngineFeature.LOCAL: f': use "{suggested_command("play --allow-local")}"',
             EngineFeature.CLOCKS: f", except with {simulated}. {CLOCK_ADVICE}",
         }
-        return missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}")
-    return fuse_unavailable_reason() if not is_guest and data_folders.has_data_folders(scenario) else ""
+        raise _unplayable_error(missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}"))
+    if not is_guest and data_folders.has_data_folders(scenario) and (reason := fuse_unavailable_reason()):
+        raise _unplayable_error(reason)
 
 
-def local_commands_error_message(scenario: model.Scenario) -> str:
-    """Return an error message that lists the commands that a scenario runs on the user's machine, or ""."""
+def refuse_local_commands(scenario: model.Scenario) -> None:
+    """Raise Unsupported if a scenario runs commands on the user's machine. The error lists the commands."""
     commands = [
         shlex.join(step.command)
         for step in scenario.timeline
         if isinstance(step, model.ExecStep) and step.local
     ]
     if not commands:
-        return ""
+        return
     listed = "; ".join(dict.fromkeys(commands))
-    return (
+    raise Unsupported(
         f"this scenario runs commands on your own machine: {listed}. "
         f'If you trust it, use "{suggested_command("play --allow-local")}"'
     )
 
 
-def describe_cluster_mismatch(scenario: model.Scenario, cluster: str) -> str:
-    """Return why this running cluster cannot play this scenario, or ""."""
+def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
+    """Raise Unsupported if the running cluster named ``cluster`` cannot play the scenario."""
     entries = require_running_cluster(cluster).nodes
     for step in scenario.timeline:
         if isinstance(step, StoreMemberLostStep) and require_running_cluster(cluster).etcd_members < 2:
-            return (
+            raise _unplayable_error(
                 "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
             )
         if isinstance(step, RemoveNodeStep):
-            return f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
+            raise _unplayable_error(
+                f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
+            )
     if any(network.ingress for network in scenario.networks.values()):
-        return (
+        raise _unplayable_error(
             f'it replaces the ingress network of cluster "{cluster}". Without --name, Shoal starts a new one'
         )
     if scenario.settings:
-        return (
+        raise _unplayable_error(
             f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'
         )
     if len(entries) < scenario.nodes:
-        return f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
+        raise _unplayable_error(
+            f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
+        )
     for entry in entries:
         name = entry.config.name
         if entry.state == "elsewhere":
-            return "its nodes run on other machines"
+            raise _unplayable_error("its nodes run on other machines")
         if not is_process_alive(entry.process):
-            return f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
+            raise _unplayable_error(
+                f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
+            )
         if entry.process is not None and is_stopped_by_signal(entry.process):
-            return f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
-    return ""
+            raise _unplayable_error(
+                f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
+            )
+
+
+def _unplayable_error(reason: str) -> Unsupported:
+    return Unsupported(f"this scenario cannot be played here: {reason}")

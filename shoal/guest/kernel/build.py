@@ -65,17 +65,18 @@ def kernel_cache_entry(source: KernelSource) -> CachedKernel:
     return CachedKernel(CACHE / f"kernel-{hashlib.sha256(b''.join(parts)).hexdigest()[:12]}")
 
 
-def why_kernel_cannot_be_built() -> str:
-    """Describe why this machine cannot build the kernel, and how to fix that; "" if it can."""
+def check_kernel_can_be_built() -> None:
+    """Raise Unavailable if this machine cannot build the kernel. The error says how to fix that."""
     if platform.machine() != "x86_64":
-        return (
+        raise Unavailable(
             f"the guest kernel runs only on x86-64, and this machine is {platform.machine()}: "
             f'play real programs in real time, with "{suggested_command("play")}"'
         )
     missing = [package for tool, package in TOOLS.items() if shutil.which(tool) is None]
     if not Path("/usr/include/stdio.h").exists():
         missing.append("libc6-dev")
-    return f"building the guest kernel needs more tools: {install_command(*missing)}" if missing else ""
+    if missing:
+        raise Unavailable(f"building the guest kernel needs more tools: {install_command(*missing)}")
 
 
 def find_or_build_kernel(
@@ -86,8 +87,7 @@ def find_or_build_kernel(
     entry = kernel_cache_entry(source)
 
     def build(folder: Path) -> None:
-        if reason := why_kernel_cannot_be_built():
-            raise Unavailable(reason)
+        check_kernel_can_be_built()
         if shutil.disk_usage(folder).free < FREE_BYTES:
             raise Unavailable(f"building the guest kernel needs {FREE_BYTES / 1e9} GB in {CACHE}: free some")
         progress.log(

@@ -179,9 +179,9 @@ def _choose_unreserved_address(
 ) -> Any:
     """Choose an endpoint's IP address as Shoal 0.3.0 did, avoiding addresses in uncommitted transactions."""
     race = races.get((network.id, seen[-1]))
-    reserved = {
-        address: owner for owner, address in (race.addresses if race else {}).items() if owner != endpoint
-    }
+    reserved = {}
+    if race:
+        reserved = {address: owner for owner, address in race.addresses.items() if owner != endpoint}
     return today(view, network, endpoint, ChainMap(reserved, seen[0]), *seen[1:])
 
 
