@@ -1,5 +1,7 @@
 """The errors of a store.
 
+Each row below shows an exception, below its base class, and its meaning:
+
     StoreError
     ├── StoreUnavailable            the store was not reached, and nothing was changed
     ├── WriteOutcomeUnknown         a write got no response, so it may or may not have been applied

@@ -1,5 +1,7 @@
 """The exceptions that a node reports to its users. Any other exception that reaches a user is a bug.
 
+Each row below shows an exception, below its base class, and its meaning:
+
     NodeError
     ├── InvalidParameter   the request is invalid
     ├── NotFound           the request names something that does not exist

@@ -1,5 +1,7 @@
 """Defines the request that a route receives, and the three kinds of response that it returns.
 
+Each row below shows a response class and what it sends to the client:
+
     Response            status, headers, the whole body
     StreamingResponse   the headers at once, then the body in chunks
     HijackResponse      the connection becomes a two-way stream of bytes (attach, exec)

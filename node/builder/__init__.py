@@ -1,5 +1,7 @@
 """Makes new images: `docker build`, `commit` and `import`.
 
+Each row below shows a module and its job:
+
     dockerfile.py   parses a Dockerfile into instructions
     words.py        expands variables and removes quotes
     stages.py       groups the instructions into build stages

@@ -1,5 +1,7 @@
 """The forwarding database: where each MAC address is reached (IEEE 802.1D-2004, section 7.9).
 
+Each row below shows a kind of entry, then where such entries come from and how they change:
+
 static    configured entries: they never age, and learning does not change them
 learned   source addresses of frames: they age, and move when they are seen elsewhere
 """

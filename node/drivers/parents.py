@@ -1,5 +1,7 @@
 """The parent interfaces of macvlan and ipvlan networks, and what the two drivers have in common.
 
+Each row below shows an example of a parent's name and the interface that the name stands for:
+
 eth0             the LAN, untagged; it always exists
 eth0.10          VLAN 10 of the LAN (802.1Q)
 dm-1a2b3c4d5e6f  a dummy interface, for a network without a parent; di-... for ipvlan

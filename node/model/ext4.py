@@ -5,7 +5,8 @@ The idea
 
 The strict model trusts only syncs, so it also finds bugs that ext4 hides. This model answers the next
 question: can the loss happen on an ordinary Linux server? It works on the same record of a file, and adds
-what ext4 stores without being asked:
+what ext4 stores without being asked. Each row below shows a part of the file system's state and when it
+reaches the disk:
 
     journal     keeps names, owners and truncates in order. It commits at each sync, and after 5 s
     content     is written back after 30 s, or at once if the file replaces another one (auto_da_alloc)

@@ -1,5 +1,7 @@
 """Describes images (opencontainers/image-spec, config.md).
 
+Each row below shows a part of an image's record and what it holds:
+
 ImageRecord       what a host stores: tags and digests, and
   |-- document    the image's JSON, byte for byte as received; its digest is the image's id
   |     |-- config    defaults for containers: command, environment, ports ...

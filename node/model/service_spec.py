@@ -1,5 +1,7 @@
 """The service spec, in exactly the JSON form that both the Engine API and the store use.
 
+Each row below shows fields of the spec, below their parent, with a note on some of them:
+
     ServiceSpec
       +-- task_template: TaskSpec             what each task runs; a task restarts if this changes
       |     +-- container_spec: TaskContainerSpec

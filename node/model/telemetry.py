@@ -1,5 +1,7 @@
 """The telemetry that a node publishes over MQTT (docs/observing.md).
 
+Each row below shows a topic, the type of its messages, and how they are published:
+
     shoal/CLUSTER/NODE/state          NodeState   retained; its last will sets "offline"
                       /recent         Recent      retained: the last events, for late subscribers
                       /events/KIND    TelemetryEvent   one for each event, as it happens

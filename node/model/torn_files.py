@@ -12,7 +12,8 @@ the file's size. Appended data needs no copy. At a power failure, this module dr
 could have had, and returns it as a patch to the present file. It does no I/O of its own.
 
 The extremes would be rare if each block were drawn by itself. So a quarter of the draws lose all changes, and
-a quarter keep all, unless the caller demands a loss. The other draws tear the file:
+a quarter keep all, unless the caller demands a loss. The other draws tear the file. Each row below shows an
+aspect of a torn file and its possible state afterwards:
 
     size      is a size that the file has had since its sync, or a multiple of 512 within an appending write
     blocks    each overwritten block is old or new. An old block has zeros behind the old size

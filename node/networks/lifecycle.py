@@ -34,9 +34,10 @@ from .validate_network import check_ip_versions
 
 
 class NetworkChangedConcurrently(Exception):
-    """Raised when the creation of a network must be retried because of a concurrent write to the store.
+    """Raised when a concurrent write to the store changes the settings that a new network would get.
 
-    As a result of that write, the network would get different settings than its driver plugin has accepted.
+    The driver plugin accepts the network's settings before they are committed. If the settings differ at
+    commit time, the plugin has accepted outdated settings, so the creation must be undone and retried.
     """
 
 

@@ -8,7 +8,8 @@ saga (Garcia-Molina and Salem, 1987): a call that undoes it. Where this node cho
 CreateEndpoint, Join), the compensation is persisted before the request. Where the plugin chooses it (a pool,
 an address), it is persisted as soon as the response arrives. The plugin may then return an error or nonsense,
 a transaction may fail, or this node may be killed. In each case a compensation remains whose owner does not
-exist, and ``run_undo_loop`` executes it:
+exist, and ``run_undo_loop`` executes it. Each row below shows a state of the owner and whether the
+compensation is executed in that state:
 
     the owner is in use: being created, or an endpoint that exists   not now
     the owner is an endpoint whose record still exists               not now, nor while a store is down

@@ -3,7 +3,7 @@
     name --find--> address --Plugin.Activate--> what it implements --call--> validated response
 
 Every response is validated. Error messages are the engine's (moby: pkg/plugins/client.go, plugins.go;
-daemon/pkg/plugin/store.go):
+daemon/pkg/plugin/store.go). Each row below shows a kind of failure and its error message:
 
     no such plugin            plugin "x" not found
     cannot be activated       legacy plugin: ...

@@ -1,5 +1,7 @@
 """nc: connects standard input and output to a TCP or UDP port; -l listens.
 
+Each row below shows a client command, the matching server command, and a note:
+
 nc HOST PORT                         nc -l -p PORT        one connection
 echo hello | nc -u -w 1 HOST PORT    nc -u -l -k PORT     -k: keep serving further clients
 """

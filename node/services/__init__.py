@@ -1,5 +1,7 @@
 """Swarm services: the desired state, the leader's orchestration, and running tasks on each node.
 
+Each row below shows a module and its job:
+
 swarm_services.py   wires up these components for one node, and starts them
 services.py         `docker service`: finds services, and writes their specs to the store
 service_changes.py  builds the transactions that create, update and remove services

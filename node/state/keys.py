@@ -1,5 +1,7 @@
 """The key layout of a store. Most keys are one of these prefixes plus an id, such as NETWORKS + id.
 
+Each row below shows a key and what is stored under it:
+
     /shoal/v1/swarm                         the swarm itself: its settings, its authority
     /shoal/v1/nodes/NODE                    a node of the swarm, alive or not
     /shoal/v1/former_nodes/ID               a node that has left, and whose name another node has now

@@ -1,5 +1,7 @@
 """Decodes and validates stored values. The key determines the type of record.
 
+Each row below shows an example of a key and the value that it must hold:
+
     /shoal/v1/networks/...      -> NetworkRecord, with valid subnets, and under its own key
     /shoal/v1/last_address/...  -> text: addresses separated by spaces
 

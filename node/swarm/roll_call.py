@@ -1,6 +1,7 @@
 """Checks whether enough managers are alive right now, by probing them concurrently.
 
-That takes one round trip to the nearest managers. Each manager counts as follows:
+That takes one round trip to the nearest managers. Each row below shows a
+manager's reaction and whether the manager counts as alive:
 
     it answers                          alive
     nothing listens at its address      dead, although its lease is still valid

@@ -1,5 +1,7 @@
 """Creates a certificate authority (CA) and issues certificates, each in its own directory.
 
+Each row below shows a directory, its files, and where the files belong:
+
     authority/   ca.pem, ca-key.pem            the signing key; it stays on this machine
     node-1/      ca.pem, cert.pem, key.pem     to be copied to the machine of node-1
     etcd-1/  bench/  ...

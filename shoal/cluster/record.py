@@ -1,5 +1,7 @@
 """The files of a cluster on this machine, and the record of its processes.
 
+Each row below shows a path in the cluster's directory and its purpose:
+
 ~/.local/state/shoal/NAME/
   cluster.json        the record; every change replaces the file
   supervisor.sock     takes commands for the supervisor

@@ -1,5 +1,7 @@
 """Grades a whole class. Each grade is written as soon as it is ready, so an interrupted run loses none.
 
+Each row below shows output files and who they are for:
+
 GRADES/index.html, grades.csv                                       for the teacher
 GRADES/STUDENT/index.html, results.json, junit.xml, grade.json      for each student
 """

@@ -1,13 +1,17 @@
 """Finds each student's latest submission in a folder exported from a learning platform.
 
-The student is identified by the file or folder name, which looks like this on each platform:
+The name of a file or folder identifies the student. The table shows how each platform names submissions:
 
-Moodle       Ada Lovelace_4711_assignsubmission_file/          or ..._file_answer.sh
-             Group A_12_..., Default group_..., Participant_4711_...     groups, and blind marking
-Canvas       lovelaceada_LATE_4711_90210_answer-1.sh           student id, file id, file name
-             LATE_anon_aB3xZ_90210_answer.sh                   anonymous grading
-Gradescope   submission_4711/ and submission_metadata.yml      in its autograder: submission/ and .json
-by hand      ada/, ada.zip, ada.tar.gz
+    platform    example name                               meaning
+    Moodle      Ada Lovelace_4711_assignsubmission_file/   a folder with a student's files
+                ..._assignsubmission_file_answer.sh        a single file, exported without a folder
+                Group A_12_..., Default group_...          a group's submission
+                Participant_4711_...                       an anonymous submission (blind marking)
+    Canvas      lovelaceada_LATE_4711_90210_answer-1.sh    4711 is the student's id, 90210 the file's id
+                LATE_anon_aB3xZ_90210_answer.sh            an anonymous submission
+    Gradescope  submission_4711/                           submission_metadata.yml names the student
+                submission/                                in the autograder, where the metadata is JSON
+    none        ada/, ada.zip, ada.tar.gz                  a submission that was collected by hand
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """Checks a user's program for correctness, from its clients' history or from its output.
 
+Each row below shows a module and its job:
+
     by_model/           one judge for each model of a workload, which all front ends call
     history.py          records the clients' requests and responses, with their times
     lines.py            parses a history from lines that clients print in containers

@@ -1,5 +1,7 @@
 """Checks container output against a pattern that must match at most N times, at least N times, or never.
 
+Each row below shows an example call and the property that it checks:
+
     at_most(lines, r"leader of term (\\d+)")        one leader for each term
     at_least(lines, r"committed (\\d+)", 3)         each entry is committed by three containers or more
     never(lines, "Traceback")

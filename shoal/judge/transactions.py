@@ -1,5 +1,7 @@
 """Judges transactions on registers and on lists, as in Maelstrom's txn-rw-register and txn-list-append.
 
+Each row below shows a kind of message, an example of its content, and its role in the history:
+
     request     [("r", 1, None), ("append", 1, 6)]        the argument of an operation
     response    [("r", 1, (4, 5)), ("append", 1, 6)]      its result
 

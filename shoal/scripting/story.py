@@ -1,5 +1,7 @@
 """Formats the log before a failure: the script's last actions, and the last lines of each container.
 
+Each row below shows a time, a source (the script or a container), and the action or printed line:
+
 0.013 s  test  docker run --name n1 python
 0.451 s  n1    leader of term 1
 2.310 s  test  docker restart n1

@@ -127,7 +127,10 @@ class TracingControlClient:
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """Request a log from another node, and report the request, but not the streamed response."""
+        """Request a log from the node at ``address``, and return the log as a stream of chunks.
+
+        The request is added to the simulation's trace of requests between nodes. The chunks are not traced.
+        """
         to = self._node_name_at(address)
         self._reporter.report(NodeRequestRecord(self._reporter.node, to, "read log", wanted.decode()))
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)

@@ -1,10 +1,11 @@
-"""Builds and caches the layer directories of the built-in images: each once, for all nodes of the user.
+"""Builds the layer directories of the built-in images, and caches them on disk.
 
-Each layer uses three paths:
+All nodes that a user runs share the cache, so each layer is built only once. Each row below shows one of a
+layer's three paths and its purpose:
 
-    NAME.lock    locked while a node builds the layer; its mtime is the time of last use
-    NAME.new     being built; the next builder deletes what a crash leaves here
-    NAME         complete and immutable
+    NAME.lock    the file that a node locks while it builds the layer; its mtime is the layer's last use
+    NAME.new     the unfinished layer; if a crash leaves it behind, the next build deletes it
+    NAME         the finished layer, which never changes
 """
 
 from __future__ import annotations

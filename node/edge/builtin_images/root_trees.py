@@ -1,5 +1,7 @@
 """Makes the root file systems of the built-in images, from real programs.
 
+Each row below shows the names of images and the contents of their root file system:
+
     host, debian, ubuntu          this machine's /usr, read-only, below a small /etc
     python, traefik/whoami        the same, with a Python interpreter and its packages at their own paths
     nicolaka/netshoot             the same, with the network tools that the machine lacks

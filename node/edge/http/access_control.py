@@ -1,7 +1,8 @@
 """Protects a node's HTTP servers from unauthenticated callers and from cross-origin requests.
 
 Connections are limited in number and duration, and malformed requests are not logged. A web page can make the
-browser send requests to any address of this machine. A node refuses such requests:
+browser send requests to any address of this machine. A node refuses such requests. Each row below shows a
+request header and the reason for refusing it:
 
     Origin: http://evil.example     the page comes from another server
     Host: evil.example              the page's own name now leads to this machine (DNS rebinding)

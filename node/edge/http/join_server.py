@@ -1,5 +1,7 @@
 """Issues certificates to joining nodes over HTTPS. Clients need no certificate to connect.
 
+Each row below shows an HTTP route and what it returns:
+
     GET  /authority      the authority's certificate, which the token's fingerprint names
     POST /certificate    a JoinRequest --> JoinResponse: the certificate, the role, where the store is
 

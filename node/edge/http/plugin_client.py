@@ -1,5 +1,7 @@
 """Finds Docker plugins on this machine and calls them over HTTP (moby: pkg/plugins).
 
+Each row below shows the paths at which a plugin's file may be, and how that file gives the plugin's address:
+
 DIRECTORY/NAME.sock, DIRECTORY/NAME/NAME.sock      the plugin listens there
 DIRECTORY/NAME.spec, DIRECTORY/NAME/NAME.spec      one line: unix:///path or tcp://host:port
 DIRECTORY/NAME.json, DIRECTORY/NAME/NAME.json      {"Name": ..., "Addr": the same}

@@ -1,5 +1,7 @@
 """Asks the kernel how many of the bytes sent to a client the client has not read yet.
 
+Each row below shows a kind of connection and where its byte count comes from:
+
 unix socket             ioctl TIOCOUTQ of this end (unix(7): SIOCOUTQ)
 TCP within this host    the client's receive queue, asked for by its addresses (sock_diag(7))
 TCP from elsewhere      unknown

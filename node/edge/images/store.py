@@ -1,5 +1,7 @@
 """The layer store: one directory in which all hosts of a user share their layers.
 
+Each row below shows a path in that directory and what it is used for:
+
     layer-DIGEST/      files/ to mount, the original blob, layer.json. Complete and immutable
     download-DIGEST/   a partly downloaded blob
     mount-DIGEST/      the files of a RUN --mount=type=cache

@@ -1,5 +1,7 @@
 """Gives each container a cgroup, if systemd has delegated one to the keeper.
 
+Each row below shows a cgroup, below its parent, and its origin or purpose:
+
     shoal-keeper-N.scope     made by systemd-run with Delegate=yes (node/edge/keeper_client/start.py)
       |-- keeper             the keeper: a group with limited children has no processes of its own
       `-- CONTAINER ...      made by crun, with the container's limits

@@ -1,5 +1,7 @@
 """Resolves the settings that are set to "auto", for a node in a container or on a machine of its own.
 
+Each row below shows a setting and how its value is determined:
+
     underlay_address   the source address of the route to the store, or to the manager that the node joins, or
                        else of the default route
     name               the container's name without the cluster's name, or else the machine's host name

@@ -1,5 +1,7 @@
 """Exchanges frames with a packet socket through memory-mapped rings (Linux: networking/packet_mmap.rst).
 
+Each row below shows a kind of slot in the rings and how it is used:
+
     receive slots    written by the kernel, read here, given back one by one
     send slots       written here; one system call sends all that wait for one interface
 

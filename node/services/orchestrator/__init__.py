@@ -3,6 +3,8 @@
 One pass of the orchestrator is called a decision. It reads the view, and returns a transaction to commit
 and the time at which to decide again.
 
+Each row below shows a module and its job:
+
 decide.py       one decision: service by service, then the scheduler, then task history
 context.py      a decision's inputs besides the records: the time, and the leader's observations
 observations.py when a manager saw nodes go down and tasks start

@@ -1,5 +1,7 @@
 """TCP of one stack (RFC 9293), without I/O.
 
+Each row below shows a class, below its owner, and its responsibilities:
+
 TcpLayer              demultiplexing, ports, listeners, timers
   Connection          the state machine, from SYN to TIME_WAIT
     TcpSender         send buffer, windows, retransmission

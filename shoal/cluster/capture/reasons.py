@@ -1,10 +1,12 @@
-"""Explains each step of a packet's path from the tables of the node where it happened.
+"""Explains why a packet took each step of its path, using the network tables of the node that handled it.
 
-sent            the container's route; NAT by its host; the task that a load balancer chose
-answered        the neighbor (ARP) entry
-into a tunnel   the forwarding entry: which node has the MAC address
-delivered       the forwarding entry: which bridge port has it
-dropped         the drop reason, such as a firewall rule
+Each row below shows what happened to the packet, and the information that explains that step:
+
+    sent            the container's route, any NAT by its host, and the task that a load balancer chose
+    answered        the neighbor (ARP) entry that supplied the answer
+    into a tunnel   the forwarding entry that says which node has the destination MAC address
+    delivered       the forwarding entry that says which bridge port has the destination MAC address
+    dropped         the reason for the drop, such as a firewall rule
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """The supervisor's command socket: one JSON request per connection, answered when the command is done.
 
+Each row below shows an example request and its response:
+
     {"command": "restart", "node": "node-2"}, EOF  -->  {}, or {"error": "..."}
     {"command": "start-swarm-store"}, EOF          -->  {"store": "127.0.5.201:2379"}
 

@@ -179,7 +179,10 @@ class Simulation:
         return result
 
     def record_allocated_ids_and_addresses(self) -> Values:
-        """Record the ids, addresses and ports that nodes have allocated since the last call; return them."""
+        """Add newly allocated ids, addresses and ports to the recording, so that a replay can reuse them.
+
+        Return the added values, which are all that the nodes have allocated since this method last ran.
+        """
         choices, world = self.choices, self.world
         if chosen := choices.chosen:
             stores = *world.stores.by_address.values(), *(host.own for host in world.hosts.values())

@@ -2,6 +2,8 @@
 
 Workloads, rules, scripts, Maelstrom and `shoal judge` all call the function ``judge`` in table.py.
 
+Each row below shows a module and its job:
+
 table.py         lists the models, and turns a history into a verdict
 terms.py         defines the options and the result types
 objects.py       judges registers, counters, sets, queues and locks

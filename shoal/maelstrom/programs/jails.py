@@ -1,5 +1,7 @@
 """Gives each node its own jail, so that nodes share no processes, network or writable files.
 
+Each row below shows a path inside the jail and what the node finds there:
+
 /        the node's folder; it survives a crash
 /app     the program's folder, read-only
 /usr     the machine's /usr, read-only

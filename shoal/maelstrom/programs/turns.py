@@ -1,7 +1,8 @@
 """Runs JavaScript, Go, Java and Rust programs on virtual time, through a shim inside the program's process.
 
 A program runs in turns. A turn starts with new input or a due timer, and ends when the program is idle. The
-shim reports each step of a turn on a socket, and the program stands still until the response comes:
+shim reports each step of a turn on a socket, and the program stands still until the response comes. Each row
+below shows a message of this protocol and its meaning:
 
     SHOAL_START=CHANNEL NOW EPOCH SEED PID      in the environment; CHANNEL is the socket's file descriptor
     ready NOW                                   the shim runs, and the program's own code has not begun

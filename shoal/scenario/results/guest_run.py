@@ -64,7 +64,10 @@ class ReplayId:
 
 
 class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
-    """The hashes and settings of a run in the guest kernel, with which a replay is made and verified."""
+    """Describes a run in the guest kernel (user-mode Linux), so that the run can be replayed.
+
+    A replay uses the same settings. Comparing the hashes shows whether it has reproduced the original run.
+    """
 
     id: str
     """The value for `shoal sim --replay`."""

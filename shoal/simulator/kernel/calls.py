@@ -130,9 +130,10 @@ class SyncsItself(Call, frozen=True, tag="syncs_itself"):
 
 
 class Inode(Call, frozen=True, tag="inode"):
-    """Asks for a file's simulated inode number, which, unlike the real number, is the same in every run.
+    """Asks the simulated kernel for the inode number that the program should see for a file.
 
-    ``number`` identifies the file: it is the real inode number plus a fixed offset.
+    Real inode numbers differ between runs, so the kernel returns a simulated number that is reproducible.
+    The field ``number`` says which file is meant: it is the file's real inode number plus a fixed offset.
     """
 
     number: Annotated[int, Meta(ge=0)]

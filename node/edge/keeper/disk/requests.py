@@ -1,5 +1,7 @@
 """Mounts a FUSE server over the files of a volume, in the keeper's mount namespace.
 
+Each row below shows a directory of the volume and its contents:
+
 volumes/NAME/_data      the real files, below the mount
 volumes/NAME/disk/      the undo log, the trash and the status
 """

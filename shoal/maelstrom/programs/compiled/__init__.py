@@ -1,5 +1,7 @@
 """Builds Go, Java and Rust programs from source, each with a shim that speaks the protocol of ../turns.py.
 
+Each row below shows a module and its job:
+
 languages.py    chooses the compiler
 builder.py      runs a compiler, in a jail or as the user
 go.py           patches Go's runtime, and adds shim.go to it
