@@ -60,10 +60,10 @@ def test_json_is_spread_out_and_keeps_its_order() -> None:
 
 
 def test_objects_keyed_by_identities_are_sorted_by_the_name_within() -> None:
-    one, two = "1" * 64, "2" * 64
+    first_id, second_id = "1" * 64, "2" * 64
     texts = {
         normalise(f'{{"{first}": {{"Name": "{a}"}}, "{second}": {{"Name": "{b}"}}}}', {}, "")
-        for first, a, second, b in ((one, "x", two, "y"), (one, "y", two, "x"))
+        for first, a, second, b in ((first_id, "x", second_id, "y"), (first_id, "y", second_id, "x"))
     }
     assert len(texts) == 1
 

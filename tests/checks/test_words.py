@@ -65,7 +65,8 @@ def test_every_path_of_a_source_file_that_is_named_exists():
         f"{path}: {name}"
         for path, text in texts()
         for name in re.findall(r"(?<![\w/.$}-])(?:\w+/)+\w+\.py\b", text)
-        if name.partition("/")[0] in folders and not any(one.endswith(f"/{name}") for one in known)
+        if name.partition("/")[0] in folders
+        and not any(known_name.endswith(f"/{name}") for known_name in known)
     ]
     assert missing == []
 

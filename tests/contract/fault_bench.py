@@ -63,9 +63,9 @@ class Bench:
         """The counts of the last fault, on all nodes."""
         testbed, total = self.swarm._session.testbed, Counter[str]()
         for node in self.swarm.hosts:
-            for one in self.swarm.wait_for(testbed.fault_counts(node)):
-                if one.id == self._fault:
-                    total.update(hits=one.hits, matched=one.matched, own_hits=one.own_hits)
+            for counts in self.swarm.wait_for(testbed.fault_counts(node)):
+                if counts.id == self._fault:
+                    total.update(hits=counts.hits, matched=counts.matched, own_hits=counts.own_hits)
         return total
 
     def counted(self, field: str = "hits") -> int:
@@ -114,4 +114,4 @@ class Bench:
         return self.swarm.now - begun
 
     def networks(self, node: str) -> list[str]:
-        return [one["Name"] for one in self.swarm.request(node, "GET", "/networks")]
+        return [network["Name"] for network in self.swarm.request(node, "GET", "/networks")]

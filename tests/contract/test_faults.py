@@ -42,11 +42,11 @@ STEP_OF = {
 
 
 def numbers(arrivals: list[Arrival]) -> list[int]:
-    return [one.number for one in arrivals]
+    return [arrival.number for arrival in arrivals]
 
 
 def latencies(arrivals: list[Arrival]) -> list[float]:
-    return [one.arrived - one.sent for one in arrivals]
+    return [arrival.arrived - arrival.sent for arrival in arrivals]
 
 
 def is_at_rate(hits: int) -> bool:
@@ -59,9 +59,10 @@ CONTRACTS: dict[str, tuple[str, Callable[[Bench], None]]] = {}
 
 def contract(step: str, *, of_packets: bool = False):
     def register(check):
-        for way in HEADERS if of_packets else ():
-            CONTRACTS[f"{check.__name__}-{way}"] = step, lambda bench, way=way: check(bench, way)
-        if not of_packets:
+        if of_packets:
+            for way in HEADERS:
+                CONTRACTS[f"{check.__name__}-{way}"] = step, lambda bench, way=way: check(bench, way)
+        else:
             CONTRACTS[check.__name__] = step, check
         return check
 
@@ -120,7 +121,7 @@ def corrupt(bench: Bench, way: str) -> None:
     bench.inject("corrupt", way, rate=RATE)
     arrivals, hits = bench.stream(way, lambda hits: COUNT - hits)
     assert is_at_rate(hits)
-    assert all(one.is_intact for one in arrivals)
+    assert all(arrival.is_intact for arrival in arrivals)
     assert len(arrivals) <= COUNT - hits // 2, "a checksum covers nearly all bits that can be flipped"
 
 
@@ -131,15 +132,17 @@ def bandwidth(bench: Bench, way: str) -> None:
     arrivals, _ = bench.stream(way, lambda _: 100, 100, sizes=(500,))
     first = arrivals[0]
     assert numbers(arrivals) == list(range(100))
-    assert all(one.arrived - first.sent >= (one.number + 1) * each_s - ROUNDING_S for one in arrivals)
-    assert min((one.arrived - first.arrived) / one.number for one in arrivals[50:]) < 1.8 * each_s
+    assert all(
+        arrival.arrived - first.sent >= (arrival.number + 1) * each_s - ROUNDING_S for arrival in arrivals
+    )
+    assert min((arrival.arrived - first.arrived) / arrival.number for arrival in arrivals[50:]) < 1.8 * each_s
 
 
 @contract("mtu", of_packets=True)
 def mtu(bench: Bench, way: str) -> None:
     bench.inject("mtu", way, mtu=1000 + HEADERS[way])
     arrivals, hits = bench.stream(way, lambda _: 10, 20, sizes=(1001, 1000))
-    assert ([one.size for one in arrivals], hits) == ([1000] * 10, 10)
+    assert ([arrival.size for arrival in arrivals], hits) == ([1000] * 10, 10)
 
 
 @contract("delay", of_packets=True)
@@ -153,7 +156,7 @@ def two_bandwidths_and_two_delays(bench: Bench, way: str) -> None:
     assert numbers(arrivals) == list(range(200))
     assert min(latencies(arrivals)) >= 0.002 + 0.001 + 0.1 + 0.008 - ROUNDING_S
     if bench.swarm.is_simulated:
-        gaps = [later.arrived - one.arrived for one, later in pairwise(arrivals)]
+        gaps = [later.arrived - earlier.arrived for earlier, later in pairwise(arrivals)]
         assert sum(gaps) / len(gaps) == pytest.approx(0.002, rel=0.05), "the narrower link sets the pace"
 
 
@@ -338,7 +341,11 @@ def lose_reply(bench: Bench) -> None:
 
 
 def test_every_kind_of_fault_has_a_contract() -> None:
-    steps = [one for one in get_args(model.AnyStep) if issubclass(one, FaultStep | model.DiskStep)]
+    steps = [
+        step_type
+        for step_type in get_args(model.AnyStep)
+        if issubclass(step_type, FaultStep | model.DiskStep)
+    ]
     assert {step.__struct_config__.tag for step in steps} == {step for step, _ in CONTRACTS.values()}
     assert set(STEP_OF) == set(get_args(kinds.Kind))
     assert set(STEP_OF.values()) <= {step for step, _ in CONTRACTS.values()}

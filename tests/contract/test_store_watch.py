@@ -82,10 +82,10 @@ async def test_a_watch_may_begin_in_the_past(bench: Bench) -> None:
 
 async def test_two_watches_see_the_same(bench: Bench) -> None:
     start = await commit(bench.store, Put("a", b""))
-    async with bench.store.watch("", start + 1) as one, bench.other.watch("", start + 1) as other:
+    async with bench.store.watch("", start + 1) as watch, bench.other.watch("", start + 1) as other:
         await commit(bench.store, Put("a", b"1"))
         await commit(bench.other, Put("a", b"2"))
-        assert await take(one, 2) == await take(other, 2)
+        assert await take(watch, 2) == await take(other, 2)
 
 
 async def test_no_revision_comes_before_the_first(bench: Bench) -> None:

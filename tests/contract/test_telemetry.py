@@ -61,7 +61,7 @@ async def story_bench(directory: Path) -> AsyncIterator[Bench]:
 
     async def hear(count: int) -> Heard:
         assert len(story.events) == count
-        return [(one.event, {name: str(value) for name, value in one.fields}) for one in story.events]
+        return [(event.event, {name: str(value) for name, value in event.fields}) for event in story.events]
 
     yield Bench(story.telemetry_for_node("node-1"), hear)
 
@@ -80,9 +80,9 @@ async def mqtt_bench(kind: str, directory: Path) -> AsyncIterator[Bench]:
                     while len(heard) < count:
                         message = await anext(reader.messages)
                         assert isinstance(message.payload, bytes)
-                        one = msgspec.json.decode(message.payload, type=TelemetryEvent)
-                        fields = {name: str(value) for name, value in one.fields.items()}
-                        heard.append((f"{one.kind}.{one.action}", fields))
+                        event = msgspec.json.decode(message.payload, type=TelemetryEvent)
+                        fields = {name: str(value) for name, value in event.fields.items()}
+                        heard.append((f"{event.kind}.{event.action}", fields))
                 return heard
 
             yield Bench(telemetry, hear)

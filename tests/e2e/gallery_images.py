@@ -64,10 +64,12 @@ def mongodb() -> dict[str, Made]:
         )
     programs = [prefix / "bin/mongod", prefix / "bin/mongo"]
     needed = subprocess.check_output(["ldd", *programs], text=True)
-    files = {f"opt/bin/{one.name}": one for one in programs}
-    files |= {f"opt/lib/{Path(one).name}": Path(one) for one in re.findall(rf"=> ({prefix}\S+)", needed)}
+    files = {f"opt/bin/{program.name}": program for program in programs}
+    files |= {
+        f"opt/lib/{Path(library).name}": Path(library) for library in re.findall(rf"=> ({prefix}\S+)", needed)
+    }
     layer = archive(
-        entry("data/db/"), *(entry(name, one.read_bytes(), mode=0o755) for name, one in files.items())
+        entry("data/db/"), *(entry(name, source.read_bytes(), mode=0o755) for name, source in files.items())
     )
     common = debian(PACKAGES, ["/usr/lib/python3/dist-packages"])
     return {"mongo:4.2": image([*common, layer], {"Env": [f"{PATH}:/opt/bin"]})}
@@ -75,13 +77,13 @@ def mongodb() -> dict[str, Made]:
 
 def saved(made: Mapping[str, Made]) -> bytes:
     """Images, as `docker load` reads them."""
-    blobs = {name.replace(":", "-"): data for one in made.values() for name, data in one.blobs.items()}
+    blobs = {name.replace(":", "-"): data for image in made.values() for name, data in image.blobs.items()}
     listed = [
         {
             "RepoTags": [name],
-            "Config": one.manifest["config"]["digest"].replace(":", "-"),
-            "Layers": [layer["digest"].replace(":", "-") for layer in one.manifest["layers"]],
+            "Config": image.manifest["config"]["digest"].replace(":", "-"),
+            "Layers": [layer["digest"].replace(":", "-") for layer in image.manifest["layers"]],
         }
-        for name, one in made.items()
+        for name, image in made.items()
     ]
     return archive(entry("manifest.json", json.dumps(listed)), *(entry(*blob) for blob in blobs.items()))

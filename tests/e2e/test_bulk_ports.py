@@ -57,7 +57,7 @@ WAYS = {
 def ask(lab_home: Path, docker_at: Docker) -> Iterator[Ask]:
     cluster = start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
     try:
-        one, two = (node.config.socket_path for node in cluster.nodes)
+        first_socket, second_socket = (node.config.socket_path for node in cluster.nodes)
         with (
             socket.create_server(("127.0.0.1", 0)) as first,
             socket.create_server(("127.0.0.1", 0)) as second,
@@ -66,13 +66,13 @@ def ask(lab_home: Path, docker_at: Docker) -> Iterator[Ask]:
         server = "python", "python", "-c", SERVE
         service = "--name", "echo", "--network", "bulk", "--constraint", "node.hostname==node-2"
         for host, *words in (
-            (one, "network", "create", "-d", "overlay", "--attachable", "bulk"),
-            (one, "run", "-d", "--name", "asks", "--network", "bulk", "python", "sleep", "1000"),
-            (two, "run", "-d", "-p", f"{ports['container']}:80", *server),
-            (one, "service", "create", "-d", *service, "-p", f"{ports['service']}:80", *server),
+            (first_socket, "network", "create", "-d", "overlay", "--attachable", "bulk"),
+            (first_socket, "run", "-d", "--name", "asks", "--network", "bulk", "python", "sleep", "1000"),
+            (second_socket, "run", "-d", "-p", f"{ports['container']}:80", *server),
+            (first_socket, "service", "create", "-d", *service, "-p", f"{ports['service']}:80", *server),
         ):
             assert docker_at(host, *words).code == 0
-        lan_address = docker_at(two, "info", "--format", "{{.Swarm.NodeAddr}}").out.strip()
+        lan_address = docker_at(second_socket, "info", "--format", "{{.Swarm.NodeAddr}}").out.strip()
 
         def attempt(way: str, size: int) -> str:
             client, _, kind = way.partition(" to ")
@@ -80,7 +80,7 @@ def ask(lab_home: Path, docker_at: Docker) -> Iterator[Ask]:
             program = "-c", ASK, address, str(ports.get(kind, 80)), str(size)
             if client == "shell":
                 return subprocess.run([sys.executable, *program], stdout=-1, text=True, check=False).stdout
-            return docker_at(one, "exec", "asks", "python", *program).out
+            return docker_at(first_socket, "exec", "asks", "python", *program).out
 
         for way in WAYS:
             wait_until(lambda way=way: attempt(way, 1), why=f"{way} does not answer")
@@ -102,6 +102,8 @@ def test_transfers_are_intact_under_a_fault(ask: Ask, fault: str) -> None:
     try:
         for way in WAYS:
             ask(way, SIZE // 8)
-        assert any(one["hits"] for one in json.loads(shoal("chaos", "list", "--json", "--name", NAME).stdout))
+        assert any(
+            fault["hits"] for fault in json.loads(shoal("chaos", "list", "--json", "--name", NAME).stdout)
+        )
     finally:
         assert shoal("chaos", "heal", "--name", NAME).returncode == 0

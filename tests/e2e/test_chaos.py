@@ -132,15 +132,15 @@ def test_every_kind_is_injected_listed_and_healed(shoal: Shoal) -> None:
             words,
             here,
         )
-    one = next(iter(asked))
-    assert json.loads(shoal("heal", one, "--json").stdout) == {"healed": [one]}
+    fault_id = next(iter(asked))
+    assert json.loads(shoal("heal", fault_id, "--json").stdout) == {"healed": [fault_id]}
     table = shoal("list").stdout
-    assert one not in table
+    assert fault_id not in table
     assert all(identity in table for identity in list(asked)[1:])
-    again = shoal("heal", one)
+    again = shoal("heal", fault_id)
     assert (again.returncode, again.stderr) == (
         1,
-        f'there is no active fault {one}: "shoal chaos list --name e2e" shows the active ones',
+        f'there is no active fault {fault_id}: "shoal chaos list --name e2e" shows the active ones',
     )
     assert shoal("heal").stderr == f"Healed {len(asked) - 1} faults.\n"
     assert shoal("list").stdout == "No fault is active.\n"

@@ -28,4 +28,6 @@ def test_a_crash_in_a_live_node_fails_the_scenario(lab_home, tmp_path, monkeypat
     (tmp_path / "sitecustomize.py").write_text(PLANT)
     monkeypatch.syspath_prepend(tmp_path)  # nodes inherit the path
     findings = play(parse(SCENARIO)).verdict.findings
-    assert any("in node-2: name server ended with KeyError('planted')" in one.sentence for one in findings)
+    assert any(
+        "in node-2: name server ended with KeyError('planted')" in finding.sentence for finding in findings
+    )

@@ -74,12 +74,12 @@ def pair(lab_home: Path, docker_at: Docker) -> Iterator[Cluster]:
     """A cluster of its own with dt-from on node-1 and dt-to on node-2, which get on by TCP."""
     cluster = start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
     try:
-        one, two = (node.config.socket_path for node in cluster.nodes)
-        assert docker_at(one, "network", "create", "-d", "overlay", "--attachable", "fast").code == 0
+        first_socket, second_socket = (node.config.socket_path for node in cluster.nodes)
+        assert docker_at(first_socket, "network", "create", "-d", "overlay", "--attachable", "fast").code == 0
         run = ("run", "-d", "--network", "fast", "--name")
-        assert docker_at(two, *run, "dt-to", "python", "python", "-c", RECEIVE).code == 0
-        wait_until(lambda: "ready" in docker_at(two, "logs", "dt-to").out)
-        assert docker_at(one, *run, "dt-from", "python", "python", "-c", SEND).code == 0
+        assert docker_at(second_socket, *run, "dt-to", "python", "python", "-c", RECEIVE).code == 0
+        wait_until(lambda: "ready" in docker_at(second_socket, "logs", "dt-to").out)
+        assert docker_at(first_socket, *run, "dt-from", "python", "python", "-c", SEND).code == 0
         yield cluster
     finally:
         stop(NAME)
@@ -104,10 +104,10 @@ def grows(stage: str) -> None:
 def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     pair: Cluster, docker_at: Docker, tmp_path: Path
 ) -> None:
-    one, two = (node.config.socket_path for node in pair.nodes)
+    first_socket, second_socket = (node.config.socket_path for node in pair.nodes)
 
     def received() -> int:
-        return int(docker_at(two, "logs", "--tail", "1", "dt-to").out or 0)
+        return int(docker_at(second_socket, "logs", "--tail", "1", "dt-to").out or 0)
 
     def moves(seconds: float = 0.3) -> bool:
         before = received()
@@ -115,7 +115,7 @@ def test_a_transfer_lives_through_being_watched_cut_and_delayed(
         return received() > before
 
     def ping_ms() -> float:
-        said = docker_at(one, "exec", "dt-from", "ping", "-c", "3", "-i", "0.2", "dt-to").out
+        said = docker_at(first_socket, "exec", "dt-from", "ping", "-c", "3", "-i", "0.2", "dt-to").out
         return min(float(found) for found in re.findall(r"time=([\d.]+)", said))
 
     grows("direct")
@@ -137,8 +137,8 @@ def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     assert ping_ms() < 20
     grows("direct")
 
-    assert docker_at(one, "kill", "--signal", "TERM", "dt-from").code == 0
-    wait_until(lambda: docker_at(two, "logs", "--tail", "1", "dt-to").out.startswith("whole"))
+    assert docker_at(first_socket, "kill", "--signal", "TERM", "dt-from").code == 0
+    wait_until(lambda: docker_at(second_socket, "logs", "--tail", "1", "dt-to").out.startswith("whole"))
 
 
 SCENARIO = """
@@ -178,12 +178,12 @@ def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, 
 
 @pytest.mark.exhaustive
 def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: Docker) -> None:
-    one, two = (node.config.socket_path for node in pair.nodes)
-    assert docker_at(one, "rm", "-f", "dt-from").code == 0
+    first_socket, second_socket = (node.config.socket_path for node in pair.nodes)
+    assert docker_at(first_socket, "rm", "-f", "dt-from").code == 0
     run = ("run", "-d", "--network", "fast", "--name")
-    assert docker_at(two, *run, "dt-hears", "python", "python", "-c", RECEIVE_DATAGRAMS).code == 0
-    wait_until(lambda: "ready" in docker_at(two, "logs", "dt-hears").out)
-    assert docker_at(one, *run, "dt-says", "python", "python", "-c", SEND_DATAGRAMS).code == 0
+    assert docker_at(second_socket, *run, "dt-hears", "python", "python", "-c", RECEIVE_DATAGRAMS).code == 0
+    wait_until(lambda: "ready" in docker_at(second_socket, "logs", "dt-hears").out)
+    assert docker_at(first_socket, *run, "dt-says", "python", "python", "-c", SEND_DATAGRAMS).code == 0
     grows("direct")
 
 
@@ -223,10 +223,10 @@ def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: 
 def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(
     pair: Cluster, docker_at: Docker
 ) -> None:
-    one = pair.nodes[0].config.socket_path
+    first_socket = pair.nodes[0].config.socket_path
 
     def ping() -> int:
-        return docker_at(one, "exec", "dt-from", "ping", "-c", "1", "-W", "1", "dt-to").code
+        return docker_at(first_socket, "exec", "dt-from", "ping", "-c", "1", "-W", "1", "dt-to").code
 
     grows("direct")
     assert shoal("pause", "node-2", "--name", NAME).returncode == 0

@@ -60,13 +60,13 @@ def play(laptop, engine, request):
         text = (laptop.folder / "result.json").read_text()
         assert text, progress
         result = json.loads(text)
-        print(result["headline"], *(one["text"] for one in result["failures"]), progress, sep="\n")
+        print(result["headline"], *(failure["text"] for failure in result["failures"]), progress, sep="\n")
         assert code == ("1" if fails else "0")
         assert not [step for step in result["steps"] if step["problem"]]
         assert not result["undecided"]
         assert not result["broken"]
         assert engine == "play" or result["guest"]["has_repeated"] == fails
-        assert [one["passed"] for one in result["workloads"]] == [not fails]
+        assert [workload["passed"] for workload in result["workloads"]] == [not fails]
         return result
 
     return run
@@ -78,28 +78,34 @@ def step_of(result, kind):
 
 def confirmed(result, kind="write"):
     operations = result["workloads"][0]["operations"]
-    return [one for one in operations if (one["kind"], one["outcome"], one["phase"]) == (kind, "ok", "run")]
+    return [
+        operation
+        for operation in operations
+        if (operation["kind"], operation["outcome"], operation["phase"]) == (kind, "ok", "run")
+    ]
 
 
 def lost(result):
     assert LOST.match(result["headline"])
-    return [one for one in confirmed(result) if one["is_lost"]]
+    return [write for write in confirmed(result) if write["is_lost"]]
 
 
 def leaders(result, role):
     """The containers that have had a role, in the order in which they got it."""
-    return [*dict.fromkeys(one["container"] for one in result["answers"] if one["said"] == role)]
+    return [*dict.fromkeys(answer["container"] for answer in result["answers"] if answer["said"] == role)]
 
 
 @pytest.mark.parametrize("system", sampled(["redis", "postgres"], "redis", others="further"))
 def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
     result = play(f"{system}/power-failure.yaml", fails=True)
-    before = [one for one in confirmed(result) if one["began"] < step_of(result, "kill")["ended"]]
+    before = [write for write in confirmed(result) if write["began"] < step_of(result, "kill")["ended"]]
     gone = lost(result)
     assert gone
-    assert all(one in before for one in gone)
-    first_ended = min(one["ended"] for one in gone)
-    assert all(one["is_lost"] for one in before if one["began"] > first_ended), "only the log's end is lost"
+    assert all(write in before for write in gone)
+    first_ended = min(write["ended"] for write in gone)
+    assert all(write["is_lost"] for write in before if write["began"] > first_ended), (
+        "only the log's end is lost"
+    )
 
 
 @pytest.mark.parametrize(
@@ -111,18 +117,20 @@ def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
 )
 def test_a_power_failure_loses_no_synced_write(fuse, play, system, setting):
     result = play(f"{system}/power-failure.yaml", setting, fails=False)
-    assert len([one for one in confirmed(result) if one["ended"] < step_of(result, "kill")["ended"]]) > 15
+    assert (
+        len([write for write in confirmed(result) if write["ended"] < step_of(result, "kill")["ended"]]) > 15
+    )
 
 
 def reads_while_cut_off(result):
     began, ended = step_of(result, "partition")["ended"], step_of(result, "heal")["began"]
     operations = result["workloads"][0]["operations"]
     return [
-        one
-        for one in operations
-        if one["kind"] == "read"
-        and one["client"].startswith("etcd3")
-        and began < one["began"] < one["ended"] < ended
+        operation
+        for operation in operations
+        if operation["kind"] == "read"
+        and operation["client"].startswith("etcd3")
+        and began < operation["began"] < operation["ended"] < ended
     ]
 
 
@@ -130,7 +138,7 @@ def reads_while_cut_off(result):
 def test_a_member_of_etcd_that_is_cut_off_gives_stale_serializable_reads(play):
     result = play("etcd/serializable.yaml", fails=True)
     writes = confirmed(result)
-    written_at = {one["argument"]: one["ended"] for one in writes}
+    written_at = {write["argument"]: write["ended"] for write in writes}
     assert any(
         written_at.get(read["result"], 0) < write["began"] and write["ended"] < read["began"]
         for read in reads_while_cut_off(result)
@@ -141,13 +149,13 @@ def test_a_member_of_etcd_that_is_cut_off_gives_stale_serializable_reads(play):
 
 def test_a_member_of_etcd_that_is_cut_off_gives_no_linearizable_read(play):
     result = play("etcd/linearizable.yaml", fails=False)
-    assert {one["outcome"] for one in reads_while_cut_off(result)} == {"unknown"}
+    assert {read["outcome"] for read in reads_while_cut_off(result)} == {"unknown"}
 
 
 def test_sentinel_loses_what_a_master_confirmed_while_it_was_cut_off(play):
     result = play("sentinel/master-cut-off.yaml", fails=True)
     old = step_of(result, "partition")["aimed"]["role=master"]
-    assert {one["client"] for one in lost(result)} == {old}
+    assert {write["client"] for write in lost(result)} == {old}
     assert old in result["rivals"][0]["containers"]
 
 
@@ -160,14 +168,14 @@ def test_sentinel_loses_nothing_without_a_fault(play):
 def test_asynchronous_patroni_loses_the_last_commits_of_its_old_leader(play):
     result = play("patroni/leader-cut-off.yaml", fails=True)
     assert leaders(result, "primary") == ["pg1", "pg2"]
-    assert {one["client"] for one in lost(result)} == {"pg1"}
+    assert {write["client"] for write in lost(result)} == {"pg1"}
 
 
 @pytest.mark.further
 def test_synchronous_patroni_fails_over_and_loses_nothing(play):
     result = play("patroni/leader-cut-off.yaml", "SYNCHRONOUS_MODE=on", fails=False)
     assert leaders(result, "primary") == ["pg1", "pg2"]
-    assert {one["client"] for one in confirmed(result)} == {"pg1", "pg2"}
+    assert {write["client"] for write in confirmed(result)} == {"pg1", "pg2"}
 
 
 @pytest.mark.parametrize(
@@ -181,20 +189,20 @@ def test_synchronous_patroni_fails_over_and_loses_nothing(play):
 def test_postgresql_has_the_anomalies_of_the_hermitage_table(play, level, shown, never, allows):
     result = play("postgres/isolation.yaml", f"ISOLATION='{level}'", fails=bool(shown))
     (workload,) = result["workloads"]
-    found = {one["name"] for one in workload["anomalies"]}
+    found = {anomaly["name"] for anomaly in workload["anomalies"]}
     assert (found & shown, found & never) == (shown, set())
-    assert any(one.endswith(allows) for one in workload["allows"])
+    assert any(allowance.endswith(allows) for allowance in workload["allows"])
 
 
 def test_jetstream_loses_confirmed_messages_if_all_hosts_lose_power(fuse, play):
     result = play("nats/power-failure.yaml", fails=True)
     assert lost(result)
-    assert len({one["at"] for one in result["faults"]}) == 1
+    assert len({fault["at"] for fault in result["faults"]}) == 1
 
 
 def test_jetstream_loses_nothing_if_it_syncs_each_write(fuse, play):
     result = play("nats/power-failure.yaml", "SYNC_INTERVAL=always", fails=False)
-    assert all(one["before"] > 15 and one["after"] for one in result["workloads"][0]["risks"])
+    assert all(risk["before"] > 15 and risk["after"] for risk in result["workloads"][0]["risks"])
 
 
 @pytest.fixture(scope="module")
@@ -206,10 +214,12 @@ def with_mongodb(laptop):
 @pytest.mark.further
 def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, play):
     result = play("mongodb/primary-cut-off.yaml", fails=True)
-    assert {one["client"] for one in lost(result)} == {step_of(result, "partition")["aimed"]["role=primary"]}
+    assert {write["client"] for write in lost(result)} == {
+        step_of(result, "partition")["aimed"]["role=primary"]
+    }
 
 
 @pytest.mark.further
 def test_mongodb_loses_nothing_that_a_majority_has_confirmed(with_mongodb, play):
     result = play("mongodb/primary-cut-off.yaml", "W=majority", fails=False)
-    assert len({one["client"] for one in confirmed(result)}) == 2
+    assert len({write["client"] for write in confirmed(result)}) == 2

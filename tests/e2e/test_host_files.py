@@ -46,5 +46,7 @@ def test_other_mounts_can_lie_in_the_hosts_folders_and_run_is_writable(real, tmp
         cat /host/var/log/file /ro/deep/file; echo pid >/var/run/app.pid; cat /var/run/app.pid
         test -S /host/var/run/docker.sock -a -S /var/run/docker.sock -a -S /ro/docker.sock && echo sockets
     """
-    done = real("node-2", "run", "--rm", *(f"--volume={one}" for one in mounts), "alpine", "sh", "-c", script)
+    done = real(
+        "node-2", "run", "--rm", *(f"--volume={mount}" for mount in mounts), "alpine", "sh", "-c", script
+    )
     assert done.out.split() == ["mine", "mine", "pid", "sockets"], done.err

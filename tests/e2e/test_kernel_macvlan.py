@@ -99,9 +99,13 @@ def test_the_kernel_lets_the_same_ones_talk(needs_root: None, mode: str, hairpin
         ours.append(await reaches(world, "node-1", "two", HOST))
 
     play(scenario, nodes=1, lan_hairpin=hairpin)
-    with machines("switch", "host", "one", "two") as (switch, host, one, two):
-        wire(switch, host, one, two, mode=mode, hairpin=hairpin)
-        kernel = [hears(two, TWO, one), hears(one, ONE, host), hears(host, HOST, two)]
+    with machines("switch", "host", "one", "two") as (switch, host, first_machine, second_machine):
+        wire(switch, host, first_machine, second_machine, mode=mode, hairpin=hairpin)
+        kernel = [
+            hears(second_machine, TWO, first_machine),
+            hears(first_machine, ONE, host),
+            hears(host, HOST, second_machine),
+        ]
     assert ours == kernel
 
 

@@ -37,7 +37,7 @@ def test_status_marks_the_node_that_docker_commands_go_to(
 def test_status_tells_where_the_tasks_of_services_run(docker: Docker) -> None:
     def told() -> dict[str, object]:
         found = json.loads(run("status", "--json").stdout)["services"]
-        return next(iter(one for one in found if one["name"] == "seen"), {})
+        return next(iter(cluster for cluster in found if cluster["name"] == "seen"), {})
 
     command = ("alpine", "sleep", "1000")
     docker("node-1", "service", "create", "-d", "--name", "seen", "--mode", "global", *command)
@@ -64,13 +64,13 @@ def test_tasks_have_short_names_here(docker: Docker) -> None:
 
 @pytest.mark.usefixtures("cluster")
 def test_ps_lists_the_containers_of_all_nodes(engine: Callable[[str], EngineClient]) -> None:
-    one, two = engine("node-1"), engine("node-3")
-    web = one.create_container("nginx", [], network="bridge", name="ps-web", ports={18097: 80})
-    once = two.create_container("alpine", ["false"], network="none", name="ps-once")
+    first_engine, third_engine = engine("node-1"), engine("node-3")
+    web = first_engine.create_container("nginx", [], network="bridge", name="ps-web", ports={18097: 80})
+    once = third_engine.create_container("alpine", ["false"], network="none", name="ps-once")
     try:
-        one.request_json("POST", f"/containers/{web}/start")
-        two.request_json("POST", f"/containers/{once}/start")
-        two.request_json("POST", f"/containers/{once}/wait")
+        first_engine.request_json("POST", f"/containers/{web}/start")
+        third_engine.request_json("POST", f"/containers/{once}/start")
+        third_engine.request_json("POST", f"/containers/{once}/wait")
         running = [line.split() for line in run("ps").stdout.splitlines() if " ps-" in line]
         assert [(words[:3], words[-1]) for words in running] == [
             (["node-1", "ps-web", "nginx"], "18097->80/tcp")
@@ -80,8 +80,8 @@ def test_ps_lists_the_containers_of_all_nodes(engine: Callable[[str], EngineClie
         assert listed["ps-web"]["addresses"]["bridge"].startswith("172.17.0.")
         assert (listed["ps-once"]["node"], listed["ps-once"]["state"]) == ("node-3", "exited")
     finally:
-        one.request_json("DELETE", f"/containers/{web}", force=1)
-        two.request_json("DELETE", f"/containers/{once}", force=1)
+        first_engine.request_json("DELETE", f"/containers/{web}", force=1)
+        third_engine.request_json("DELETE", f"/containers/{once}", force=1)
 
 
 @pytest.mark.usefixtures("cluster")

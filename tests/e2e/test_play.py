@@ -33,7 +33,10 @@ def still_stops(entry: NodeEntry) -> bool:
     engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
     services = {service["ID"] for service in engine.request_json("GET", "/services")}
     containers = engine.request_json("GET", "/containers/json?all=1")
-    return not {one["Labels"].get("com.docker.swarm.service.id") for one in containers} - {None} <= services
+    return (
+        not {container["Labels"].get("com.docker.swarm.service.id") for container in containers} - {None}
+        <= services
+    )
 
 
 def left(cluster: Cluster) -> tuple[list[str], ...]:
@@ -43,14 +46,14 @@ def left(cluster: Cluster) -> tuple[list[str], ...]:
     wait_until(lambda: not any(map(still_stops, entries)), why="a task of a removed service does not end")
     for entry in entries:
         engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
-        networks += [one["Name"] for one in engine.request_json("GET", "/networks")]
-        containers += [one["Id"] for one in engine.request_json("GET", "/containers/json?all=1")]
+        networks += [network["Name"] for network in engine.request_json("GET", "/networks")]
+        containers += [container["Id"] for container in engine.request_json("GET", "/containers/json?all=1")]
     return (
         sorted({name for name in networks if name != "docker_gwbridge"}),
         sorted(containers),
         [entry.config.name for entry in entries if entry.state != "ready"],
-        [one["ID"] for one in engine.request_json("GET", "/services")],
-        [str(one["Spec"]) for one in engine.request_json("GET", "/nodes")],
+        [service["ID"] for service in engine.request_json("GET", "/services")],
+        [str(node["Spec"]) for node in engine.request_json("GET", "/nodes")],
     )
 
 

@@ -41,7 +41,9 @@ timeline: [{{at: 1s, do: kill, nodes: all, for: 1ms}}]""",
         float(re.findall(r" at (\S+)", (tmp_path / f"kept/logs/c{n}.log").read_text())[-1]) for n in "123"
     ]
     assert max(last) - min(last) < 0.05
-    assert min(one["ended"] for one in result["faults"]) > max(one["ended"] for one in result["steps"])
+    assert min(entry["ended"] for entry in result["faults"]) > max(
+        entry["ended"] for entry in result["steps"]
+    )
 
 
 def test_a_file_of_a_running_or_killed_container_is_damaged(fuse, tmp_path):
@@ -61,8 +63,8 @@ timeline:
   - {{at: 0s, {check}: 900 3}}
   - {{at: 0s, do: damage, container: db, file: /data/none, flip: 3}}""",
     )
-    assert [one["problem"] for one in result["steps"]] == [""] * 7
-    assert [one["matched"] for one in result["faults"]] == [1, 1, 1, 0]
+    assert [step["problem"] for step in result["steps"]] == [""] * 7
+    assert [fault["matched"] for fault in result["faults"]] == [1, 1, 1, 0]
     assert (result["verdict"], "no file that matches" in result["undecided"][0]) == ("undecided", True)
 
 

@@ -107,7 +107,7 @@ def hits() -> int:
 
 def dropped() -> int:
     counted = json.loads(run("drops", "--json"))
-    return sum(one["count"] for one in counted if one["drop"] == "underlay_fault")
+    return sum(counter["count"] for counter in counted if counter["drop"] == "underlay_fault")
 
 
 @dataclass
@@ -130,17 +130,21 @@ class Hosts:
 
     def go_on(self, requests: int = REQUESTS) -> None:
         """Wait until each client has had so many more answers."""
-        wanted = [int(one[0]) + requests for one in self.progress()]
+        wanted = [int(progress[0]) + requests for progress in self.progress()]
         wait_until(
-            lambda: all(int(one[0]) >= least for one, least in zip(self.progress(), wanted, strict=True)),
+            lambda: all(
+                int(progress[0]) >= least for progress, least in zip(self.progress(), wanted, strict=True)
+            ),
             why="the requests do not go on",
         )
 
     def go_through_kernel(self) -> None:
         def has_few_frames() -> bool:
-            before, first = through_switchboard(), [int(one[0]) for one in self.progress()]
+            before, first = through_switchboard(), [int(progress[0]) for progress in self.progress()]
             self.go_on()
-            least = min(int(one[0]) - begun for one, begun in zip(self.progress(), first, strict=True))
+            least = min(
+                int(progress[0]) - begun for progress, begun in zip(self.progress(), first, strict=True)
+            )
             return through_switchboard() - before < least / 2
 
         wait_until(has_few_frames, why="the requests pass the switchboard")
@@ -183,13 +187,13 @@ def test_requests_survive_watch_delay_loss_partition_heal_and_the_end_of_their_t
     asking: Hosts, tmp_path: Path
 ) -> None:
     asking.go_through_kernel()
-    begun = [one[1:] for one in asking.progress()]
+    begun = [progress[1:] for progress in asking.progress()]
     containers = json.loads(asking.docker(1, "network", "inspect", "app"))[0]["Containers"]
-    assert {one[2] for one in begun} == {containers["lb-app"]["IPv4Address"].partition("/")[0]}
+    assert {progress[2] for progress in begun} == {containers["lb-app"]["IPv4Address"].partition("/")[0]}
 
     run("capture", "all", "-w", str(tmp_path / "watched.pcapng"), "--for", "1s")
     with PcapNgReader(str(tmp_path / "watched.pcapng")) as packets:
-        assert sum(TCP in one and one[TCP].dport == 80 for one in packets) > 20
+        assert sum(TCP in packet and packet[TCP].dport == 80 for packet in packets) > 20
     asking.go_through_kernel()
 
     run("chaos", "delay", "2ms", "--plane", "data", "--for", "10m")
@@ -208,22 +212,26 @@ def test_requests_survive_watch_delay_loss_partition_heal_and_the_end_of_their_t
         asking.stand_still()
         run("chaos", "heal")
         asking.go_through_kernel()
-    assert [one[1:] for one in asking.progress()] == begun, "the same connections, tasks and sources"
+    assert [progress[1:] for progress in asking.progress()] == begun, (
+        "the same connections, tasks and sources"
+    )
 
     asking.docker(2, "kill", *asking.docker(2, "ps", "-q").split())
-    wait_until(lambda: all(one[2] != begun[0][1] for one in asking.progress()), why="no new task answers")
+    wait_until(
+        lambda: all(progress[2] != begun[0][1] for progress in asking.progress()), why="no new task answers"
+    )
     asking.go_through_kernel()
 
 
 @pytest.mark.exhaustive
 def test_only_a_busy_connection_outlives_the_idle_timeout(asking: Hosts) -> None:
     asking.go_through_kernel()
-    begun = [one[1:] for one in asking.progress()]
+    begun = [progress[1:] for progress in asking.progress()]
     run("chaos", "skew", "--rate", "100", "--on", "node-1", "--for", "10m")
     assert asking.docker(1, "exec", CLIENTS[0], "python", "-c", IDLE) == "reset\n"
     run("chaos", "delay", "1ms", "--plane", "data", "--for", "10m")
     asking.go_on(50)
-    assert [one[1:] for one in asking.progress()] == begun
+    assert [progress[1:] for progress in asking.progress()] == begun
 
 
 @pytest.mark.parametrize(("node", "direction"), [("node-1", "outgoing"), ("node-2", "incoming")])

@@ -122,10 +122,10 @@ def test_a_ping_between_hosts_is_seen_at_every_place(
         ("node-2 catcher eth0", IN),
     ]
     assert not any("_ws.malformed" in row for row in rows)
-    one, two = (entry.config.underlay_address for entry in cluster.nodes[:2])
+    first_address, second_address = (entry.config.underlay_address for entry in cluster.nodes[:2])
     plain, tunnelled = rows[0], rows[1]
-    assert tunnelled["ip.src"] == f"{two},{plain['ip.src']}"
-    assert tunnelled["ip.dst"] == f"{one},{plain['ip.dst']}"
+    assert tunnelled["ip.src"] == f"{second_address},{plain['ip.src']}"
+    assert tunnelled["ip.dst"] == f"{first_address},{plain['ip.dst']}"
     assert tunnelled["udp.dstport"] == "4789"
     assert int(tunnelled["vxlan.vni"]) > 4096
     assert tunnelled["icmp.type"] == "8"

@@ -45,7 +45,9 @@ def test_ready_hosts_have_joined_and_only_a_fault_ends_a_lease(lab_home, tmp_pat
         store = connect_store(cluster)
 
         async def members():
-            return {one.key.removeprefix(keys.MEMBERS) for one in (await store.list(keys.MEMBERS)).items}
+            return {
+                member.key.removeprefix(keys.MEMBERS) for member in (await store.list(keys.MEMBERS)).items
+            }
 
         async with LiveTestbed(cluster.name, follows=False) as testbed, asyncio.timeout(TIMEOUT_S / 2):
             for entry in cluster.nodes:

@@ -102,7 +102,7 @@ def test_checksums_survive_watch_delay_loss_partition_and_heal(
 
     run("capture", "all", "-w", str(tmp_path / "all.pcapng"), "--for", "300ms")
     with PcapNgReader(str(tmp_path / "all.pcapng")) as packets:
-        sizes = [one[IP].len for _, one in zip(range(1000), packets, strict=False) if TCP in one]
+        sizes = [packet[IP].len for _, packet in zip(range(1000), packets, strict=False) if TCP in packet]
     assert 1400 < max(sizes) <= 1500, "a capture shows the frames of a wire"
 
     for fault in (

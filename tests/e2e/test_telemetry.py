@@ -83,10 +83,10 @@ class Subscriber:
 def subscriber(watched: Cluster, mosquitto_sub: str) -> Iterator[Subscriber]:
     """Somebody who subscribes to everything once the broker answers."""
     shoal("events", "--name", NAME)
-    one = Subscriber(mosquitto_sub, watched.mqtt_broker_address, "shoal/#")
-    yield one
-    one.process.kill()
-    one.process.communicate()
+    subscriber = Subscriber(mosquitto_sub, watched.mqtt_broker_address, "shoal/#")
+    yield subscriber
+    subscriber.process.kill()
+    subscriber.process.communicate()
 
 
 def typed(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -110,23 +110,25 @@ def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
     subscriber.until(
         lambda topic, state: topic.endswith("/state") and (states.add(state["node"]) or len(states) == 3)
     )
-    one = engine("node-1")
-    one.request_json("POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True})
+    node_engine = engine("node-1")
+    node_engine.request_json(
+        "POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True}
+    )
     subscriber.event("network", "create", name="app")  # every manager tells it
-    identity = one.create_container("alpine", ["sleep", "1000"], network="app", name="web")
-    one.request_json("POST", f"/containers/{identity}/start")
+    identity = node_engine.create_container("alpine", ["sleep", "1000"], network="app", name="web")
+    node_engine.request_json("POST", f"/containers/{identity}/start")
     subscriber.event("network", "connect", name="app", container=identity[:12])
     assert subscriber.event("container", "start", name="web")["fields"]["image"] == "alpine"
     subscriber.until(lambda topic, state: topic.endswith("/node-1/state") and state["containers"] == 1)
 
-    one.exec_in_container("web", ["ping", "-c", "1", "-W", "1", "10.0.1.200"])
+    node_engine.exec_in_container("web", ["ping", "-c", "1", "-W", "1", "10.0.1.200"])
     assert subscriber.event("drop", "first", network="app")["fields"]["meaning"]
 
     shoal("chaos", "partition", "node-1", "node-2", "--for", "1s", "--name", NAME)
     injected = subscriber.event("fault", "injected", kind="Partition")
     subscriber.event("fault", "ended", fault=injected["fields"]["fault"])
 
-    one.request_json("DELETE", f"/containers/{identity}?force=true")
+    node_engine.request_json("DELETE", f"/containers/{identity}?force=true")
     subscriber.event("container", "destroy", name="web")
     metrics = subscriber.until(lambda topic, _: topic.endswith("/node-1/metrics"))[1]
     assert metrics["frames"]["transmitted_bytes"] > 0
@@ -173,9 +175,9 @@ def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(subscriber: Subsc
 
 
 def test_the_command_shows_what_happened_of_late(watched: Cluster) -> None:
-    one = engine("node-2")
-    identity = one.create_container("alpine", ["true"], network="none", name="late")
-    one.request_json("DELETE", f"/containers/{identity}")
+    node_engine = engine("node-2")
+    identity = node_engine.create_container("alpine", ["true"], network="none", name="late")
+    node_engine.request_json("DELETE", f"/containers/{identity}")
     deadline = time.monotonic() + TIMEOUT_S
     while "container.destroy" not in (text := shoal("events", "node-2", "--name", NAME)):
         assert time.monotonic() < deadline, text

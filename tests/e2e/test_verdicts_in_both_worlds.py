@@ -100,7 +100,9 @@ def test_a_python_program(name, tmp_path, jails):
     file = members(tmp_path, timeout, faults)
     simulated, live = shoal.play(file, seed=3), shoal.play(file, seed=3, live=True)
     assert (simulated.verdict.word, live.verdict.word) == (word, word), (simulated.verdict, live.verdict)
-    assert [one.subject for one in live.failures] == [one.subject for one in simulated.failures]
-    assert [one.what for one in live.steps] == [one.what for one in simulated.steps]
+    assert [failure.subject for failure in live.failures] == [
+        failure.subject for failure in simulated.failures
+    ]
+    assert [step.what for step in live.steps] == [step.what for step in simulated.steps]
     assert live.seed == 3
     assert len(live.faults) == len(simulated.faults) >= (name != "no start")

@@ -28,10 +28,12 @@ def test_a_demoted_master_loses_what_it_confirmed_meanwhile(lab_home, tmp_path):
         first, second, third = (project[name] for name in NAMES)
 
         def follow(leader, *followers):
-            for one in followers:
-                one.execute("redis-cli", "replicaof", leader.addresses[0], "6379")
-            for one in followers:
-                swarm.wait_until(lambda one=one: "link_status:up" in one.execute("redis-cli", "info").text)
+            for follower in followers:
+                follower.execute("redis-cli", "replicaof", leader.addresses[0], "6379")
+            for follower in followers:
+                swarm.wait_until(
+                    lambda follower=follower: "link_status:up" in follower.execute("redis-cli", "info").text
+                )
 
         def members(container):
             return set(container.execute("redis-cli", "smembers", "s").text.split())
@@ -56,7 +58,9 @@ def test_a_demoted_master_loses_what_it_confirmed_meanwhile(lab_home, tmp_path):
         follow(first, second)
         result = load.finish()
 
-    assert {str(one.argument) for one in result.operations if one.is_lost} == doomed
+    assert {str(operation.argument) for operation in result.operations if operation.is_lost} == doomed
     assert result.lost == len(doomed)
     assert result.sentence.startswith(f"{len(doomed)} of {result.confirmed} confirmed writes were lost")
-    assert {one.outcome for one in result.operations if one.said.startswith("READONLY")} == {"unknown"}
+    assert {
+        operation.outcome for operation in result.operations if operation.said.startswith("READONLY")
+    } == {"unknown"}

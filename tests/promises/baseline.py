@@ -43,7 +43,7 @@ def read(file: Path) -> dict:
     def tree(value):
         if isinstance(value, list):
             return {leaf: {} for leaf in value}
-        return tree(value.get(".", [])) | {key: tree(one) for key, one in value.items() if key != "."}
+        return tree(value.get(".", [])) | {key: tree(child) for key, child in value.items() if key != "."}
 
     return tree(yaml.load(file.read_text(), getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
 

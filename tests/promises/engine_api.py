@@ -72,25 +72,27 @@ def shown(path):
         return {key: value[key] for key in keys if key in value}
 
     found = {"engine": part(get("/info"), "ID", "Name"), "swarm": part(get("/swarm"), "ID")}
-    for one in get("/containers/json?all=1"):
-        whole = get(f"/containers/{one['Id']}/json")
+    for resource in get("/containers/json?all=1"):
+        whole = get(f"/containers/{resource['Id']}/json")
         if "com.docker.swarm.task" not in whole["Config"]["Labels"]:
             kept = part(whole, "Id", "Created", "Path", "Args", "Config", "HostConfig", "Mounts")
             networks = whole["NetworkSettings"]["Networks"].items()
             kept["Networks"] = {name: part(each, "Aliases", "IPAMConfig", "Links") for name, each in networks}
             if whole["HostConfig"]["RestartPolicy"]["Name"] != "always":
-                kept |= {"State": whole["State"], "logs": logs(path, one["Id"])}
+                kept |= {"State": whole["State"], "logs": logs(path, resource["Id"])}
             found[f"container {whole['Name']}"] = kept
-    for one in get("/networks"):
-        found[f"network {one['Name']}"] = {key: one[key] for key in one.keys() - {"Containers", "Peers"}}
+    for resource in get("/networks"):
+        found[f"network {resource['Name']}"] = {
+            key: resource[key] for key in resource.keys() - {"Containers", "Peers"}
+        }
     for kind in ("nodes", "services", "secrets", "configs"):
-        for one in get(f"/{kind}"):
-            found[f"{kind} {one['ID']}"] = part(one, "CreatedAt", "Spec", "Endpoint")
-    for one in get("/volumes").get("Volumes") or ():
-        found[f"volume {one['Name']}"] = part(one, "CreatedAt", "Driver", "Labels", "Options")
-    for one in get("/images/json"):
-        if any("mine" in tag for tag in one["RepoTags"]):
-            found[f"image {one['Id']}"] = part(
-                get(f"/images/{one['Id']}/json"), "RepoTags", "Config", "RootFS"
+        for resource in get(f"/{kind}"):
+            found[f"{kind} {resource['ID']}"] = part(resource, "CreatedAt", "Spec", "Endpoint")
+    for resource in get("/volumes").get("Volumes") or ():
+        found[f"volume {resource['Name']}"] = part(resource, "CreatedAt", "Driver", "Labels", "Options")
+    for resource in get("/images/json"):
+        if any("mine" in tag for tag in resource["RepoTags"]):
+            found[f"image {resource['Id']}"] = part(
+                get(f"/images/{resource['Id']}/json"), "RepoTags", "Config", "RootFS"
             )
     return found

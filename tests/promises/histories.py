@@ -35,7 +35,9 @@ class User:
         self.give(recording.Ask(client, f"node-{node}", method, path, query, headers, content))
         if client in simulation.exchanges:
             simulation.advance_time(30, lambda: client not in simulation.exchanges)
-        (answer,) = (one for to, one in simulation.outputs if to == client and isinstance(one, Response))
+        (answer,) = (
+            output for to, output in simulation.outputs if to == client and isinstance(output, Response)
+        )
         return json.loads(answer.body or "null")
 
     def execute(self, node, container, *command):
@@ -78,8 +80,10 @@ class User:
         found = {kind: self.ask(1, "GET", f"/{kind}") for kind in ("networks", "services", "tasks")}
         for node in range(1, len(self.simulation.world.hosts) + 1):
             if self.simulation.world.hosts[f"node-{node}"].agent:
-                for one in self.ask(node, "GET", "/containers/json", all="1"):
-                    found[f"{node}{one['Names'][0]}"] = self.ask(node, "GET", f"/containers/{one['Id']}/json")
+                for container in self.ask(node, "GET", "/containers/json", all="1"):
+                    found[f"{node}{container['Names'][0]}"] = self.ask(
+                        node, "GET", f"/containers/{container['Id']}/json"
+                    )
         return found
 
 
@@ -292,7 +296,8 @@ if __name__ == "__main__":
     result["own_swarm"] = record(recording.InitialState(seed=3, nodes=2, swarm=False), own_swarm)
     result["continued"] = continued(stored("0.3.0")["faults"])
     result |= {
-        name: record(recording.InitialState(seed=3, nodes=2), one) for name, one in ODD_REQUESTS.items()
+        name: record(recording.InitialState(seed=3, nodes=2), request)
+        for name, request in ODD_REQUESTS.items()
     }
     for folder in load.built_in_labs():
         if (lab := load.load(folder).parse_with_seed(5)).cluster is not None:

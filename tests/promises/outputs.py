@@ -57,9 +57,10 @@ def fields(value, key=""):
     if isinstance(value, list):
         for item in value:
             yield from under(("[]",), fields(item))
-    for name, item in value.items() if isinstance(value, dict) else ():
-        if key != "fields":  # they differ from event to event
-            yield from under(("*" if key in KEYED_BY_DATA else name,), fields(item, name))
+    if isinstance(value, dict):
+        for name, item in value.items():
+            if key != "fields":  # they differ from event to event
+                yield from under(("*" if key in KEYED_BY_DATA else name,), fields(item, name))
 
 
 def output(command, arguments=""):
@@ -91,7 +92,7 @@ def fill():
     call(hosts[0], "POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True})
     ports = {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": ""}]}
     start(hosts[0], "web", "nginx", NetworkMode="app", PortBindings=ports)
-    until(lambda: "app" in [one["Name"] for one in call(hosts[1], "GET", "/networks")], "the network")
+    until(lambda: "app" in [network["Name"] for network in call(hosts[1], "GET", "/networks")], "the network")
     start(hosts[1], "probe", "alpine", "sleep", "1d", NetworkMode="app")
     task = {"ContainerSpec": {"Image": "nginx"}, "Placement": {"Constraints": ["node.hostname==node-1"]}}
     task["Networks"] = [{"Target": "app"}]

@@ -193,10 +193,12 @@ def live_cluster(old: Release) -> None:
         words = f"--endpoints https://{first['store'][0]} --cacert {bench}/ca.pem --cert {bench}/cert.pem"
         words += f" --key {bench}/key.pem get --prefix /shoal/ -w json"
         items = json.loads(old.run(Path(sys.executable).with_name("etcdctl"), *words.split()))["kvs"]
-        texts = [[base64.b64decode(one.get(part, "")).decode() for part in ("key", "value")] for one in items]
+        texts = [
+            [base64.b64decode(entry.get(part, "")).decode() for part in ("key", "value")] for entry in items
+        ]
         old.write(
             "etcd.json",
-            {key: value for (key, value), one in zip(texts, items, strict=True) if "lease" not in one},
+            {key: value for (key, value), entry in zip(texts, items, strict=True) if "lease" not in entry},
         )
     if not old.is_first:
         old.keep("layers", "layers")

@@ -93,9 +93,9 @@ def everything() -> list:
 
 def struct_with(*keys: str) -> type:
     (found,) = (
-        one
-        for one in everything()
-        if inspect.isclass(one) and set(keys) <= set(getattr(one, "__struct_encode_fields__", ()))
+        candidate
+        for candidate in everything()
+        if inspect.isclass(candidate) and set(keys) <= set(getattr(candidate, "__struct_encode_fields__", ()))
     )
     return found
 
@@ -107,19 +107,23 @@ def under(prefix, paths):
 
 def commands(promised, command=None):
     command = command or root_command()
-    arguments = [one for one in command.params if isinstance(one, click.Argument)]
-    for one in command.params:
-        default = one.to_info_dict()["default"]
-        is_flag = getattr(one, "is_flag", False)
+    arguments = [parameter for parameter in command.params if isinstance(parameter, click.Argument)]
+    for parameter in command.params:
+        default = parameter.to_info_dict()["default"]
+        is_flag = getattr(parameter, "is_flag", False)
         facts = [
             *(["flag"] if is_flag else ["value"]),
             *([f"= {default}"] if not is_flag and isinstance(default, str | int | float) else []),
-            *(["repeats"] if one.multiple or one.nargs == -1 else []),
-            *(["required"] if one.required else []),
-            *([f"${one.envvar}"] if one.envvar else []),
-            *(f"choice {choice}" for choice in getattr(one.type, "choices", ())),
+            *(["repeats"] if parameter.multiple or parameter.nargs == -1 else []),
+            *(["required"] if parameter.required else []),
+            *([f"${parameter.envvar}"] if parameter.envvar else []),
+            *(f"choice {choice}" for choice in getattr(parameter.type, "choices", ())),
         ]
-        names = [f"#{arguments.index(one) + 1}"] if one in arguments else [*one.opts, *one.secondary_opts]
+        names = (
+            [f"#{arguments.index(parameter) + 1}"]
+            if parameter in arguments
+            else [*parameter.opts, *parameter.secondary_opts]
+        )
         yield from ((name, fact) for name in names for fact in facts)
     if isinstance(command, click.Group):
         context = click.Context(command)
@@ -129,24 +133,26 @@ def commands(promised, command=None):
 
 
 def parameters(function):
-    found = [one for one in inspect.signature(function).parameters.values() if one.name != "self"]
-    for place, one in enumerate(found, 1):
-        if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
-            yield "()", "*" if one.kind is one.VAR_POSITIONAL else "**"
+    found = [
+        parameter for parameter in inspect.signature(function).parameters.values() if parameter.name != "self"
+    ]
+    for place, parameter in enumerate(found, 1):
+        if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+            yield "()", "*" if parameter.kind is parameter.VAR_POSITIONAL else "**"
             continue
-        if one.kind is not one.KEYWORD_ONLY:
-            yield "()", one.name, f"#{place}"
-        if one.default is one.empty:
-            yield "()", one.name, "required"
-        elif isinstance(one.default, str | int | float | None) or one.default == ():
-            yield "()", one.name, f"= {one.default!r}"
-        yield "()", one.name
+        if parameter.kind is not parameter.KEYWORD_ONLY:
+            yield "()", parameter.name, f"#{place}"
+        if parameter.default is parameter.empty:
+            yield "()", parameter.name, "required"
+        elif isinstance(parameter.default, str | int | float | None) or parameter.default == ():
+            yield "()", parameter.name, f"= {parameter.default!r}"
+        yield "()", parameter.name
 
 
 def attributes(kind: type) -> set[str]:
     """The names that a class of Shoal declares, or that its methods assign to."""
     names = set()
-    for base in (one for one in kind.__mro__ if one.__module__.startswith("shoal")):
+    for base in (base for base in kind.__mro__ if base.__module__.startswith("shoal")):
         names |= {*vars(base), *inspect.get_annotations(base)}
         if inspect.isfunction(made := vars(base).get("__init__")) and made.__code__.co_filename[0] != "<":
             names |= set(re.findall(r"self\.(\w+)(?:: [^=]+)? = ", inspect.getsource(made)))
@@ -155,7 +161,7 @@ def attributes(kind: type) -> set[str]:
 
 def described(value, promised):
     if inspect.isclass(value) and issubclass(value, enum.Enum):
-        yield from ((name, f"= {one.value!r}") for name, one in value.__members__.items())
+        yield from ((name, f"= {member.value!r}") for name, member in value.__members__.items())
     elif inspect.isclass(value):
         if value.__name__ not in MADE_BY_SHOAL and not issubclass(value, Exception):
             yield from (path for path in parameters(value) if not getattr(value, "_is_protocol", False))
@@ -239,19 +245,19 @@ def keys(schema, node=None, seen=()):
         if reference not in seen:
             yield from keys(schema, schema["$defs"][reference.rpartition("/")[2]], (*seen, reference))
         return
-    for one in node.get("anyOf", ()):
-        yield from keys(schema, one, seen)
+    for subschema in node.get("anyOf", ()):
+        yield from keys(schema, subschema, seen)
     yield from ((f"is {node['type']}",) for _ in node.keys() & {"type"})
     yield from ((f"choice {value}",) for value in node.get("enum", ()))
     properties = dict(node.get("properties", {}))
     is_step = len(properties.get("do", {}).get("enum", ())) == 1
     step = (f"do {properties.pop('do')['enum'][0]}",) if is_step else ()
-    for key, one in properties.items():
-        yield from under((*step, key), keys(schema, one, seen))
+    for key, subschema in properties.items():
+        yield from under((*step, key), keys(schema, subschema, seen))
         if key in node.get("required", ()):
             yield *step, key, "required"
-        if isinstance(one.get("default"), str | int | float):
-            yield *step, key, f"= {json.dumps(one['default'])}"
+        if isinstance(subschema.get("default"), str | int | float):
+            yield *step, key, f"= {json.dumps(subschema['default'])}"
     for word, mark in (("items", "[]"), ("additionalProperties", "*")):
         if isinstance(node.get(word), dict):
             yield from under((mark,), keys(schema, node[word], seen))
@@ -267,7 +273,7 @@ def files(promised):
 
 def names(promised):
     for line in ("scenario list-invariants", "scenario list-steps", "incident list"):
-        yield from ((line, one["name"]) for one in json.loads(shoal(line, "--json")))
+        yield from ((line, entry["name"]) for entry in json.loads(shoal(line, "--json")))
     yield from (("lab list", file.parent.name) for file in checkout().glob("**/labs/[0-9]*/lab.yaml"))
     yield from ((group, name) for group, scripts in entry_points().items() for name in scripts)
 
@@ -286,7 +292,7 @@ def node_says(*words, **variables) -> str:
 
 def settings(promised):
     declared = msgspec.structs.fields(struct_with("underlay_address", "lease_s"))
-    fields = {name: one for one in declared for name in (one.name, one.encode_name)}
+    fields = {name: field for field in declared for name in (field.name, field.encode_name)}
     with mock.patch.object(argparse.ArgumentParser, "parse_known_args", autospec=True) as parse:
         parse.side_effect = SystemExit
         node_says()
@@ -315,8 +321,8 @@ def variables(promised):
     def named(pattern, files):
         return {name for file in files for name in re.findall(pattern, file.read_text())}
 
-    modules = [one for name, one in sys.modules.items() if everything() and name.startswith("shoal.")]
-    read = named(r'"(SHOAL_[A-Z_]*[A-Z])"', [Path(one.__file__) for one in modules if one.__file__])
+    modules = [module for name, module in sys.modules.items() if everything() and name.startswith("shoal.")]
+    read = named(r'"(SHOAL_[A-Z_]*[A-Z])"', [Path(module.__file__) for module in modules if module.__file__])
     documented = named(r"\bSHOAL_\w+", checkout().glob("docs/*.md"))
     yield from ((name,) for name in read & {*documented, *promised})
 
@@ -327,11 +333,13 @@ def routes(promised):
         for handler in filter(inspect.isfunction, vars(kind).values()):
             for method, pattern, *_ in getattr(handler, "routes", ()):
                 yield "http", method, pattern.pattern.replace("(.+)", "*")
-    for file in (one for one in everything() if type(one).__name__ == "FileDescriptor"):
+    for file in (candidate for candidate in everything() if type(candidate).__name__ == "FileDescriptor"):
         for service in file.services_by_name.values():
             yield from (("grpc", service.full_name, method.name) for method in service.methods)
         for message in file.message_types_by_name.values():
-            yield from (("grpc", message.full_name, f"{one.name} = {one.number}") for one in message.fields)
+            yield from (
+                ("grpc", message.full_name, f"{field.name} = {field.number}") for field in message.fields
+            )
 
 
 def declared(promised):

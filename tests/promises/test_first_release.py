@@ -25,9 +25,9 @@ REMOVED = [name for name in PROGRAMS.split() if find(name, {}) is None]
 
 @pytest.fixture(scope="module")
 def swarm():
-    with shoal.simulated(nodes=1) as one:
-        one.run("box")
-        yield one
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.run("box")
+        yield swarm
 
 
 @pytest.mark.parametrize("name", REMOVED)

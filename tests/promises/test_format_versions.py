@@ -99,8 +99,8 @@ def test_a_newer_record_of_the_swarm_is_named_and_not_overwritten():
     async def scenario(world):
         store = world.running_agent("node-1").swarm_cache.store
         items = (await store.list("/shoal/v1/")).items
-        assert {json.loads(one.value)[MARK] for one in items if one.value.startswith(b"{")} == {1}
-        (node,) = (one for one in items if one.key == "/shoal/v1/nodes/node-1")
+        assert {json.loads(entry.value)[MARK] for entry in items if entry.value.startswith(b"{")} == {1}
+        (node,) = (entry for entry in items if entry.key == "/shoal/v1/nodes/node-1")
         newer = json.dumps(json.loads(node.value) | {MARK: 99}).encode()
         await store.commit(Transaction((), (Put(node.key, newer),)))
         await asyncio.sleep(1)

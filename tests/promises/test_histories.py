@@ -12,7 +12,9 @@ from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
 
 HISTORIES = {
-    f"{name} of {release}": one for release in ("0.3.0", "8940870e") for name, one in stored(release).items()
+    f"{name} of {release}": history
+    for release in ("0.3.0", "8940870e")
+    for name, history in stored(release).items()
 }
 
 

@@ -44,13 +44,13 @@ GIVEN |= {
 def given(value, path=""):
     """Yield the ids, names, addresses and ports in a state, without the order of lists."""
     if isinstance(value, list):
-        for one in value:
+        for child in value:
             yield from given(
-                one, f"{path}/{one.get('ID', one.get('Id', '')) if isinstance(one, dict) else ''}"
+                child, f"{path}/{child.get('ID', child.get('Id', '')) if isinstance(child, dict) else ''}"
             )
     elif isinstance(value, dict):
-        for key, one in value.items():
-            yield from [f"{path}/{key}: {one}"] if key in GIVEN else given(one, f"{path}/{key}")
+        for key, child in value.items():
+            yield from [f"{path}/{key}: {child}"] if key in GIVEN else given(child, f"{path}/{key}")
 
 
 def through_a_file(user, initial):
@@ -148,7 +148,7 @@ def test_a_cluster_goes_on_after_a_changed_replay_and_replays_again(monkeypatch)
         for number in range(4):
             user.run(1, f"new-{number}", "bridge")
         saved, state = through_a_file(user, saved[0]), user.state()
-    assert len({one["Id"] for name, one in state.items() if "/" in name}) == 6
+    assert len({resource["Id"] for name, resource in state.items() if "/" in name}) == 6
     assert set(given(before)) < set(given(state))
     with closing(replay(*saved)) as replayed:
         assert set(given(User(replayed).state())) == set(given(state))

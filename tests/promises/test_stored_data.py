@@ -87,11 +87,11 @@ def check_swarm(place, first, second):
         assert not [text for text in call(socket, "GET", "/info")["Warnings"] or () if "be read" in text]
     losses = list(lost(place.json("shown.json"), {"node-1": shown(first), "node-2": shown(second)}))
     if not (place.path / "pulled").exists():
-        losses = [one for one in losses if not re.search(SHOWN_OTHERWISE, one)]
+        losses = [loss for loss in losses if not re.search(SHOWN_OTHERWISE, loss)]
     assert not losses, "\n".join(losses)
 
-    for one in call(first, "GET", "/containers/json?all=1"):
-        assert call(first, "GET", f"/images/{one['ImageID']}/json")["RepoTags"]
+    for container in call(first, "GET", "/containers/json?all=1"):
+        assert call(first, "GET", f"/images/{container['ImageID']}/json")["RepoTags"]
     until(lambda: len(call(first, "GET", "/containers/json")) == 2, "web and db have restarted")
     until(lambda: "10.9.0.77" in output(second, "probe"), "web answers by its alias, at its address")
     assert {"STORE_PORT_80_TCP_PORT=80", "STORE_ENV_KIND=small"} <= set(output(first, "linked").split())
@@ -155,7 +155,9 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
             now["node-1"] = shown(place.path / "home/old/node-1/engine.sock")
             now |= {command: json.loads(place.shoal(f"{command} --json")) for command in ("ps", "chaos list")}
             changed = lost(place.json(f"simulated/{moment}.json"), now)
-            assert [one for one in changed if not re.fullmatch(f"{COUNTED_OTHERWISE}|{REWORDED}", one)] == []
+            assert [
+                change for change in changed if not re.fullmatch(f"{COUNTED_OTHERWISE}|{REWORDED}", change)
+            ] == []
 
 
 @pytest.mark.parametrize("release", [release for release in RELEASES if release not in (FIRST, SECOND)])
@@ -168,7 +170,7 @@ def test_a_kept_run_has_the_same_files_and_fields(place, release):
     )
     assert before <= now
     changed = lost(place.json("kept/verdict.json"), place.json("now/verdict.json"))
-    assert [one for one in changed if one.endswith("is '(missing)'")] == []
+    assert [change for change in changed if change.endswith("is '(missing)'")] == []
 
 
 @pytest.mark.long

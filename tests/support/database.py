@@ -35,7 +35,7 @@ class Database:
         while line := await process.stdin.read_line():
             function, key, value = (*line.decode().split(), "", "")[:3]
             count, reply = count + 1, "OK"
-            process.stdout.write("reconnecting\n" * (quirk == "stray" and count == 9))
+            process.stdout.write("reconnecting\n" if quirk == "stray" and count == 9 else "")
             if quirk == "redirects" and count % 3 == 0:
                 process.stdout.write("-> Redirected to slot [449] located at 10.0.0.2:7001\n" * 2)
             await process.clock.sleep(3 if quirk == "late" and count == 5 else 0.002)
@@ -60,10 +60,13 @@ class Database:
                 writes[key] = (*writes.get(key, ()), value)
             elif function == "commit":
                 checked = {*writes, *(read if level == "serial" else ())}
-                if any(snapshot.get(one) != self.lists.get(one) for one in checked):
+                if any(snapshot.get(checked_key) != self.lists.get(checked_key) for checked_key in checked):
                     reply = "conflict"
                 else:
-                    self.lists |= {one: self.lists.get(one, ()) + values for one, values in writes.items()}
+                    self.lists |= {
+                        written_key: self.lists.get(written_key, ()) + values
+                        for written_key, values in writes.items()
+                    }
                 snapshot, writes = None, {}
             process.stdout.write(f"{reply}\n" * (1 + (quirk == "chatty" and count == 5)))
         return 0

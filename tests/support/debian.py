@@ -121,7 +121,14 @@ def mirror() -> tuple[str, Path]:
 def _unpack(package: Path, root: Path, left_out: Sequence[str]) -> None:
     archive = subprocess.Popen(["dpkg-deb", "--fsys-tarfile", str(package)], stdout=subprocess.PIPE)
     subprocess.run(
-        ["tar", "-x", "-C", str(root), "--keep-directory-symlink", *(f"--exclude={one}" for one in left_out)],
+        [
+            "tar",
+            "-x",
+            "-C",
+            str(root),
+            "--keep-directory-symlink",
+            *(f"--exclude={pattern}" for pattern in left_out),
+        ],
         stdin=archive.stdout,
         check=True,
     )

@@ -339,7 +339,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     """Name what was left behind, and note what has passed."""
     if file := config.getoption("passed_list"):
         with file.open("a") as listed:
-            listed.writelines(f"{_name(one.nodeid)}\n" for one in terminalreporter.stats.get("passed", ()))
+            listed.writelines(
+                f"{_name(report.nodeid)}\n" for report in terminalreporter.stats.get("passed", ())
+            )
     left = config.stash.get(LEFT_BEHIND, {})
     if left:
         terminalreporter.section("FAILED: processes left behind (ended now)", red=True)

@@ -33,12 +33,17 @@ def whole(payload_bytes: int = 9500, **ip) -> SuperFrame:
 def on_a_wire(payload_bytes: int = 9500, **ip) -> list[bytes]:
     """The segments of whole()."""
     data, last = random.Random(1).randbytes(payload_bytes), (payload_bytes - 1) // MSS
-    return [
-        _frame(data[number * MSS :][:MSS], number, "A" + "C" * (number == 0) + "PF" * (number == last), ip)
-        for number in range(last + 1)
-    ]
+    segments = []
+    for number in range(last + 1):
+        flags = "A"
+        if number == 0:
+            flags += "C"
+        if number == last:
+            flags += "PF"
+        segments.append(_frame(data[number * MSS :][:MSS], number, flags, ip))
+    return segments
 
 
 def flat(frames: list[bytes]) -> list[bytes]:
     """What a wire carries for these frames."""
-    return [one for frame in frames for one in super_frame.cut(frame)]
+    return [segment for frame in frames for segment in super_frame.cut(frame)]

@@ -72,9 +72,9 @@ def check(case: Case, left: bytes) -> None:
         for (kind, at, length), before in zip(case[1], had, strict=False)
         if kind == "write"
     ]
-    is_sector = size % 512 == 0 and any(size in one for one in appended)
+    is_sector = size % 512 == 0 and any(size in span for span in appended)
     assert is_sector or size in map(len, had), f"{case} cannot have {size} bytes"
     for at in range(0, size, 512):
         sector = left[at : at + 512]
-        was = (one[at : at + len(sector)].ljust(len(sector), ZERO) for one in had)
+        was = (version[at : at + len(sector)].ljust(len(sector), ZERO) for version in had)
         assert sector in was, f"{case} never had the sector {sector!r} at {at}"

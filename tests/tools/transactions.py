@@ -46,21 +46,22 @@ def played(rng, count, *, width=3, sloppy=0.0, stale=0.0, snapshots=True):
             begin, steps, done, snapshot = running[client]
             if len(done) < len(steps):
                 function, key, value = steps[len(done)]
-                own = [one for did, name, one in done if (did, name) == ("append", key)]
-                seen = [one for at, one in lists.get(key, ()) if at <= snapshot or not snapshots]
+                own = [element for did, name, element in done if (did, name) == ("append", key)]
+                seen = [element for at, element in lists.get(key, ()) if at <= snapshot or not snapshots]
                 done.append((function, key, (*seen, *own) if function == "r" else value))
                 continue
             written = [(key, value) for function, key, value in steps if function == "append"]
             conflicts = snapshots and any(at > snapshot for key, _ in written for at, _ in lists.get(key, ()))
             is_done = not conflicts or rng.random() < sloppy
             commits += is_done
-            for key, value in written if is_done else ():
-                lists.setdefault(key, []).append((commits, value))
+            if is_done:
+                for key, value in written:
+                    lists.setdefault(key, []).append((commits, value))
             outcome, result = (Outcome.OK, tuple(done)) if is_done else (Outcome.FAILED, None)
             history.append(Operation(f"c{client}", "txn", "", tuple(steps), result, begin, now, outcome))
             del running[client]
         elif not running:
-            reads = tuple(("r", key, tuple(one for _, one in lists.get(key, ()))) for key in sizes)
+            reads = tuple(("r", key, tuple(element for _, element in lists.get(key, ()))) for key in sizes)
             asked = tuple(("r", key, None) for key in sizes)
             return [*history, Operation("last", "txn", "", asked, reads, now, now + 1, Outcome.OK)]
     raise AssertionError
@@ -77,18 +78,19 @@ def small(seed):
     history = played(rng, rng.randint(2, 5), width=rng.randint(1, 4), **options)
     history = history[: -1 if rng.random() < 0.3 else None]
     for _ in range(rng.choice((0, 0, 1, 2))):
-        one = history[place := rng.randrange(len(history))]
-        reads = [at for at, step in enumerate(one.result or ()) if step[0] == "r" and step[2]]
+        transaction = history[place := rng.randrange(len(history))]
+        reads = [at for at, step in enumerate(transaction.result or ()) if step[0] == "r" and step[2]]
         if reads and rng.random() < 0.6:
-            _, key, values = one.result[at := rng.choice(reads)]
+            _, key, values = transaction.result[at := rng.choice(reads)]
             values = rng.choice((values[:-1], values[1:], values[::-1], (), (*values, rng.randint(1, 9))))
             history[place] = replace(
-                one, result=(*one.result[:at], ("r", key, values), *one.result[at + 1 :])
+                transaction,
+                result=(*transaction.result[:at], ("r", key, values), *transaction.result[at + 1 :]),
             )
-        elif rng.random() < 0.7 or one.outcome is not Outcome.OK:
-            history[place] = one.unanswered()
+        elif rng.random() < 0.7 or transaction.outcome is not Outcome.OK:
+            history[place] = transaction.unanswered()
         else:
-            history[place] = replace(one, outcome=Outcome.FAILED, result=None)
+            history[place] = replace(transaction, outcome=Outcome.FAILED, result=None)
     return history
 
 
@@ -123,17 +125,22 @@ def allowed_by_search(history, shown=slice(None)):
     ``shown`` is the part of a list that a read shows.
     """
     history = [*_in_sessions(history)]
-    sure = [one for one in history if one.outcome is Outcome.OK]
-    unknown = [one for one in history if one.outcome is Outcome.UNKNOWN]
-    began = {step[1:]: one.begin for one in history for step in one.argument if step[0] == "append"}
+    sure = [transaction for transaction in history if transaction.outcome is Outcome.OK]
+    unknown = [transaction for transaction in history if transaction.outcome is Outcome.UNKNOWN]
+    began = {
+        step[1:]: transaction.begin
+        for transaction in history
+        for step in transaction.argument
+        if step[0] == "append"
+    }
     reads = [
-        (one, key, value)
-        for one in sure
-        for did, key, read in one.result
+        (transaction, key, value)
+        for transaction in sure
+        for did, key, read in transaction.result
         if did == "r"
         for value in read[shown]
     ]
-    if any(began.get((key, value), 0) > one.end for one, key, value in reads):
+    if any(began.get((key, value), 0) > transaction.end for transaction, key, value in reads):
         return set()
     subsets = [[*some] for size in range(len(unknown) + 1) for some in itertools.combinations(unknown, size)]
     return {
@@ -142,25 +149,27 @@ def allowed_by_search(history, shown=slice(None)):
 
 
 def _goes_on(level, order, states, left, shown):
-    for one in left:
-        rest = [other for other in left if other is not one]
-        if any(_must_precede(level, other, one) for other in rest):
+    for transaction in left:
+        rest = [other for other in left if other is not transaction]
+        if any(_must_precede(level, other, transaction) for other in rest):
             continue
-        if _can_commit(level, one, order, states, shown):
+        if _can_commit(level, transaction, order, states, shown):
             state = dict(states[-1])
-            for function, key, value in one.argument:
-                state[key] = state.get(key, ()) + (value,) * (function == "append")
-            if _goes_on(level, [*order, one], [*states, state], rest, shown):
+            for function, key, value in transaction.argument:
+                state.setdefault(key, ())
+                if function == "append":
+                    state[key] += (value,)
+            if _goes_on(level, [*order, transaction], [*states, state], rest, shown):
                 return True
     return not left
 
 
-def _can_commit(level, one, order, states, shown):
+def _can_commit(level, transaction, order, states, shown):
     reads, own = [], {}
-    for function, key, value in one.result or one.argument:
+    for function, key, value in transaction.result or transaction.argument:
         if function == "append":
             own[key] = (*own.get(key, ()), value)
-        elif one.result:
+        elif transaction.result:
             reads.append((key, own.get(key, ()), value))
     if level == "read-committed":
         return all(
@@ -168,7 +177,7 @@ def _can_commit(level, one, order, states, shown):
             for key, mine, value in reads
         )
     for taken in range(0 if "snapshot" in level else len(order), len(states)):
-        if any(_must_precede(level, other, one) for other in order[taken:]):
+        if any(_must_precede(level, other, transaction) for other in order[taken:]):
             continue
         is_first = all(states[taken].get(key, ()) == states[-1].get(key, ()) for key in own)
         if is_first and all(
@@ -183,12 +192,12 @@ def compared(seeds, *, has_lists=True):
     wrong, counts = [], Counter()
     for seed in seeds:
         history = small(seed)
-        if not any(one.outcome is Outcome.OK for one in history):
+        if not any(transaction.outcome is Outcome.OK for transaction in history):
             continue
         found = judge_isolation(history if has_lists else as_registers(history), has_lists=has_lists)
         allowed = allowed_by_search(history, slice(None if has_lists else -1, None))
         levels = LEVELS if has_lists else LEVELS[1:]  # the search knows read-committed only for lists
-        counts.update(one.name for one in found.anomalies)
+        counts.update(anomaly.name for anomaly in found.anomalies)
         for level in levels:
             counts[word := found.verdict(level).word] += 1
             if word == ("failed" if level in allowed else "passed"):

@@ -14,8 +14,8 @@ OVERLAPPING = 10
 def prints_stale_read(key: str, writes: int) -> str:
     """Return shell commands that print overlapping writes, and then a read of nothing."""
     lines = [
-        *({"begin": one, "function": "write", "key": key, "argument": one} for one in range(writes)),
-        *({"end": one} for one in range(writes)),
+        *({"begin": number, "function": "write", "key": key, "argument": number} for number in range(writes)),
+        *({"end": number} for number in range(writes)),
         {"begin": 0, "function": "read", "key": key},
         {"end": 0, "result": None},
     ]
@@ -41,7 +41,9 @@ def test_an_unplanned_fault_excuses_no_stale_read_before_it(monkeypatch):
 
 def test_a_workload_fails_at_its_earliest_finding():
     def stale_read(key: str, writes: int, at: int) -> list[Operation]:
-        found = [Operation("a", "write", key, one, None, at, at + 1, Outcome.OK) for one in range(writes)]
+        found = [
+            Operation("a", "write", key, number, None, at, at + 1, Outcome.OK) for number in range(writes)
+        ]
         return [*found, Operation("b", "read", key, None, None, at + 2, at + 3, Outcome.OK)]
 
     history = [*stale_read("hard", OVERLAPPING, 0), *stale_read("easy", 1, 10)]

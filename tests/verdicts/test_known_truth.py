@@ -20,7 +20,7 @@ S = "shoal.scenario."
 @pytest.mark.long
 @pytest.mark.parametrize("seed", [*range(1, 31), 635, 4950, 7885])
 def test_a_generated_run_has_a_true_verdict(seed):
-    assert (one := checked(drawn(seed))).wrong == "", one
+    assert (checked_case := checked(drawn(seed))).wrong == "", checked_case
 
 
 @pytest.mark.parametrize(
@@ -61,8 +61,8 @@ def test_a_generated_run_has_a_true_verdict(seed):
     ],
 )
 def test_the_verdict_is_about_the_store(case, word, said):
-    one = checked(case)
-    assert (one.word, said in one.said) == (word, True), one.said
+    checked_case = checked(case)
+    assert (checked_case.word, said in checked_case.said) == (word, True), checked_case.said
 
 
 def test_a_grant_to_a_client_that_may_hold_the_lock_explains_nothing_later():

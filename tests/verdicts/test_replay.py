@@ -63,10 +63,10 @@ def test_a_test(luck, differs, tmp_path):
 
 
 def test_the_difference_is_shown_also_late_in_a_long_line_and_at_the_end():
-    one, other = (Line(at=1.0, who="app", what="x" * 999 + end) for end in ("left", "right"))
-    assert first_difference([one], [one]) == ""
-    assert "xleft\n" in first_difference([one], [other])
-    assert "second run: (it has ended)" in first_difference([one, one], [one])
+    left_line, right_line = (Line(at=1.0, who="app", what="x" * 999 + end) for end in ("left", "right"))
+    assert first_difference([left_line], [left_line]) == ""
+    assert "xleft\n" in first_difference([left_line], [right_line])
+    assert "second run: (it has ended)" in first_difference([left_line, left_line], [left_line])
 
 
 def test_what_a_seed_plays_does_not_depend_on_the_description_of_a_step(monkeypatch):

@@ -69,7 +69,7 @@ def of_junit(file):
     for name, found in (("failures", failures), ("errors", errors)):
         assert sum(int(suite.get(name)) for suite in root.iter("testsuite")) == len(found)
     word = "failed" if failures else "undecided" if errors else "passed"
-    return word, "".join(one.text or "" for one in (*failures, *errors))
+    return word, "".join(problem.text or "" for problem in (*failures, *errors))
 
 
 def of_page(file):

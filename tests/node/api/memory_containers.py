@@ -318,7 +318,11 @@ class MemoryExecs:
 
     def unfinished_ids(self, container: str) -> list[str]:
         execs = self._node.execs.values()
-        return [one.id for one in execs if one.container == container and one.exit_code is None]
+        return [
+            execution.id
+            for execution in execs
+            if execution.container == container and execution.exit_code is None
+        ]
 
     async def create(self, term: str, spec: ExecSpec) -> str:
         container = find_container(self._node, term)

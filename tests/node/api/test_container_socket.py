@@ -22,8 +22,8 @@ from shoal.node.runtime import catalogue
 def test_the_tables_name_only_routes_that_exist():
     """A route that is renamed would be refused without a word."""
     modules = [
-        importlib.import_module(f"{routes.__name__}.{one.name}")
-        for one in pkgutil.iter_modules(routes.__path__)
+        importlib.import_module(f"{routes.__name__}.{module.name}")
+        for module in pkgutil.iter_modules(routes.__path__)
     ]
     classes = [kind for module in modules for kind in vars(module).values() if isinstance(kind, type)]
     existing = {

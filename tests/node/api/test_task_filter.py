@@ -13,7 +13,7 @@ from tests.node.api.test_containers import names
 async def test_is_task_selects_the_containers_of_swarm_tasks(app: EngineApiApp, node: Node) -> None:
     await created(app, "plain")
     await created(app, "web.1")
-    task = next(one for one in node.containers.values() if one.name == "web.1")
+    task = next(container for container in node.containers.values() if container.name == "web.1")
     node.containers[task.id] = msgspec.structs.replace(
         task, spec=msgspec.structs.replace(task.spec, task="t1")
     )

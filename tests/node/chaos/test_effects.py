@@ -107,14 +107,14 @@ def test_a_delay_with_jitter_stays_within_it_and_keeps_the_order() -> None:
     seen = treatments(table(Delay(0.05, 0.02)), 2000)
     assert all(0.03 - 1e-9 <= v.delay_s <= 0.07 + 1e-9 for v in seen)
     arrivals = [number * 0.001 + v.delay_s for number, v in enumerate(seen)]
-    assert all(one <= other + 1e-9 for one, other in pairwise(arrivals))
+    assert all(earlier <= later + 1e-9 for earlier, later in pairwise(arrivals))
     assert len({round(v.delay_s, 6) for v in seen}) > 100
 
 
 def test_a_fraction_is_reordered() -> None:
     seen = treatments(table(Reorder(0.2, hold_s=0.0035)), 2000)
     arrivals = [number * 0.001 + v.delay_s for number, v in enumerate(seen)]
-    reordered = sum(one > other for one, other in pairwise(arrivals))
+    reordered = sum(earlier > later for earlier, later in pairwise(arrivals))
     assert reordered / len(seen) == pytest.approx(0.16, abs=0.05)
 
 

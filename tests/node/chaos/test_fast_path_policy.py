@@ -48,25 +48,25 @@ async def swarm(world: World, clock: Clock | None = None) -> tuple[FastPathPolic
         agent.address_book,
         addresses[0],
     )
-    (vtep,) = (one.vtep for one in agent.switchboard.segments.values() if one.name == "app")
+    (vtep,) = (segment.vtep for segment in agent.switchboard.segments.values() if segment.name == "app")
     assert vtep is not None
     return policy, addresses, f"vni {vtep.vni}"
 
 
 def test_a_fault_concerns_only_the_nodes_that_it_names_and_ends_by_itself() -> None:
     async def scenario(world: World) -> None:
-        policy, (one, two, three), app = await swarm(world)
+        policy, (first, second, third), app = await swarm(world)
         heard: list[tuple[str, ...]] = []
         policy.listeners.append(lambda: heard.append(policy.current_allowlist().nodes[app]))
         faults, clock = world.running_agent("node-1").faults, world.running_agent("node-1").deps.clock
         scope = Scope(peers=("node-2",), planes=(Plane.DATA,))
         faults.inject_fault(FaultInjectionRequest(Partition(), scope, 5.0), clock.now())
         await world.clock.sleep(6.0)
-        assert heard == [(one, three), (one, two, three)]
+        assert heard == [(first, third), (first, second, third)]
         control = faults.inject_fault(
             FaultInjectionRequest(Partition(), Scope(planes=(Plane.CONTROL,)), 5.0), clock.now()
         )
-        assert policy.current_allowlist().nodes[app] == (one, two, three)
+        assert policy.current_allowlist().nodes[app] == (first, second, third)
         faults.end_faults([control.id], clock.now())
 
     play(scenario, nodes=3)
@@ -144,7 +144,7 @@ def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard(
         options = {"com.docker.network.bridge.enable_icc": "false"}
         await agent.controller.create(NetworkSpec(name="apart", driver="bridge", options=options))
         await start(world, "node-1", "alone", "apart")
-        (apart,) = (one for one in agent.switchboard.segments.values() if one.name == "apart")
+        (apart,) = (segment for segment in agent.switchboard.segments.values() if segment.name == "apart")
         isolated = {port.name for port in apart.bridge.ports.values() if port.isolated}
         assert isolated
         assert not isolated & set(policy.current_allowlist().ports)
@@ -154,15 +154,15 @@ def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard(
 
 def test_only_plain_loss_that_nobody_records_is_left_to_the_kernel() -> None:
     async def scenario(world: World) -> None:
-        policy, (one, two, three), app = await swarm(world)
+        policy, (first, second, third), app = await swarm(world)
         agent = world.running_agent("node-1")
         faults, now = agent.faults, agent.deps.clock.now()
         heard: list[FastPathAllowlist] = []
         policy.listeners.append(lambda: heard.append(policy.current_allowlist()))
         scope = Scope(("node-2",), Direction.OUTGOING, (Plane.DATA,), networks=("app",))
         loss = faults.inject_fault(FaultInjectionRequest(Loss(0.1), scope, 5.0), now)
-        plain = {(app, two): LinkLossRates(1450, ((1, 0.1),), ())}
-        assert (heard[-1].nodes[app], heard[-1].lossy) == ((one, three), plain)
+        plain = {(app, second): LinkLossRates(1450, ((1, 0.1),), ())}
+        assert (heard[-1].nodes[app], heard[-1].lossy) == ((first, third), plain)
 
         stop = agent.switchboard.observers.add(lambda *_: None, is_passive=True)
         assert not heard[-1].lossy

@@ -42,11 +42,11 @@ class Path:
 def tasks(world: World, service: str) -> list[tuple[str, str]]:
     """The node and name of each running container that has this name, or is of this service."""
     return [
-        (node, one.name)
+        (node, container.name)
         for node, host in world.hosts.items()
         if host.run is not None
-        for one in world.running_agent(node).container_records.all_newest_first()
-        if (one.name + ".").startswith(service + ".") and one.state.status == "running"
+        for container in world.running_agent(node).container_records.all_newest_first()
+        if (container.name + ".").startswith(service + ".") and container.state.status == "running"
     ]
 
 
@@ -85,7 +85,7 @@ async def service(world: World, name: str, *nodes: str, replicas: int = 1, publi
     await create(world, name, TaskTemplate=template, Mode=mode, EndpointSpec={"Ports": ports})
     await settle(world, 3.0)
     shown = await ask(world, "GET", f"/services/{name}")
-    return [one["Addr"].partition("/")[0] for one in shown["Endpoint"]["VirtualIPs"]][-2:]
+    return [virtual_ip["Addr"].partition("/")[0] for virtual_ip in shown["Endpoint"]["VirtualIPs"]][-2:]
 
 
 async def router(world: World) -> None:
@@ -123,10 +123,10 @@ async def swarm(world: World) -> list[Path]:
     await settle(world)
     db = world.running_agent("node-3").containers
     own = {
-        name: one.address.partition("/")[0]
-        for name, one in db.endpoints_by_network(db.find(tasks(world, "db")[0][1])).items()
+        name: endpoint.address.partition("/")[0]
+        for name, endpoint in db.endpoints_by_network(db.find(tasks(world, "db")[0][1])).items()
     }
-    one, two, three = (lan(world, node) for node in world.hosts)
+    first_host, second_host, third_host = (lan(world, node) for node in world.hosts)
     pod, wired = address_of(world, "node-2", "pod"), address_of(world, "node-2", "wired-2")
     return [
         Path("own address", "web", "db", own["app"]),
@@ -135,26 +135,26 @@ async def swarm(world: World) -> list[Path]:
         Path("VIP, one task", "web", "db.1", vip),
         Path("VIP in a second network", "web", "db", second_vip),
         Path("VIP, same host", "web", "near", near_vip),
-        Path("mesh at the client's host", "web", "db", one, 8080),
-        Path("mesh at a third host", "web", "db", two, 8080),
-        Path("mesh at the task's host", "web", "db", three, 8080),
-        Path("mesh, hairpin", "web", "near", one, 8081),
-        Path("mesh, there and back", "web", "near", two, 8081),
-        Path("published port", "web", "far-box", two, 9090),
-        Path("docker-proxy", "web", "near-box", one, 9091),
-        Path("host network to docker-proxy", "agent", "near-box", one, 9091),
+        Path("mesh at the client's host", "web", "db", first_host, 8080),
+        Path("mesh at a third host", "web", "db", second_host, 8080),
+        Path("mesh at the task's host", "web", "db", third_host, 8080),
+        Path("mesh, hairpin", "web", "near", first_host, 8081),
+        Path("mesh, there and back", "web", "near", second_host, 8081),
+        Path("published port", "web", "far-box", second_host, 9090),
+        Path("docker-proxy", "web", "near-box", first_host, 9091),
+        Path("host network to docker-proxy", "agent", "near-box", first_host, 9091),
         Path("host network to loopback", "agent", "near-box", "127.0.0.1", 9091, other=""),
-        Path("host network to the mesh", "agent", "db", two, 8080),
+        Path("host network to the mesh", "agent", "db", second_host, 8080),
         Path(
             "host network to a bridge", "agent", "near-box", address_of(world, "node-1", "near-box"), other=""
         ),
-        Path("to a host network", "web", "daemon", two),
-        Path("to the own host's network", "web", "agent", one),
-        Path("between host networks", "agent", "daemon", two),
+        Path("to a host network", "web", "daemon", second_host),
+        Path("to the own host's network", "web", "agent", first_host),
+        Path("between host networks", "agent", "daemon", second_host),
         Path("from a shared namespace", "web-side", "db", vip),
         Path("to a shared namespace", "web", "pod-side", pod),
         Path("macvlan", "wired-1", "wired-2", wired, other="wired-other"),
-        Path("macvlan to the mesh", "wired-1", "db", two, 8080, other="wired-other"),
+        Path("macvlan to the mesh", "wired-1", "db", second_host, 8080, other="wired-other"),
         Path("bridge to macvlan", "web", "wired-2", wired),
         Path("an added address", "wired-1", "wired-2", "192.168.65.250", other="wired-other"),
         Path(
@@ -211,23 +211,26 @@ def test_a_delay_applies_once_on_every_path_in_the_directions_that_it_names() ->
     async def scenario(world: World) -> None:
         wrong = []
         for path in await swarm(world):
-            one, two, both = (path.client,), (path.server,), (path.client, path.server)
+            client_only, server_only, both = (path.client,), (path.server,), (path.client, path.server)
             elsewhere = "node-1" if tasks(world, path.client)[0][0] == "node-3" else "node-3"
             for scope, right in (
-                ({"containers": one, "to": two}, (DELAY_S, DELAY_S)),
-                ({"containers": two, "to": one}, (DELAY_S, DELAY_S)),
+                ({"containers": client_only, "to": server_only}, (DELAY_S, DELAY_S)),
+                ({"containers": server_only, "to": client_only}, (DELAY_S, DELAY_S)),
                 ({"containers": both, "to": both}, (DELAY_S, DELAY_S)),
-                ({"containers": one, "to": two, "ports": (80,)}, (DELAY_S, DELAY_S)),
-                ({"containers": one, "to": two, "ports": (81,)}, (0, 0)),
-                ({"containers": one, "to": two, "direction": OUT}, (DELAY_S, 0)),
-                ({"containers": two, "to": one, "direction": OUT}, (0, DELAY_S)),
-                ({"containers": two, "to": one, "direction": Direction.INCOMING}, (DELAY_S, 0)),
+                ({"containers": client_only, "to": server_only, "ports": (80,)}, (DELAY_S, DELAY_S)),
+                ({"containers": client_only, "to": server_only, "ports": (81,)}, (0, 0)),
+                ({"containers": client_only, "to": server_only, "direction": OUT}, (DELAY_S, 0)),
+                ({"containers": server_only, "to": client_only, "direction": OUT}, (0, DELAY_S)),
                 (
-                    {"containers": one, "to": two, "on": (tasks(world, path.client)[0][0],)},
+                    {"containers": server_only, "to": client_only, "direction": Direction.INCOMING},
+                    (DELAY_S, 0),
+                ),
+                (
+                    {"containers": client_only, "to": server_only, "on": (tasks(world, path.client)[0][0],)},
                     (DELAY_S, DELAY_S),
                 ),
-                ({"containers": one, "to": two, "on": (elsewhere,)}, (0, 0)),
-                ({"containers": two}, (DELAY_S, DELAY_S)),
+                ({"containers": client_only, "to": server_only, "on": (elsewhere,)}, (0, 0)),
+                ({"containers": server_only}, (DELAY_S, DELAY_S)),
             ):
                 await legs(world, path)  # ARP would be delayed, too
                 with fault(world, DelayStep, delay=DELAY_S, **scope):
@@ -274,7 +277,7 @@ async def connection(world: World, path: Path) -> AsyncIterator[tuple]:
 def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets() -> None:
     async def scenario(world: World) -> None:
         wrong = []
-        for path in [one for one in await swarm(world) if one.name != "broadcast"]:
+        for path in [path for path in await swarm(world) if path.name != "broadcast"]:
             async with connection(world, path) as ends:
                 with fault(world, PartitionStep, containers=(path.client,), to=(path.server,)):
                     for end in ends:
@@ -296,7 +299,7 @@ def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets
 def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
     async def scenario(world: World) -> None:
         wrong = []
-        for path in [one for one in await warm(world) if one.name != "broadcast"]:
+        for path in [path for path in await warm(world) if path.name != "broadcast"]:
             for ends in ((path.client, path.server), (path.server, path.client)):
                 with (
                     contextlib.closing(box(world, path.server).listen_tcp("0.0.0.0", 80)),

@@ -43,7 +43,7 @@ def test_an_open_connection_is_reset_and_a_new_one_refused(cut: str) -> None:
         async with serving(server):
             assert await fetch(client, there) == "welcome"
         assert [
-            world.running_agent(one).counters.unaccounted_frame_count() for one in ("node-1", "node-2")
+            world.running_agent(node).counters.unaccounted_frame_count() for node in ("node-1", "node-2")
         ] == [0, 0]
 
     play(scenario, nodes=2)

@@ -37,13 +37,13 @@ def treat(table: FaultTable, frame: bytes = FRAME) -> TreatedParts:
 @pytest.mark.parametrize("kind", [Loss(0.02), Corrupt(0.02), Duplicate(0.02), Reorder(0.02)], ids=repr)
 def test_chance_hits_single_segments_at_its_rate(kind: Kind) -> None:
     table = table_with(kind)
-    treated = [one for _ in range(500) for one in treat(table)]
+    treated = [delivery for _ in range(500) for delivery in treat(table)]
     hit = [part for part, it in treated if it.mode or it.flipped_bit or it.copies > 1 or it.delay_s]
     assert abs(len(hit) - 400) < 5 * math.sqrt(400)
     assert set(hit) <= set(on_a_wire(39_500))
     assert len(treated) <= 500 + 2 * len(hit), "what is spared stays together"
     assert sum(segment_count(part) for part, _ in treated) == 20_000
-    assert [(one.hits, one.matched) for one in table.fault_counts(1.0)] == [(len(hit), 20_000)]
+    assert [(counts.hits, counts.matched) for counts in table.fault_counts(1.0)] == [(len(hit), 20_000)]
 
 
 def test_bursts_of_losses_are_counted_in_segments() -> None:
@@ -62,7 +62,7 @@ def test_bursts_of_losses_are_counted_in_segments() -> None:
 def test_a_delay_and_a_wide_mtu_leave_it_whole() -> None:
     table = table_with(Delay(0.5), MtuLimit(OUTER + HEADERS + MSS))
     assert [(part, it.mode, it.delay_s) for part, it in treat(table)] == [(FRAME, None, 0.5)]
-    assert [one.hits for one in table.fault_counts(1.0)] == [40, 0]
+    assert [counts.hits for counts in table.fault_counts(1.0)] == [40, 0]
 
 
 def test_a_narrow_mtu_lets_only_the_short_last_segment_pass() -> None:
@@ -78,14 +78,14 @@ def test_bandwidth_counts_wire_bytes_and_adds_at_most_a_millisecond(
 ) -> None:
     kind, frame = Bandwidth(bits_per_s, queue_bytes), whole(40_000)
     table, single = table_with(kind), table_with(kind)
-    ours = [(one, it.due) for part, it in treat(table, frame) if it.mode is None for one in cut(part)]
+    ours = [(segment, it.due) for part, it in treat(table, frame) if it.mode is None for segment in cut(part)]
     theirs = [
         (part, it.due)
-        for one in frame.split_into_frames()
-        for part, it in treat(single, one)
+        for segment in frame.split_into_frames()
+        for part, it in treat(single, segment)
         if it.mode is None
     ]
-    assert [one for one, _ in ours] == [one for one, _ in theirs]
+    assert [segment for segment, _ in ours] == [segment for segment, _ in theirs]
     assert ours[-1][1] == pytest.approx(theirs[-1][1], abs=1e-9)
     assert all(-1e-9 < due - exact <= 0.001 for (_, due), (_, exact) in zip(ours, theirs, strict=True))
 
@@ -93,5 +93,7 @@ def test_bandwidth_counts_wire_bytes_and_adds_at_most_a_millisecond(
 def test_each_segment_keeps_the_name_of_its_sender() -> None:
     datagram = vxlan.header(7) + whole()
     marked = append_sender_trailer(datagram, b"web")
-    assert [split_sender_trailer(one) for one in cut(marked)] == [(one, b"web") for one in cut(datagram)]
+    assert [split_sender_trailer(segment) for segment in cut(marked)] == [
+        (segment, b"web") for segment in cut(datagram)
+    ]
     assert flat([split_sender_trailer(marked)[0]]) == cut(datagram)

@@ -148,7 +148,7 @@ def test_a_verbose_network_lists_plain_containers_under_no_service() -> None:
         ]
         services = verbose.pop("Services")
         assert verbose == plain
-        assert {name: [task["Name"] for task in one["Tasks"]] for name, one in services.items()} == {
+        assert {name: [task["Name"] for task in service["Tasks"]] for name, service in services.items()} == {
             "": ["web"]
         }
 

@@ -153,8 +153,8 @@ def test_ports_run_dry_and_a_container_has_a_limit_of_them() -> None:
             "three", ContainerSpec(image="nginx", port_bindings=ranges)
         )
         await agent.containers.start(identity)
-        one = ContainerSpec(image="nginx", port_bindings={"80/tcp": (("", "8000-8002"),)})
-        await refused(world, one, Failed, "all ports are allocated")
+        ranged_spec = ContainerSpec(image="nginx", port_bindings={"80/tcp": (("", "8000-8002"),)})
+        await refused(world, ranged_spec, Failed, "all ports are allocated")
         many = {f"{port}/tcp": (("", ""),) for port in range(1, 4098)}
         too_many = ContainerSpec(image="nginx", port_bindings=many)
         await refused(world, too_many, Failed, "publishes at most 4096 ports")

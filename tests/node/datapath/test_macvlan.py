@@ -52,9 +52,9 @@ def tagged(number: int, data: bytes, priority: int = 0) -> bytes:
 
 def test_a_vlan_s_frames_are_tagged_on_the_cable_and_nowhere_else() -> None:
     here, there = Host(), Host("127.0.0.3")
-    one = here.join(here.ten, 1)
+    port = here.join(here.ten, 1)
     there.join(there.ten, 2)
-    here.switchboard.transmit(one, frame(2, 1), 0.0)
+    here.switchboard.transmit(port, frame(2, 1), 0.0)
     ((channel, _, _, datagram),) = here.sent
     assert (channel, vxlan.parse(datagram)) == (Channel.CABLE, (1, tagged(10, frame(2, 1))))
     there.switchboard.receive(channel, "127.0.0.2", datagram, 0.0)

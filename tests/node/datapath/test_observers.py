@@ -50,14 +50,14 @@ def told(hops: list[ObservedFrameHop]) -> list[tuple[str, str, DropReason | None
 
 
 def test_several_hear_the_same_until_each_has_enough() -> None:
-    node, one, two = Node(), list[ObservedFrameHop](), list[ObservedFrameHop]()
-    end_one = node.board.observers.add(lambda *moved: one.append(ObservedFrameHop(*moved)))
-    end_two = node.board.observers.add(lambda *moved: two.append(ObservedFrameHop(*moved)))
+    node, first_hops, second_hops = Node(), list[ObservedFrameHop](), list[ObservedFrameHop]()
+    end_one = node.board.observers.add(lambda *moved: first_hops.append(ObservedFrameHop(*moved)))
+    end_two = node.board.observers.add(lambda *moved: second_hops.append(ObservedFrameHop(*moved)))
     node.transmit(TWO)
-    assert told(one) == told(two) != []
+    assert told(first_hops) == told(second_hops) != []
     end_one()
     node.transmit(TWO)
-    assert len(two) == 2 * len(one)
+    assert len(second_hops) == 2 * len(first_hops)
     end_two()
     assert node.board.observers.emit is None
 

@@ -25,7 +25,7 @@ def through_two_nodes(frames: list[bytes], case: str) -> tuple[list[bytes], obje
     near = Switchboard(lambda channel, _, __, data: far.receive(channel, "a", data, 0.0) or True, Counters())
     ports = (
         Port("one", parse_mac(ONE), lambda *_: None),
-        Port("two", parse_mac(TWO), lambda one, _: arrived.append(one)),
+        Port("two", parse_mac(TWO), lambda frame, _: arrived.append(frame)),
     )
     for board, port in zip((near, far), ports, strict=True):
         segment = Segment(
@@ -68,7 +68,7 @@ def through_two_nodes(frames: list[bytes], case: str) -> tuple[list[bytes], obje
 )
 def test_switchboards_treat_it_as_its_segments(case: str, frames: int) -> None:
     (arrived, counted), (exact, counted_exactly) = (
-        through_two_nodes(one, case) for one in ([whole()], on_a_wire())
+        through_two_nodes(frames, case) for frames in ([whole()], on_a_wire())
     )
     assert len(arrived) == frames
     assert sorted(flat(arrived)) == sorted(exact)
@@ -94,7 +94,7 @@ def through_a_router(frames: list[bytes], mtu: int, *, knows_neighbor: bool = Tr
         stack.receive_frame("in", frame, 0.0)
     for second in range(10):
         stack.run_due_timers(second)
-    return [one for one in on if one[12:14] == b"\x08\0"], back, counters.drops
+    return [frame for frame in on if frame[12:14] == b"\x08\0"], back, counters.drops
 
 
 @pytest.mark.parametrize(
@@ -110,12 +110,12 @@ def through_a_router(frames: list[bytes], mtu: int, *, knows_neighbor: bool = Tr
 )
 def test_a_router_treats_it_as_its_segments(mtu: int, ip: dict, knows_neighbor: bool, frames: int) -> None:
     (on, back, drops), (exact, exact_back, exact_drops) = (
-        through_a_router(one, mtu, knows_neighbor=knows_neighbor)
-        for one in ([whole(10_000, **ip)], on_a_wire(10_000, **ip))
+        through_a_router(frames, mtu, knows_neighbor=knows_neighbor)
+        for frames in ([whole(10_000, **ip)], on_a_wire(10_000, **ip))
     )
     assert (len(on), flat(on), drops) == (frames, exact, exact_drops)
     errors, exact_errors = (
-        [icmp.parse(ipv4.parse(one[14:]).payload) for one in sent if one[12:14] == b"\x08\0"][:1]
+        [icmp.parse(ipv4.parse(frame[14:]).payload) for frame in sent if frame[12:14] == b"\x08\0"][:1]
         for sent in (back, exact_back)
     )
     assert errors == exact_errors

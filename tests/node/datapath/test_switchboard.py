@@ -65,17 +65,17 @@ def frame(destination: int, source: int, payload: bytes = b"hello") -> bytes:
 
 def test_a_frame_goes_to_the_port_that_has_its_address_and_to_no_other() -> None:
     node = Node("127.0.0.2")
-    one, _, _ = node.plug(1), node.plug(2), node.plug(3)
-    node.switchboard.transmit(one, frame(2, 1), 0.0)
+    sender, _, _ = node.plug(1), node.plug(2), node.plug(3)
+    node.switchboard.transmit(sender, frame(2, 1), 0.0)
     assert node.delivered == [("c2", frame(2, 1))]
 
 
 def test_a_frame_for_another_node_travels_in_vxlan() -> None:
     here, there = Node("127.0.0.2"), Node("127.0.0.3")
-    one = here.plug(1)
+    sender = here.plug(1)
     there.plug(2)
     here.vtep.static[mac(2)] = there.address
-    here.switchboard.transmit(one, frame(2, 1), 0.0)
+    here.switchboard.transmit(sender, frame(2, 1), 0.0)
     channel, destination, _, datagram = here.sent[0]
     assert (channel, destination) == (Channel.DATA, "127.0.0.3")
     assert vxlan.parse(datagram) == (4097, frame(2, 1))
@@ -85,16 +85,16 @@ def test_a_frame_for_another_node_travels_in_vxlan() -> None:
 
 def test_what_nobody_knows_is_dropped_under_its_name() -> None:
     node = Node("127.0.0.2")
-    one = node.plug(1)
-    node.switchboard.transmit(one, frame(9, 1), 0.0)
-    node.switchboard.transmit(one, frame(1, 1), 0.0)
-    node.switchboard.transmit(one, b"short", 0.0)
-    node.switchboard.transmit(one, frame(9, 1, bytes(1501)), 0.0)
+    sender = node.plug(1)
+    node.switchboard.transmit(sender, frame(9, 1), 0.0)
+    node.switchboard.transmit(sender, frame(1, 1), 0.0)
+    node.switchboard.transmit(sender, b"short", 0.0)
+    node.switchboard.transmit(sender, frame(9, 1, bytes(1501)), 0.0)
     node.switchboard.receive(Channel.DATA, "127.0.0.3", vxlan.emit(4098, frame(1, 2)), 0.0)
     node.switchboard.receive(Channel.DATA, "127.0.0.3", b"junk", 0.0)
     node.accepts = False
     node.vtep.static[mac(9)] = "127.0.0.3"
-    node.switchboard.transmit(one, frame(9, 1), 0.0)
+    node.switchboard.transmit(sender, frame(9, 1), 0.0)
     assert node.counters.drops == {
         ("app", DropReason.NO_FORWARDING_ENTRY): 1,
         ("app", DropReason.HAIRPIN): 1,
@@ -109,12 +109,14 @@ def test_what_nobody_knows_is_dropped_under_its_name() -> None:
 
 def test_arp_for_a_remote_endpoint_is_answered_here_and_goes_no_further() -> None:
     node = Node("127.0.0.2")
-    one = node.plug(1)
+    sender = node.plug(1)
     node.plug(2)
     address = parse_ipv4("10.0.1.9")
     node.segment.neighbors.set_mac(address, mac(9))
     asked = arp.request(mac(1), parse_ipv4("10.0.1.1"), address)
-    node.switchboard.transmit(one, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, asked.emit()), 0.0)
+    node.switchboard.transmit(
+        sender, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, asked.emit()), 0.0
+    )
     assert [name for name, _ in node.delivered] == ["c1"]
     answer = arp.parse(node.delivered[0][1][14:])
     assert (answer.operation, answer.sender_mac, answer.sender_ip) == (arp.REPLY, mac(9), address)
@@ -124,9 +126,11 @@ def test_arp_for_a_remote_endpoint_is_answered_here_and_goes_no_further() -> Non
 
 def test_arp_for_nobody_has_a_name_of_its_own() -> None:
     node = Node("127.0.0.2")
-    one = node.plug(1)
+    sender = node.plug(1)
     asked = arp.request(mac(1), parse_ipv4("10.0.1.1"), parse_ipv4("10.0.1.99"))
-    node.switchboard.transmit(one, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, asked.emit()), 0.0)
+    node.switchboard.transmit(
+        sender, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, asked.emit()), 0.0
+    )
     assert node.counters.drops == {("app", DropReason.NO_SUCH_NEIGHBOR): 1}
 
 
@@ -135,16 +139,16 @@ def test_a_flooding_segment_reaches_all_and_learns_where_they_are() -> None:
     lan.vtep.flood = lan.vtep.learning = True
     lan.vtep.add_peer("127.0.0.3")
     lan.vtep.add_peer("127.0.0.4")
-    one = lan.plug(1)
-    lan.switchboard.transmit(one, frame(9, 1), 0.0)
+    sender = lan.plug(1)
+    lan.switchboard.transmit(sender, frame(9, 1), 0.0)
     assert [destination for _, destination, _, _ in lan.sent] == ["127.0.0.3", "127.0.0.4"]
     lan.switchboard.receive(Channel.DATA, "127.0.0.4", vxlan.emit(4097, frame(1, 9)), 1.0)
     lan.sent.clear()
-    lan.switchboard.transmit(one, frame(9, 1), 2.0)
+    lan.switchboard.transmit(sender, frame(9, 1), 2.0)
     assert [destination for _, destination, _, _ in lan.sent] == ["127.0.0.4"]
     lan.vtep.remove_peer("127.0.0.4")
     lan.sent.clear()
-    lan.switchboard.transmit(one, frame(9, 1), 3.0)
+    lan.switchboard.transmit(sender, frame(9, 1), 3.0)
     assert [destination for _, destination, _, _ in lan.sent] == ["127.0.0.3"]
     assert lan.lawful()
 
@@ -162,11 +166,13 @@ def test_what_comes_out_of_a_tunnel_never_goes_back_into_one() -> None:
 
 def test_isolated_ports_send_ip_only_to_those_that_are_not() -> None:
     node = Node("127.0.0.2")
-    one, two, _ = node.plug(1, isolated=True), node.plug(2, isolated=True), node.plug(3)
+    first_port, second_port, _ = node.plug(1, isolated=True), node.plug(2, isolated=True), node.plug(3)
     for target in (2, 3):
-        node.switchboard.transmit(one, ethernet.emit(mac(target), mac(1), ethernet.TYPE_IPV4, b"hello"), 0.0)
+        node.switchboard.transmit(
+            first_port, ethernet.emit(mac(target), mac(1), ethernet.TYPE_IPV4, b"hello"), 0.0
+        )
     to_all = ethernet.emit(BROADCAST_MAC, mac(2), ethernet.TYPE_IPV4, b"hello")
-    node.switchboard.transmit(two, to_all, 0.0)
+    node.switchboard.transmit(second_port, to_all, 0.0)
     assert [name for name, _ in node.delivered] == ["c3", "c3"]
     assert node.counters.drops == {("app", DropReason.PORT_ISOLATED): 2}, "the broadcast's copy for c1 too"
     assert node.lawful()
@@ -174,25 +180,27 @@ def test_isolated_ports_send_ip_only_to_those_that_are_not() -> None:
 
 def test_isolated_ports_ask_each_other_for_addresses() -> None:
     node = Node("127.0.0.2")
-    one, two = node.plug(1, isolated=True), node.plug(2, isolated=True)
+    first_port, second_port = node.plug(1, isolated=True), node.plug(2, isolated=True)
     question = arp.request(mac(1), b"\x0a\0\0\1", b"\x0a\0\0\2")
     node.switchboard.transmit(
-        one, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, question.emit()), 0.0
+        first_port, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, question.emit()), 0.0
     )
     answer = arp.reply(question, mac(2)).emit()
-    node.switchboard.transmit(two, ethernet.emit(mac(1), mac(2), ethernet.TYPE_ARP, answer), 0.0)
+    node.switchboard.transmit(second_port, ethernet.emit(mac(1), mac(2), ethernet.TYPE_ARP, answer), 0.0)
     assert [name for name, _ in node.delivered] == ["c2", "c1"]
 
 
 def test_an_announcement_is_no_loss_to_those_who_may_not_hear_it() -> None:
     node = Node("127.0.0.2")
-    one, _, _ = (
+    sender, _, _ = (
         node.plug(1, macvlan=MacvlanPortRole.PRIVATE),
         node.plug(2, macvlan=MacvlanPortRole.PRIVATE),
         node.plug(3),
     )
     announcement = arp.request(mac(1), b"\x0a\0\0\1", b"\x0a\0\0\1").emit()
-    node.switchboard.transmit(one, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, announcement), 0.0)
+    node.switchboard.transmit(
+        sender, ethernet.emit(BROADCAST_MAC, mac(1), ethernet.TYPE_ARP, announcement), 0.0
+    )
     assert [name for name, _ in node.delivered] == ["c3"]
     assert node.counters.drops == {}
     assert node.lawful()
@@ -221,34 +229,36 @@ def test_two_that_answer_each_other_for_ever_end_in_the_work_list_not_in_the_sta
 
 def test_the_work_list_is_bounded() -> None:
     node = Node("127.0.0.2")
-    one = node.plug(1)
+    sender = node.plug(1)
 
     def storm(_: bytes, now: float) -> None:
         for _ in range(WORK_MAX + 10):
-            node.switchboard.transmit(one, frame(9, 1), now)
+            node.switchboard.transmit(sender, frame(9, 1), now)
 
     node.switchboard.plug(node.segment, Port("storm", mac(2), storm))
-    node.switchboard.transmit(one, frame(2, 1), 0.0)
+    node.switchboard.transmit(sender, frame(2, 1), 0.0)
     assert node.counters.total_dropped(DropReason.WORK_LIST_FULL) == 10
     assert node.lawful()
 
 
 def test_a_bridge_learns_moves_ages_and_stays_bounded() -> None:
     bridge = Bridge()
-    one, two = (Port(f"p{n}", mac(n), lambda *_: None) for n in (1, 2))
-    bridge.add_port(one)
-    bridge.add_port(two)
-    bridge.addresses.learn_source_mac(b"\2" * 6, one, 0.0)
-    assert bridge.addresses.find_destination(b"\2" * 6, 1.0) is one
-    bridge.addresses.learn_source_mac(b"\2" * 6, two, 2.0)
-    assert bridge.addresses.find_destination(b"\2" * 6, 3.0) is two
+    first_port, second_port = (Port(f"p{n}", mac(n), lambda *_: None) for n in (1, 2))
+    bridge.add_port(first_port)
+    bridge.add_port(second_port)
+    bridge.addresses.learn_source_mac(b"\2" * 6, first_port, 0.0)
+    assert bridge.addresses.find_destination(b"\2" * 6, 1.0) is first_port
+    bridge.addresses.learn_source_mac(b"\2" * 6, second_port, 2.0)
+    assert bridge.addresses.find_destination(b"\2" * 6, 3.0) is second_port
     assert bridge.addresses.find_destination(b"\2" * 6, 2.0 + AGEING_S + 1) is None
-    bridge.addresses.learn_source_mac(mac(1), two, 0.0)
-    assert bridge.addresses.find_destination(mac(1), 0.0) is one, "a port's own address cannot be taken over"
+    bridge.addresses.learn_source_mac(mac(1), second_port, 0.0)
+    assert bridge.addresses.find_destination(mac(1), 0.0) is first_port, (
+        "a port's own address cannot be taken over"
+    )
     for number in range(LEARNED_MAX + 100):
-        bridge.addresses.learn_source_mac(b"\2" + number.to_bytes(5, "big"), one, float(number))
+        bridge.addresses.learn_source_mac(b"\2" + number.to_bytes(5, "big"), first_port, float(number))
     assert len(bridge.addresses.learned) == LEARNED_MAX
-    bridge.unplug_port(one)
+    bridge.unplug_port(first_port)
     assert bridge.addresses.learned == {}
 
 
@@ -258,13 +268,15 @@ def test_a_bridge_learns_moves_ages_and_stays_bounded() -> None:
     st.integers(1, 65535),
     st.integers(1, 65535),
 )
-def test_the_flow_hash_is_the_same_both_ways(one: bytes, other: bytes, sport: int, dport: int) -> None:
+def test_the_flow_hash_is_the_same_both_ways(
+    source: bytes, destination: bytes, sport: int, dport: int
+) -> None:
     def flow(source: bytes, destination: bytes, datagram: udp.Datagram) -> int:
         packet = ipv4.Packet(source, destination, 17, datagram.emit(source, destination))
         return flow_hash(ethernet.emit(mac(1), mac(2), ethernet.TYPE_IPV4, packet.emit()))
 
-    there = flow(one, other, udp.Datagram(sport, dport, b""))
-    assert there == flow(other, one, udp.Datagram(dport, sport, b"more"))
+    there = flow(source, destination, udp.Datagram(sport, dport, b""))
+    assert there == flow(destination, source, udp.Datagram(dport, sport, b"more"))
 
 
 def test_every_drop_is_explained() -> None:
@@ -324,7 +336,7 @@ def test_every_frame_is_accounted_for_and_none_crosses_segments(script, flood, a
 def test_a_long_run_of_junk_changes_nothing_but_the_counters() -> None:
     rng = random.Random(4)
     node = Node("127.0.0.2")
-    one = node.plug(1)
+    sender = node.plug(1)
     node.vtep.flood = node.vtep.learning = True
     good = vxlan.emit(4097, frame(1, 2, bytes(60)))
     for _ in range(FUZZ_ROUNDS):
@@ -334,6 +346,6 @@ def test_a_long_run_of_junk_changes_nothing_but_the_counters() -> None:
         cut = bytes(data[: rng.randrange(len(data) + 1)])
         node.switchboard.receive(Channel.DATA, f"127.0.0.{rng.randrange(2, 250)}", cut, 1.0)
         if rng.random() < 0.2:
-            node.switchboard.transmit(one, cut[8:], 1.0)
+            node.switchboard.transmit(sender, cut[8:], 1.0)
     assert node.lawful()
     assert len(node.vtep.addresses.learned) <= 4096

@@ -33,7 +33,7 @@ def close(world: World, **scope: object) -> None:
 
 
 def ports(world: World) -> list[int]:
-    return [one[Channel.DATA] for one in world.transport.udp_ports.values()]
+    return [ports[Channel.DATA] for ports in world.transport.udp_ports.values()]
 
 
 async def warnings(world: World, node: str = "node-1") -> str:

@@ -41,10 +41,10 @@ def joining(text: str, manager: str = FIRST) -> dict[str, object]:
 async def nodes(world: World, node: str = "node-1") -> list[tuple[str, str, str]]:
     """`docker node ls`: name, state, and role as managers show it."""
     shown = []
-    for one in await ask(world, node, "GET", "/nodes"):
-        manager = one.get("ManagerStatus", {})
+    for listed_node in await ask(world, node, "GET", "/nodes"):
+        manager = listed_node.get("ManagerStatus", {})
         place = "leader" if manager.get("Leader") else manager.get("Reachability", "")
-        shown.append((one["Description"]["Hostname"], one["Status"]["State"], place))
+        shown.append((listed_node["Description"]["Hostname"], listed_node["Status"]["State"], place))
     return shown
 
 

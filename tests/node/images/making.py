@@ -83,7 +83,8 @@ def image(layers: Sequence[bytes | tuple[str, bytes]], config: Any = None, **mor
     """``layers`` are tar archives, or the digest of one with its compressed bytes."""
     made = Made()
     packed = [
-        one if isinstance(one, tuple) else (digest(one), gzip.compress(one, 1, mtime=0)) for one in layers
+        layer if isinstance(layer, tuple) else (digest(layer), gzip.compress(layer, 1, mtime=0))
+        for layer in layers
     ]
     document = {
         "architecture": NATIVE,
@@ -105,11 +106,11 @@ def image(layers: Sequence[bytes | tuple[str, bytes]], config: Any = None, **mor
 
 def index(**by_architecture: Made) -> Made:
     made, listed = Made(), []
-    for architecture, one in by_architecture.items():
-        made.blobs |= one.blobs
+    for architecture, image in by_architecture.items():
+        made.blobs |= image.blobs
         listed.append(
             {
-                **made.add(one.manifest, "manifest.v1+json"),
+                **made.add(image.manifest, "manifest.v1+json"),
                 "platform": {"os": "linux", "architecture": architecture},
             }
         )

@@ -89,7 +89,7 @@ class Asked(BaseHTTPRequestHandler):
     @property
     def is_layer(self) -> bool:
         return any(
-            self.path.endswith(one["digest"]) for one in self.server.made.manifest.get("layers", [])[-1:]
+            self.path.endswith(layer["digest"]) for layer in self.server.made.manifest.get("layers", [])[-1:]
         )
 
     @property

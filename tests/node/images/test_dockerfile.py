@@ -44,7 +44,10 @@ def test_a_mistake_has_line_column_and_what_was_expected(text: str, said: str) -
 
 def test_lines_are_joined_also_in_files_from_windows() -> None:
     found = parse("\ufeff# escape=`\r\nfrom a\r\nRUN one ` \r\n\r\n  # why\r\n  two '<<A' c:\\\r\n")
-    assert [(one.verb, one.rest) for one in found] == [("FROM", "a"), ("RUN", "one   two '<<A' c:\\")]
+    assert [(instruction.verb, instruction.rest) for instruction in found] == [
+        ("FROM", "a"),
+        ("RUN", "one   two '<<A' c:\\"),
+    ]
 
 
 @pytest.mark.parametrize(

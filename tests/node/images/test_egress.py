@@ -26,12 +26,12 @@ def ready(laptop: Terminal) -> Iterator[Terminal]:
         mkdir www; echo at home >www/index.html
     """)
     with (
-        laptop.start("exec busybox httpd -fp 5000 -h www") as one,
+        laptop.start("exec busybox httpd -fp 5000 -h www") as server,
         laptop.start("exec busybox httpd -fp 5001 -h www") as other,
     ):
         laptop("until curl -s localhost:5000 && curl -s localhost:5001; do sleep 0.05; done")
         yield laptop
-        one.kill()
+        server.kill()
         other.kill()
 
 

@@ -21,11 +21,11 @@ def fresh(**more):
 def listing(*entries):
     """An index of images, each with "architecture/variant" or with no platform."""
     made, listed = Made(), []
-    for one, platform in entries:
-        made.blobs |= one.blobs
+    for platform_image, platform in entries:
+        made.blobs |= platform_image.blobs
         architecture, _, variant = platform.partition("/")
         its = {"platform": {"os": "linux", "architecture": architecture, "variant": variant}}
-        listed.append(made.add(one.manifest, "manifest.v1+json") | (its if platform else {}))
+        listed.append(made.add(platform_image.manifest, "manifest.v1+json") | (its if platform else {}))
     made.manifest = {"schemaVersion": 2, "mediaType": f"{OCI}.index.v1+json", "manifests": listed}
     return made
 
@@ -40,7 +40,8 @@ def test_a_known_manifest_is_not_fetched_again(sh):
     def like_docker_hub(asked):
         if "/manifests/" not in asked.path:
             return False
-        gets.extend([asked.path] * (asked.command == "GET"))
+        if asked.command == "GET":
+            gets.append(asked.path)
         return asked.answer(200, asked.data, Docker_Content_Digest=digest(asked.data))
 
     with FaultyRegistry(index(**{NATIVE: fresh()}), like_docker_hub) as registry:

@@ -160,7 +160,9 @@ def test_it_can_be_removed_from_a_swarm_of_any_size() -> None:
             keys.NETWORKS_GUARD
         ]
         segments = [
-            one for node in world.hosts for one in world.running_agent(node).switchboard.segments.values()
+            segment
+            for node in world.hosts
+            for segment in world.running_agent(node).switchboard.segments.values()
         ]
         assert "ingress" not in [segment.name for segment in segments]
 

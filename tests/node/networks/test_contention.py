@@ -72,7 +72,7 @@ def test_hosts_stop_racing_for_addresses_and_still_use_the_whole_subnet() -> Non
         view = world.running_agent("node-3").swarm_cache.view
         await asyncio.sleep(0.1)
         endpoints = view.network_endpoints(view.index.named["app"].id).values()
-        assert {one.address for one in endpoints} == {f"10.9.0.{n}/25" for n in range(2, 127)}
+        assert {endpoint.address for endpoint in endpoints} == {f"10.9.0.{n}/25" for n in range(2, 127)}
         assert conflicts.total() < 90
         with pytest.raises(Failed, match="no available IPv4 addresses"):
             await start(world, "node-2", "late", "app")

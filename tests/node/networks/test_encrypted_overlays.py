@@ -74,7 +74,7 @@ def test_no_payload_is_on_the_wire_and_a_full_frame_makes_1500_bytes(in_super_fr
         sandbox(world, "node-2", "web-b").stack.tcp.sends_super_frames = in_super_frames
         async with serving(sandbox(world, "node-2", "web-b"), b"password" * 2000):
             assert "password" in await fetch(sandbox(world, "node-1", "web-a"), there)
-        assert all(one.startswith(esp.LABEL) and b"password" not in one for one in seen)
+        assert all(datagram.startswith(esp.LABEL) and b"password" not in datagram for datagram in seen)
         assert max(map(len, seen)) - esp.LABEL_BYTES + 20 == 1500
 
     play(scenario)
@@ -101,8 +101,8 @@ def test_a_host_that_is_alone_accepts_no_clear_frame() -> None:
         tcp = bytes(12) + b"\x50\x10" + bytes(3006)
         datagram = header + b"\2\x42" + address + bytes(6) + b"\x08\0" + ip + tcp
         delivered = agent.counters.delivered
-        for one in (datagram[:100], super_frame.parse(datagram, 1000, ethernet_at=8)):
-            agent.switchboard.receive(Channel.DATA, "127.0.0.9", one, world.clock.now())
+        for payload in (datagram[:100], super_frame.parse(datagram, 1000, ethernet_at=8)):
+            agent.switchboard.receive(Channel.DATA, "127.0.0.9", payload, world.clock.now())
         assert (dropped(world, "node-1", DropReason.NOT_ENCRYPTED), agent.counters.delivered) == (
             4,
             delivered,
@@ -166,14 +166,14 @@ def test_the_fast_path_connects_only_hosts_that_seal_with_the_same_key_and_have_
         await pair(world)
         first, second = (
             FastPathPolicy(
-                one.switchboard,
-                one.faults,
-                one.container_faults,
+                agent.switchboard,
+                agent.faults,
+                agent.container_faults,
                 world.clock,
-                one.address_book,
-                one.config.underlay_address,
+                agent.address_book,
+                agent.config.underlay_address,
             )
-            for one in map(world.running_agent, world.hosts)
+            for agent in map(world.running_agent, world.hosts)
         )
 
         def safe(policy: FastPathPolicy) -> tuple[str, int]:
@@ -207,8 +207,8 @@ def test_no_nonce_is_used_twice_also_after_a_restart() -> None:
             await world.kill_node("node-2")
             await world.start("node-2")
             await settle(world)
-        assert len({one[8:16] for one in seen}) < len(seen)  # it counts from 1 again
-        assert len({one[8:12] + one[16:24] for one in seen}) == len(seen)
+        assert len({datagram[8:16] for datagram in seen}) < len(seen)  # it counts from 1 again
+        assert len({datagram[8:12] + datagram[16:24] for datagram in seen}) == len(seen)
 
     play(scenario)
 
@@ -259,12 +259,13 @@ def test_captures_filter_clear_frames_and_keys_go_only_to_those_who_ask() -> Non
         agent = world.running_agent("node-2")
         options = {}, {"sealed": True}, {"sealed": True, "with_keys": True}
         captures = [
-            await agent.captures.start_capture(CaptureFilter(expression="icmp", **one)) for one in options
+            await agent.captures.start_capture(CaptureFilter(expression="icmp", **capture_options))
+            for capture_options in options
         ]
         assert await reaches(world, "node-1", "web-a", there)
         fault(world, "node-2", Partition(), Plane.DATA)
         assert not await reaches(world, "node-1", "web-a", there)
-        clear, sealed, keyed = (one.take_frames() for one in captures)
+        clear, sealed, keyed = (capture.take_frames() for capture in captures)
         for caught, is_readable in ((clear, True), (sealed, False)):
             tunnelled = [(point, frame) for _, point, _, frame in caught.iter_frames() if point.outer]
             assert [point.stage for point, _ in tunnelled] == ["receive", "encapsulate", "drop"]
@@ -296,7 +297,7 @@ def test_an_encrypted_ingress_carries_the_routing_mesh() -> None:
         await settle(world, 3.0)
         seen = tap(world)
         assert "Server name" in (await run(world, "node-1", "host", "wget", "-qO-", "192.168.65.2:8080")).text
-        assert {one[:2] for one in seen} == {esp.LABEL}
+        assert {captured[:2] for captured in seen} == {esp.LABEL}
 
     play(scenario)
 

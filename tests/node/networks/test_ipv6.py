@@ -34,7 +34,7 @@ async def ask(world, method, path, body=None, node="node-1"):
 
 
 async def network(world, name, *subnets, node="node-1", **fields):
-    blocks = [one if isinstance(one, dict) else {"Subnet": one} for one in subnets]
+    blocks = [subnet if isinstance(subnet, dict) else {"Subnet": subnet} for subnet in subnets]
     body = {"Name": name, "EnableIPv6": True, "IPAM": {"Config": blocks}, **fields}
     status, answer = await ask(world, "POST", "/networks/create", body, node)
     return "" if status == 201 else answer["message"]
@@ -125,8 +125,10 @@ def test_the_pool_comes_from_the_engine_id_and_survives_a_restart():
             await world.start("node-1")
         await asyncio.gather(*(container(world, f"c{number}", "second") for number in range(12)))
         attached = (await ask(world, "GET", "/networks/second"))[1]["Containers"].values()
-        assert {one["IPv6Address"] for one in attached} == {f"{subnet[n]}/64" for n in range(2, 14)}
-        assert {one["IPv4Address"] for one in attached} == {""}
+        assert {attachment["IPv6Address"] for attachment in attached} == {
+            f"{subnet[n]}/64" for n in range(2, 14)
+        }
+        assert {attachment["IPv4Address"] for attachment in attached} == {""}
         assert await reaches(world, "node-1", "c0", str(subnet[1]))
 
     play(scenario, nodes=1, swarm=False)
@@ -280,7 +282,7 @@ def test_each_family_has_its_default_route_and_ports_follow():
     async def scenario(world):
         def gateways():
             routes = running(world, "web").sandbox.stack.routes.list_routes()
-            return {len(one.gateway): one.interface for one in routes if not one.prefix}
+            return {len(route.gateway): route.interface for route in routes if not route.prefix}
 
         await network(world, "six", "fd00:2::/64", EnableIPv4=False)
         await network(world, "zboth", "fd00:1::/64")

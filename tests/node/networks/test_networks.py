@@ -87,8 +87,8 @@ def test_the_first_overlays_are_numbered_as_in_docker() -> None:
         await overlay(world, "two", node="node-2")
         controller = world.running_agent("node-3").controller
         await settle(world)
-        one, two = controller.find("one"), controller.find("two")
-        assert [(n.subnets[0].subnet, n.vnis) for n in (one, two)] == [
+        first, second = controller.find("one"), controller.find("two")
+        assert [(n.subnets[0].subnet, n.vnis) for n in (first, second)] == [
             ("10.0.1.0/24", (4097,)),
             ("10.0.2.0/24", (4098,)),
         ]

@@ -103,7 +103,7 @@ class Swarm:
     def names(self, network: str = "app") -> dict[str, list[int]]:
         """Every name, and the last numbers of its addresses."""
         table = self.zones.by_network[network].addresses_by_name()
-        return {name: [int(one.rpartition(".")[2]) for one in table[name]] for name in sorted(table)}
+        return {name: [int(address.rpartition(".")[2]) for address in table[name]] for name in sorted(table)}
 
 
 def test_a_service_has_its_address_and_its_tasks_have_theirs() -> None:

@@ -38,7 +38,7 @@ async def states(world: World, name: str) -> list[str]:
 
 
 async def names(world: World, node: str) -> list[str]:
-    return [one["Name"] for one in await ask(world, "GET", "/networks", node=node)]
+    return [network["Name"] for network in await ask(world, "GET", "/networks", node=node)]
 
 
 def test_there_is_one_ingress_and_no_container_attaches_to_it() -> None:

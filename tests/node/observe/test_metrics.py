@@ -59,7 +59,7 @@ def test_a_node_shows_what_went_through_it_and_who_is_there() -> None:
             assert shown.frames.transmitted_bytes >= 14 * shown.frames.transmitted
             assert {latency.operation for latency in shown.store} >= {"commit", "grant", "renew"}
             assert [latency.operation for latency in shown.calls][-1] == "probe"
-            events = [one.event for one in world.log.events if one.node == "node-1"]
+            events = [event.event for event in world.log.events if event.node == "node-1"]
             assert events.index("container.create") < events.index("container.start")
 
     run(scenario())

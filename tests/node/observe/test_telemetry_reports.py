@@ -46,16 +46,16 @@ def test_no_event_can_have_a_topic_that_brokers_refuse() -> None:
 
 
 def test_only_what_is_new_is_published() -> None:
-    one = reporter()
-    assert topics(one.collect_due_messages(snapshot(), 0.0)) == ["state", "recent", "metrics"]
-    assert topics(one.collect_due_messages(snapshot(at="later"), 1.0)) == []
-    assert topics(one.collect_due_messages(snapshot(revision=9), 2.0)) == ["state"]
-    one.event_message("container.start", {}, AT)
-    assert topics(one.collect_due_messages(snapshot(revision=9), 3.0, caught_up=False)) == []
-    assert topics(one.collect_due_messages(snapshot(revision=9), 4.0)) == ["recent"]
-    assert topics(one.collect_due_messages(snapshot(revision=9), METRICS_S)) == ["metrics"]
-    one.forget_published_state()
-    assert topics(one.collect_due_messages(snapshot(revision=9), METRICS_S + 1)) == [
+    node_reporter = reporter()
+    assert topics(node_reporter.collect_due_messages(snapshot(), 0.0)) == ["state", "recent", "metrics"]
+    assert topics(node_reporter.collect_due_messages(snapshot(at="later"), 1.0)) == []
+    assert topics(node_reporter.collect_due_messages(snapshot(revision=9), 2.0)) == ["state"]
+    node_reporter.event_message("container.start", {}, AT)
+    assert topics(node_reporter.collect_due_messages(snapshot(revision=9), 3.0, caught_up=False)) == []
+    assert topics(node_reporter.collect_due_messages(snapshot(revision=9), 4.0)) == ["recent"]
+    assert topics(node_reporter.collect_due_messages(snapshot(revision=9), METRICS_S)) == ["metrics"]
+    node_reporter.forget_published_state()
+    assert topics(node_reporter.collect_due_messages(snapshot(revision=9), METRICS_S + 1)) == [
         "state",
         "recent",
         "metrics",
@@ -63,11 +63,13 @@ def test_only_what_is_new_is_published() -> None:
 
 
 def test_the_recent_events_are_the_last_ones() -> None:
-    one = reporter()
+    node_reporter = reporter()
     for number in range(RECENT_MAX + 10):
-        one.event_message("container.start", {"number": number}, AT)
+        node_reporter.event_message("container.start", {"number": number}, AT)
     recent = next(
-        message for message in one.collect_due_messages(snapshot(), 0.0) if message.topic.endswith("/recent")
+        message
+        for message in node_reporter.collect_due_messages(snapshot(), 0.0)
+        if message.topic.endswith("/recent")
     )
     numbers = [event["fields"]["number"] for event in json.loads(recent.payload)["events"]]
     assert numbers == list(range(10, RECENT_MAX + 10))
@@ -75,9 +77,11 @@ def test_the_recent_events_are_the_last_ones() -> None:
 
 
 def test_the_state_has_the_role_of_the_moment_and_so_has_the_next_will() -> None:
-    one = reporter()
-    state, *_ = one.collect_due_messages(snapshot(role="manager"), 0.0)
-    assert [json.loads(message.payload)["role"] for message in (state, one.last_will_message())] == [
+    node_reporter = reporter()
+    state, *_ = node_reporter.collect_due_messages(snapshot(role="manager"), 0.0)
+    assert [
+        json.loads(message.payload)["role"] for message in (state, node_reporter.last_will_message())
+    ] == [
         "manager",
         "manager",
     ]

@@ -126,7 +126,7 @@ def test_a_global_plugin_hears_of_nodes_that_come_and_go() -> None:
         await world.running_agent("node-1").controller.create(spec())
         await settle(world)
         data = [body["DiscoveryData"] for body in bodies(world, "NetworkDriver.DiscoverNew")]
-        told = [(one["Address"], one["Self"]) for one in data]
+        told = [(entry["Address"], entry["Self"]) for entry in data]
         assert told == [("192.168.65.2", True), ("192.168.65.3", False), ("192.168.65.4", False)]
         await world.kill_node("node-3")
         await settle(world, 6.0)

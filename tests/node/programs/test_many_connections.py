@@ -58,11 +58,11 @@ def test_thousands_of_connections_leave_nothing_behind() -> None:
         await world.clock.sleep(TIME_WAIT_S + 1)
         for sandbox in (server, client):
             assert list(sandbox.stack.tcp.table) == []
-            assert all(one.is_hidden for one in sandbox.stack.tcp.table.sorted_listeners()), (
+            assert all(listener.is_hidden for listener in sandbox.stack.tcp.table.sorted_listeners()), (
                 "the name server alone"
             )
-            assert all(one.local[1] == 53 for one in sandbox._sockets if isinstance(one, TcpListener))
-            assert not any(isinstance(one, TcpStream) for one in sandbox._sockets)
+            assert all(sock.local[1] == 53 for sock in sandbox._sockets if isinstance(sock, TcpListener))
+            assert not any(isinstance(sock, TcpStream) for sock in sandbox._sockets)
             assert sandbox.stack.tcp.wake_at is None
 
     play(scenario, nodes=1, swarm=False)

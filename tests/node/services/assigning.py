@@ -87,4 +87,6 @@ async def becomes(world: World, task: TaskRecord, state: str, seconds: float = 2
 
 def containers(world: World, node: str) -> dict[str, str]:
     """The containers of a node, and their states."""
-    return {one.name: one.state.status for one in world.running_agent(node).containers.list()}
+    return {
+        container.name: container.state.status for container in world.running_agent(node).containers.list()
+    }

@@ -55,7 +55,7 @@ def readers(world: World, secret: str) -> list[str]:
 async def read(world: World, node: str, path: str) -> tuple[int, str]:
     """`cat` in the first container of a node; exit code and what was printed."""
     agent = world.running_agent(node)
-    [container] = [one for one in agent.containers.list() if one.state.status == "running"]
+    [container] = [container for container in agent.containers.list() if container.state.status == "running"]
     spec = ExecSpec(command=("cat", path), attach_stdout=True, attach_stderr=True)
     identity = await agent.execs.create(container.id, spec)
     terminal = await agent.execs.start(identity, console_size=(0, 0))

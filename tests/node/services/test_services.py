@@ -49,7 +49,7 @@ def test_services_are_found_by_id_name_or_beginning_of_an_id() -> None:
 
 def test_a_name_or_port_belongs_to_one_service() -> None:
     async def scenario(world: World) -> None:
-        one = await create(world, "one", EndpointSpec=published(8080))
+        first_service = await create(world, "one", EndpointSpec=published(8080))
         await settle(world)
         assert await refused(world, "POST", "/services/create", service_body("one"), "node-2") == (
             409,
@@ -61,7 +61,7 @@ def test_a_name_or_port_belongs_to_one_service() -> None:
             assert await refused(world, "POST", "/services/create", spec) == (
                 400,
                 "rpc error: code = InvalidArgument desc = port '8080' is already in use by service 'one' "
-                f"({one}) as an ingress port",
+                f"({first_service}) as an ingress port",
             )
         await ask(world, "DELETE", "/services/one")
         await create(world, "two", EndpointSpec=published(8080, mode="host"))

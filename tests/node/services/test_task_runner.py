@@ -187,8 +187,10 @@ def test_a_task_is_in_the_networks_of_its_service() -> None:
         )
         await becomes(world, task, "running")
         view = cache(world).view
-        own = [one for one in view.endpoints_on_node("node-2").values() if one.task]
-        assert [(view.networks[one.network].name, one.task, one.interface) for one in own] == [
+        own = [endpoint for endpoint in view.endpoints_on_node("node-2").values() if endpoint.task]
+        assert [
+            (view.networks[endpoint.network].name, endpoint.task, endpoint.interface) for endpoint in own
+        ] == [
             ("ingress", "t1", "eth0"),
             ("back", "t1", "eth2"),
         ]

@@ -164,8 +164,14 @@ async def shared(world: World, kind: str, name: str, text: str, driver: str = ""
 def test_configs_and_secrets_read_each_other_and_the_environment() -> None:
     async def scenario(world: World) -> None:
         text = '{{env "USER"}}|{{env "NO"}}|{{secret "pw.txt"}}|{{config "raw.txt"}}|{{.Task.Slot}}\n'
-        secrets = [await shared(world, "Secret", *one) for one in (("pw", "hunter2"), ("s", text, "golang"))]
-        configs = [await shared(world, "Config", *one) for one in (("raw", "{{.}}"), ("c", text, "golang"))]
+        secrets = [
+            await shared(world, "Secret", *secret_fields)
+            for secret_fields in (("pw", "hunter2"), ("s", text, "golang"))
+        ]
+        configs = [
+            await shared(world, "Config", *config_fields)
+            for config_fields in (("raw", "{{.}}"), ("c", text, "golang"))
+        ]
         script = ["sh", "-c", "cat /run/secrets/s.txt /c.txt; sleep 1000"]
         spec = container(Args=script, Env=["USER=ada"], Secrets=secrets, Configs=configs)
         await create(world, "web", TaskTemplate=spec)

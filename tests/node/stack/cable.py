@@ -55,9 +55,10 @@ class Cable:
         while self._queue:
             sender, frame = self._queue.popleft()
             self.frames.append(frame)
-            for stack, name in self._ends if not self.cut else []:
-                if (stack, name) != sender:
-                    stack.receive_frame(name, frame, now)
+            if not self.cut:
+                for stack, name in self._ends:
+                    if (stack, name) != sender:
+                        stack.receive_frame(name, frame, now)
         self._is_moving = False
 
 

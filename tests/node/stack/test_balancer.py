@@ -85,8 +85,8 @@ def test_connections_reach_the_tasks_in_turn_and_hide_the_client() -> None:
         assert answers == [f"web.{number} 10.0.1.4" for number in (1, 2, 1, 2)]
         assert [await ask(stream) for stream in streams] == answers
         assert {stream.remote for stream in streams} == {(SERVICE, 80)}
-        for one in serving:
-            one.cancel()
+        for task in serving:
+            task.cancel()
 
     with_service(scenario)
 
@@ -105,8 +105,8 @@ def test_a_stopping_task_keeps_its_connections_and_a_task_that_is_gone_resets_th
         service.balancer.remove_connections_to_task(service.back_ends, service.address(0))
         with pytest.raises(ConnectionResetError):
             await ask(old)
-        for one in serving:
-            one.cancel()
+        for task in serving:
+            task.cancel()
 
     with_service(scenario)
 
@@ -177,16 +177,16 @@ def table(*tasks: str) -> tuple[Balancer, BalancerBackendPool]:
 def test_a_fault_keeps_tasks_that_stop_until_it_ends() -> None:
     faults = [PacketFaultEffect(lost=True)]
     back_ends = BalancerBackendPool("web", lambda: faults[0])
-    one, two, three = (parse_ipv4(f"10.0.1.{number}") for number in (5, 6, 7))
-    for task in (one, two, three):
+    first, second, third = (parse_ipv4(f"10.0.1.{number}") for number in (5, 6, 7))
+    for task in (first, second, third):
         back_ends.add_or_update(task, takes_new=True)
-    back_ends.add_or_update(two, takes_new=False)
-    back_ends.remove(three)
-    assert [back_ends.choose_next_task() for _ in range(3)] == [one, two, three]
-    assert back_ends.list_backend_states() == [(one, True), (two, True), (three, True)]
+    back_ends.add_or_update(second, takes_new=False)
+    back_ends.remove(third)
+    assert [back_ends.choose_next_task() for _ in range(3)] == [first, second, third]
+    assert back_ends.list_backend_states() == [(first, True), (second, True), (third, True)]
     faults[0] = OPEN
-    assert back_ends.list_backend_states() == [(one, True), (two, False)]
-    assert [back_ends.choose_next_task() for _ in range(3)] == [one, one, one]
+    assert back_ends.list_backend_states() == [(first, True), (second, False)]
+    assert [back_ends.choose_next_task() for _ in range(3)] == [first, first, first]
 
 
 def packet(layer: Any, source: str = CLIENT, destination: str = SERVICE, ttl: int = 64) -> bytes:

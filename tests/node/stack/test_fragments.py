@@ -48,13 +48,13 @@ def test_what_was_cut_up_comes_together_in_any_order(
     size = min(size, 65_515 - len(options))
     packet = replace(WHOLE, payload=bytes(n & 0xFF for n in range(size)), options=options)
     pieces = split(packet, mtu)
-    assert all(len(one.emit()) <= mtu for one in pieces) or pieces == [packet]
+    assert all(len(piece.emit()) <= mtu for piece in pieces) or pieces == [packet]
     if len(pieces) == 1:
         assert pieces == [packet]
         return
     order.shuffle(pieces)
     reassembly = FragmentReassembler()
-    results = [reassembly.add_fragment(ipv4.parse(one.emit()), 0.0) for one in pieces]
+    results = [reassembly.add_fragment(ipv4.parse(piece.emit()), 0.0) for piece in pieces]
     assert results[:-1] == [None] * (len(pieces) - 1)
     assert results[-1] == packet
     assert reassembly.wake_at is None
@@ -63,25 +63,25 @@ def test_what_was_cut_up_comes_together_in_any_order(
 def test_fragments_of_fragments_come_together_too() -> None:
     twice = [small for large in split(WHOLE, 1500) for small in split(large, 600)]
     reassembly = FragmentReassembler()
-    assert [reassembly.add_fragment(one, 0.0) for one in twice][-1] == WHOLE
+    assert [reassembly.add_fragment(piece, 0.0) for piece in twice][-1] == WHOLE
 
 
 def test_only_options_that_ask_for_it_are_copied_into_every_fragment() -> None:
     options = b"\x07\x03\x04" + b"\x83\x03\x04" + b"\x01\x00"  # record route, loose source route
     first, *others = split(replace(WHOLE, options=options), 1500)
     assert first.options == options
-    assert {one.options for one in others} == {b"\x83\x03\x04\x00"}
+    assert {piece.options for piece in others} == {b"\x83\x03\x04\x00"}
     broken = split(replace(WHOLE, options=b"\x83\x00\x00\x00"), 1500)
-    assert {one.options for one in broken[1:]} == {b""}
+    assert {piece.options for piece in broken[1:]} == {b""}
 
 
 def test_scapy_puts_our_fragments_together_and_we_scapys() -> None:
-    ours = [IP(one.emit()) for one in split(WHOLE, 1500)]
+    ours = [IP(piece.emit()) for piece in split(WHOLE, 1500)]
     assert bytes(defragment(ours)[0].payload) == WHOLE.payload  # type: ignore[no-untyped-call]
 
     packet = IP(src="10.0.1.4", dst="10.0.1.3", id=9) / ICMP() / bytes(4000)
     reassembly = FragmentReassembler()
-    results = [reassembly.add_fragment(ipv4.parse(bytes(one)), 0.0) for one in fragment(packet, 1480)]  # type: ignore[no-untyped-call]
+    results = [reassembly.add_fragment(ipv4.parse(bytes(piece)), 0.0) for piece in fragment(packet, 1480)]  # type: ignore[no-untyped-call]
     assert isinstance(results[-1], Packet)
     assert results[-1].payload == bytes(packet[ICMP])
 
@@ -172,7 +172,7 @@ def test_junk_never_raises_and_every_fragment_is_accounted_for(
     reassembly = FragmentReassembler()
     taken = whole = given_up = 0
     for begin, length, more, identification in pieces:
-        one = replace(
+        piece = replace(
             WHOLE,
             payload=bytes(length),
             fragment_offset=begin * 8,
@@ -180,7 +180,7 @@ def test_junk_never_raises_and_every_fragment_is_accounted_for(
             identification=identification,
         )
         taken += 1
-        match reassembly.add_fragment(one, 0.0):
+        match reassembly.add_fragment(piece, 0.0):
             case DiscardedFragments(fragments=count):
                 given_up += count
             case Packet():
@@ -213,5 +213,5 @@ def test_each_family_has_its_own_largest_packet(address_bytes: int, options: byt
     for size in (largest, largest + 1):
         packet = Packet(bytes(address_bytes), bytes(address_bytes), 17, bytes(size), options=options)
         reassembly = FragmentReassembler()
-        last = [reassembly.add_fragment(one, 0.0) for one in split(packet, 1500)][-1]
+        last = [reassembly.add_fragment(piece, 0.0) for piece in split(packet, 1500)][-1]
         assert isinstance(last, Packet) == (size == largest)

@@ -54,13 +54,13 @@ def routed(far_mtu=1500):
     b.stack.forwarding = True
     published = {(parse_ip(OUTSIDE), 5353): (parse_ip(A), 53)}
     b.stack.rules.translator = NatTable(lambda _, to, __: published.get(to), lambda _: False)
-    b.stack.rules.snat_address = lambda one: parse_ip(OUTSIDE) if one.out_interface == "eth1" else None
+    b.stack.rules.snat_address = lambda packet: parse_ip(OUTSIDE) if packet.out_interface == "eth1" else None
     return a, b, far, outer
 
 
 def test_a_ping_finds_its_neighbour_first():
     a, b, cable = dual()
-    assert [(one.source, one.ttl) for one in ping(a, B)] == [(B, 64)]
+    assert [(answer.source, answer.ttl) for answer in ping(a, B)] == [(B, 64)]
     asking, answer, *_ = cable.packets()
     assert (asking.dst, asking[IPv6].dst, asking.tgt) == ("33:33:ff:00:00:04", "ff02::1:ff00:4", B)
     assert (answer.dst, answer.S, answer.O, answer.R, answer.lladdr) == (MAC_A, 1, 1, 0, MAC_B)
@@ -69,7 +69,7 @@ def test_a_ping_finds_its_neighbour_first():
 
 @pytest.mark.parametrize(("to", "answers"), [("::1", "::1"), (LINK_B, LINK_B), ("ff02::1", LINK_B)])
 def test_loopback_link_local_and_all_nodes_answer(to, answers):
-    assert [one.source for one in ping(dual()[0], to)] == [answers]
+    assert [answer.source for answer in ping(dual()[0], to)] == [answers]
 
 
 def test_without_an_ipv6_address_only_loopback_works():
@@ -85,7 +85,9 @@ def test_a_silent_neighbour_is_unreachable():
     a, _, _ = dual()
     ping(a, "fd00::99")
     a.let_time_pass(10)
-    assert [(one.kind, one.code) for one in a.answers()] == [(icmp.UNREACHABLE, icmp.HOST_UNREACHABLE)]
+    assert [(answer.kind, answer.code) for answer in a.answers()] == [
+        (icmp.UNREACHABLE, icmp.HOST_UNREACHABLE)
+    ]
 
 
 def test_an_announcement_moves_an_address_to_another_mac():
@@ -141,8 +143,10 @@ def test_a_wildcard_has_one_family_or_both(address, hears):
         a.stack.udp.send(bound(a, "*", 0), b"x", (parse_ip(to), 7), 0.0)
         a.stack.tcp.connect((parse_ip(to), 7), (bytes(4), 0), lambda: None, 0.0)
     assert [len(sender[0]) for _, sender, _ in server.inbox] == hears
-    assert [len(one.block.ends.remote[0]) for one in listener.queue] == hears
-    assert [one.block.sending.mss for one in listener.queue] == [{4: 1460, 16: 1440}[one] for one in hears]
+    assert [len(connection.block.ends.remote[0]) for connection in listener.queue] == hears
+    assert [connection.block.sending.mss for connection in listener.queue] == [
+        {4: 1460, 16: 1440}[address_bytes] for address_bytes in hears
+    ]
 
 
 def test_the_families_share_a_port_unless_one_socket_has_both():
@@ -175,8 +179,8 @@ def test_a_ping_is_masqueraded_also_in_fragments(size):
     assert isinstance(reply, EchoReply)
     assert (reply.source, reply.ttl, len(reply.payload)) == (FAR, 63, size)
     assert max(map(len, outer.frames)) <= 1314
-    sent = [one[IPv6] for one in outer.packets() if one[IPv6].dst == FAR]
-    assert {one.src for one in sent} == {OUTSIDE}
+    sent = [packet[IPv6] for packet in outer.packets() if packet[IPv6].dst == FAR]
+    assert {packet.src for packet in sent} == {OUTSIDE}
     assert inet6.ICMPv6EchoRequest in IPv6(bytes(inet6.defragment6(sent) if size > 8 else sent[0]))
     assert b.drops() == {}
 
@@ -186,8 +190,8 @@ def test_a_router_reports_too_big_and_the_sender_fragments():
     (error,) = ping(a, FAR, 1400)
     assert isinstance(error, EchoError)
     assert (error.source, error.mtu) == (B, 1300)
-    assert [one.source for one in ping(a, FAR, 1400)] == [FAR]
-    assert [(one.source, one.kind) for one in ping(a, FAR, ttl=1)] == [(B, icmp.TIME_EXCEEDED)]
+    assert [answer.source for answer in ping(a, FAR, 1400)] == [FAR]
+    assert [(answer.source, answer.kind) for answer in ping(a, FAR, ttl=1)] == [(B, icmp.TIME_EXCEEDED)]
 
 
 def test_errors_find_back_through_nat_in_both_directions():
@@ -204,7 +208,7 @@ def test_errors_find_back_through_nat_in_both_directions():
 
 def test_link_local_packets_stay_on_their_link():
     _, b, far, outer = routed()
-    assert [one.source for one in ping(far, "ff02::1")] == ["fe80::ff:fe00:1"]
+    assert [answer.source for answer in ping(far, "ff02::1")] == ["fe80::ff:fe00:1"]
     outer.frames.clear()
     frame = Ether(src=MAC_A, dst=MAC_B) / IPv6(src=LINK_A, dst=FAR) / TCP() / Raw(b"x")
     b.stack.receive_frame("eth0", bytes(frame), 0.0)

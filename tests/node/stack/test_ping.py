@@ -187,13 +187,13 @@ def test_padding_behind_a_packet_is_ignored() -> None:
 
 def test_a_stack_that_answers_itself_for_ever_does_not_stop_the_node() -> None:
     host = Host()
-    one = host.udp("127.0.0.1", 7)
+    sock = host.udp("127.0.0.1", 7)
 
     def answer() -> None:
-        datagram = one.pop_datagram()
+        datagram = sock.pop_datagram()
         assert datagram is not None
-        host.stack.udp.send(one, b"again", datagram[1], 0.0)
+        host.stack.udp.send(sock, b"again", datagram[1], 0.0)
 
-    one.notify = answer
-    host.send(one, b"first", ("127.0.0.1", 7))
+    sock.notify = answer
+    host.send(sock, b"first", ("127.0.0.1", 7))
     assert host.drops() == {"loopback_full": 1}

@@ -172,8 +172,8 @@ def test_an_answer_that_cannot_be_sent_is_dropped_by_name() -> None:
 def test_who_shares_a_network_closes_only_its_own_sockets() -> None:
     async def scenario(room: Room) -> None:
         host, peer = room.sandbox("host"), room.sandbox("peer")
-        one, other = host.share_namespace("one"), host.share_namespace("other")
-        first, second = one.udp_socket(), other.udp_socket()
+        first_sandbox, second_sandbox = host.share_namespace("one"), host.share_namespace("other")
+        first, second = first_sandbox.udp_socket(), second_sandbox.udp_socket()
         first.bind("0.0.0.0", 80)
         with pytest.raises(OSError, match="in use") as raised:
             second.bind("0.0.0.0", 80)
@@ -181,7 +181,7 @@ def test_who_shares_a_network_closes_only_its_own_sockets() -> None:
 
         waiting = asyncio.ensure_future(first.receive())
         await asyncio.sleep(0)
-        one.close()
+        first_sandbox.close()
         with pytest.raises(OSError, match="Bad file descriptor"):
             await waiting
         second.bind("0.0.0.0", 80)

@@ -169,16 +169,16 @@ def test_whatever_the_link_does_every_byte_arrives_once_and_in_order(
     seed: int, loss: float, duplicate: float, jitter_s: float, there: int, back: int
 ) -> None:
     link = Link(seed=seed, loss=loss, duplicate=duplicate, jitter_s=jitter_s)
-    one, other = random.Random(seed).randbytes(there), random.Random(seed + 1).randbytes(back)
+    request, response = random.Random(seed).randbytes(there), random.Random(seed + 1).randbytes(back)
     try:
-        client, server = talk(link, one, other)
+        client, server = talk(link, request, response)
     except NoHandshake:
         # A rare seed loses a segment in each attempt at the handshake. TCP then gives up, as it should.
         assert loss > 0
         assert sum(bool(segment.flags & tcp.SYN) for segment in link.segments) > SYN_RETRIES_MAX
         reject()
-    assert server.heard == one
-    assert client.heard == other
+    assert server.heard == request
+    assert client.heard == response
     assert client.has_heard_all
     assert server.has_heard_all
     assert link.connections() == 0, "in the end nothing is remembered, not even TIME_WAIT"

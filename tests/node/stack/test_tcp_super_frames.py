@@ -28,9 +28,9 @@ class OffloadingLink(Link):
             self.sent += [super_frame.segment_count(frame)] if side == 0 else []
             self.answers += side
             if self.loss or self.duplicate:
-                for one in super_frame.cut(frame):
-                    assert len(one) <= 1514
-                    one_by_one(one, now)
+                for segment in super_frame.cut(frame):
+                    assert len(segment) <= 1514
+                    one_by_one(segment, now)
             else:
                 self._count += 1
                 self._flying.append((now + self.delay_s, self._count, 1 - side, frame))

@@ -88,8 +88,8 @@ def test_a_user_sees_which_records_cannot_be_read_as_long_as_they_stand() -> Non
         await settle(world, 0.5)
         (warning,) = await warnings() or []
         assert warning.startswith("WARNING: /shoal/v1/networks/n1 in the swarm's store cannot be read: ")
-        told = [one for one in world.log.events if one.event == "record.unreadable"]
-        assert [one.node for one in told] == ["node-1", "node-2"], "once each"
+        told = [event for event in world.log.events if event.event == "record.unreadable"]
+        assert [event.node for event in told] == ["node-1", "node-2"], "once each"
         await store.commit(Transaction((), tuple(Put(keys.NETWORKS + f"n{n}", b"{}") for n in range(9))))
         await settle(world, 0.5)
         assert (await warnings() or [])[-1] == "WARNING: 4 more records cannot be read"

@@ -106,9 +106,9 @@ def test_a_super_frame_is_cut_into_the_segments_of_a_wire():
     expected = [segment(at, data[at : at + 1000]) for at in (0, 1000, 2000)]
     assert super_frame.cut(whole) == expected
     packet = ip.parse(super_frame.strip_outer_header(whole, 14))
-    assert (packet.longest_segment_length, [one.emit() for one in packet.split_into_segments()]) == (
+    assert (packet.longest_segment_length, [segment.emit() for segment in packet.split_into_segments()]) == (
         1060,
-        [one[14:] for one in expected],
+        [frame[14:] for frame in expected],
     )
 
 

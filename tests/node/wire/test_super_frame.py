@@ -29,9 +29,9 @@ def test_its_segments_are_those_of_a_wire(size: int, ip: dict) -> None:
 def test_parts_and_outer_headers_keep_the_segments() -> None:
     frame, wire, header = whole(), on_a_wire(), vxlan.header(7)
     assert flat([frame.slice_segments(0, 3), frame.slice_segments(3, 1), frame.slice_segments(4, 6)]) == wire
-    assert super_frame.cut(header + frame) == [header + one for one in wire]
+    assert super_frame.cut(header + frame) == [header + frame for frame in wire]
     packet = ipv4.parse(super_frame.strip_outer_header(frame, 14))
-    assert [one.emit() for one in packet.split_into_segments()] == [one[14:] for one in wire]
+    assert [segment.emit() for segment in packet.split_into_segments()] == [segment[14:] for segment in wire]
     assert (packet.segment_count, packet.longest_segment_length) == (10, len(wire[0]) - 14)
 
 
@@ -69,5 +69,5 @@ def test_junk_is_refused_or_tells_the_truth_about_its_segments() -> None:
         with contextlib.suppress(MalformedPacket):
             made = super_frame.parse(bytes(data), rng.choice([500, 2499, 65_535]))
             if isinstance(made, SuperFrame):
-                sizes = [len(one) for one in made.split_into_frames()]
+                sizes = [len(frame) for frame in made.split_into_frames()]
                 assert (max(sizes), sum(sizes)) == (made.longest_segment_length, made.wire_bytes)

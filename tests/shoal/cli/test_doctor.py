@@ -34,13 +34,13 @@ def test_it_names_what_is_missing_and_leaves_nothing_behind(tmp_path: Path) -> N
         env={**os.environ, "PATH": f"{commands}:{os.environ['PATH']}", "SHOAL_HOME": str(home)},
         timeout=IMAGES_S,
     )
-    found = {one["check"]: one for one in json.loads(done.stdout)}
+    found = {check["check"]: check for check in json.loads(done.stdout)}
     assert done.returncode == 1
     assert found["docker command"]["level"] == "missing"
     install = install_command("docker-cli")
     assert found["docker command"]["text"].endswith(f"version 19.03.1, and Shoal needs 20.10: {install}")
     assert found["python"]["level"] == "ok"
-    assert {tuple(one) for one in found.values()} == {("check", "level", "text")}
+    assert {tuple(check) for check in found.values()} == {("check", "level", "text")}
     for check in ("etcd", "crun", "jails", "node.js"):
         assert found[check]["level"] in ("ok", "warning"), found[check]["text"]
     assert found["real programs"]["level"] in ("ok", "warning"), found["real programs"]["text"]

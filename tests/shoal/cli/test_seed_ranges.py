@@ -79,7 +79,9 @@ def test_a_bad_value_is_refused_with_what_to_write(text: str, message: str) -> N
 )
 def test_a_command_plays_these_seeds(command: str, options: str, seeds: list[int]) -> None:
     arguments = arguments_of(WITH_SEED[command], f"{command} {options}")
-    assert [list(one) for one in arguments if isinstance(one, Sequence) and one] == [seeds]
+    assert [list(argument) for argument in arguments if isinstance(argument, Sequence) and argument] == [
+        seeds
+    ]
 
 
 @pytest.mark.parametrize("command", WITH_SEED)

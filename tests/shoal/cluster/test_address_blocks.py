@@ -22,9 +22,9 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_those_who_start_in_one_moment_get_different_blocks() -> None:
     with ThreadPoolExecutor(16) as starting:
         claims = list(starting.map(lambda _: reserve_address_block(last=True), range(16)))
-    blocks = {one.block for one in claims}
-    for one in claims:
-        one.held.close()
+    blocks = {claim.block for claim in claims}
+    for claim in claims:
+        claim.held.close()
     assert len(blocks) == 16
     assert min(blocks) > BLOCKS_MAX // 2, "the first ones are left to those who type their addresses"
 
@@ -41,9 +41,9 @@ def test_a_block_is_taken_until_the_last_process_that_inherited_it_ends() -> Non
 
 def test_a_name_has_the_same_block_each_time_while_it_is_free() -> None:
     claims = [reserve_address_block(name=name) for name in ("lab", "lab", "other")]
-    for one in claims:
-        one.held.close()
-    first, second, other = (one.block for one in claims)
+    for claim in claims:
+        claim.held.close()
+    first, second, other = (claim.block for claim in claims)
     assert second == first + 1, "it was taken: the next one"
     assert other not in (first, second)
     again = reserve_address_block(name="lab")

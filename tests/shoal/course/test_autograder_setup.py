@@ -79,7 +79,9 @@ def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path:
     code, said = set_up(re.sub(r"\b[0-9a-f]{64}\b", hashlib.sha256(DOWNLOAD).hexdigest(), script), tmp_path)
     assert code == 0, said
     assert {
-        one for one in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt") if one in said
+        download
+        for download in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt")
+        if download in said
     } == installed
 
 

@@ -111,7 +111,7 @@ def test_a_file_main_is_graded_in_place_of_source_and_the_grade_says_so(tmp_path
 
 def test_another_language_in_a_started_lab_is_not_ignored(tmp_path: Path) -> None:
     place = StudentLabFolder(tmp_path / "lab", find("10"), "Ada")
-    assert [place.write_starter_files(one) for one in (None, "python", None)] == [""] * 3
+    assert [place.write_starter_files(language) for language in (None, "python", None)] == [""] * 3
     assert "no go starter beside main.py: move that file away" in place.write_starter_files("go")
     (place.folder / "main.py").unlink()
     assert (place.write_starter_files("go"), (place.folder / "main.go").exists()) == ("", True)

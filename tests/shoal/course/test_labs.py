@@ -160,8 +160,10 @@ def test_a_misspelt_kind_of_mistake_gives_no_free_points() -> None:
 def test_no_check_gives_points_for_facts_that_all_students_share(name: str) -> None:
     labs = [load(find(name)).parse_with_seed(seed) for seed in SEEDS]
     for check in labs[0].checks:
-        if all(one.fact for one in check.conditions):
-            answers = {tuple(lab.correct_answers[one.fact] for one in check.conditions) for lab in labs}
+        if all(condition.fact for condition in check.conditions):
+            answers = {
+                tuple(lab.correct_answers[condition.fact] for condition in check.conditions) for lab in labs
+            }
             assert len(answers) > 1, check.name
 
 

@@ -131,9 +131,9 @@ TEAM = "submission_1:\n  :submitters:\n  - {':name': Bob, ':email': b@x}\n  - {'
 def test_groups_and_anonymous_students_get_the_seed_that_they_began_with(tmp_path, files, ids):
     write_files(files, tmp_path / "class")
     submissions, strays = find_submissions(tmp_path / "class")
-    assert ([one.platform_id for one in submissions.values()], strays) == (ids, [])
-    for one in submissions.values():
-        job, refusal = ClassGrader(load(find("1")), tmp_path)._prepare_job(one)
+    assert ([submission.platform_id for submission in submissions.values()], strays) == (ids, [])
+    for submission in submissions.values():
+        job, refusal = ClassGrader(load(find("1")), tmp_path)._prepare_job(submission)
         assert (job.seeds, job.notes, refusal) == ((derive_student_seed("Ada", "01-pieces"),), (), None)
 
 

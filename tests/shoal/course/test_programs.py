@@ -40,7 +40,9 @@ def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> 
     wrong, lab = MISTAKES[name], load(RAFT).parse_with_seed(0)
     (check,) = (check for check in lab.checks if check.name in wrong.loses)
     conditions = [
-        one for one in check.conditions if wrong.says in f"{one.hint} {lab.runs[one.run]} {lab.silent}"
+        condition
+        for condition in check.conditions
+        if wrong.says in f"{condition.hint} {lab.runs[condition.run]} {lab.silent}"
     ]
     lab = replace(lab, checks=(replace(check, needs=(), conditions=tuple(conditions)),))
     write_files(solution_files(RAFT, 0, wrong), tmp_path / "app")
@@ -54,9 +56,11 @@ def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> 
 def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
     """Three nodes cannot build the cases of the others: see notes.md."""
     lab, sizes = load(RAFT).parse_with_seed(0), dict[str, set[int]]()
-    for one in lab.all_check_conditions():
-        run = lab.runs[one.run]
-        sizes.setdefault(one.run.partition("-of-")[0], set()).update(size.nodes for size in (run, *run.sizes))
+    for condition in lab.all_check_conditions():
+        run = lab.runs[condition.run]
+        sizes.setdefault(condition.run.partition("-of-")[0], set()).update(
+            size.nodes for size in (run, *run.sizes)
+        )
     assert {name: found for name, found in sizes.items() if found != {3, 5}} == {
         **{name: {3} for name in ("retry", "last-words", "last-copy", "older-request", "replaced-entries")},
         **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
@@ -102,7 +106,7 @@ def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
                 chosen = [nodes] if nodes else []
                 fields = getattr(step, "body", {}) | getattr(step, "answer", {})
                 chosen += [fields[key] for key in data & fields.keys() if fields[key] is not None]
-                found |= {f"{name}, step {number + 1}: {one}" for one in chosen}
+                found |= {f"{name}, step {number + 1}: {choice}" for choice in chosen}
         return found
 
     data = {"key", "value", "from", "to", "msg", "message", "delta", "echo", "offsets"}

@@ -40,8 +40,8 @@ def with_endless_header() -> bytes:
 def handed_in(folder: Path, files: dict[str, bytes]) -> dict[str, dict[str, bytes]]:
     write_files(files, folder / "class")
     return {
-        name: read_student_work(one.paths).files
-        for name, one in find_submissions(folder / "class")[0].items()
+        name: read_student_work(submission.paths).files
+        for name, submission in find_submissions(folder / "class")[0].items()
     }
 
 

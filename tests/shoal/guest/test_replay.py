@@ -24,7 +24,7 @@ RUNS = int(os.environ.get("SHOAL_GUEST_RUNS", "2"))
 
 
 def files_of(folder):
-    return {str(one.relative_to(folder)): one.read_bytes() for one in folder.rglob("*") if one.is_file()}
+    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
 def printed(folder, container, word):
@@ -48,8 +48,10 @@ def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
         assert files_of(sh.folder / f"again-{number}") == files_of(sh.folder / "first")
     sh.sim("it.yaml --seed 0 --keep other")
     for name in ("in-c", "in-go", "in-rust", "in-java", "in-js"):
-        ((_, one),), ((_, other),) = (printed(sh.folder / run, name, "luck") for run in ("first", "other"))
-        assert one != other
+        ((_, first_luck),), ((_, second_luck),) = (
+            printed(sh.folder / run, name, "luck") for run in ("first", "other")
+        )
+        assert first_luck != second_luck
     if "cpuid_fault" in Path("/proc/cpuinfo").read_text():
         assert printed(sh.folder / "other", "in-c", "rdrand")[0][1] == ["0"]
 
@@ -58,7 +60,7 @@ def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
             (at - began, began, *words)
             for (began, _), (at, words) in pairwise(printed(sh.folder / "other", name, "waited"))
         ]
-        skewed = [one for one in waits if 3.01 < one[1] < 7.4]
+        skewed = [wait for wait in waits if 3.01 < wait[1] < 7.4]
         assert len({how for _, _, how, _ in skewed}) == ways
         for took_s, began, _, day in skewed:
             assert took_s == pytest.approx(0.5, abs=0.01)

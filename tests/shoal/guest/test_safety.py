@@ -27,7 +27,7 @@ def with_steps(*commands):
     return (
         SMALL
         + "timeline:\n"
-        + "".join(f"  - {{at: 0s, do: exec, container: one, {one}}}\n" for one in commands)
+        + "".join(f"  - {{at: 0s, do: exec, container: one, {command}}}\n" for command in commands)
     )
 
 
@@ -64,7 +64,7 @@ def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number, machine):
             os.kill(shoal, number)
     until(lambda: not any(map(command_of, started)))
     until(lambda: not [*(CACHE / "jail").glob("*/*"), *CACHE.glob("tmp*")])  # other tests may have guests
-    assert {one.name for one in sh.folder.iterdir()} == {"app", "docker", "it.yaml"}
+    assert {path.name for path in sh.folder.iterdir()} == {"app", "docker", "it.yaml"}
 
 
 def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
@@ -98,8 +98,10 @@ def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
 def test_a_run_repeats_only_with_a_kernel_from_the_same_source(sh, source):
     find_or_build_kernel(Progress(), downloads=True, source=KernelSource(source))
     (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")
-    one, other = (sh.sim("it.yaml --seed 1", 0, f"{VARIABLE}={source}")["guest"] for _ in range(2))
-    assert one == other
-    replay = sh.sim(f"it.yaml --seed 1 --replay {one['id']}", 3 if source else 0)
+    first_guest, second_guest = (
+        sh.sim("it.yaml --seed 1", 0, f"{VARIABLE}={source}")["guest"] for _ in range(2)
+    )
+    assert first_guest == second_guest
+    replay = sh.sim(f"it.yaml --seed 1 --replay {first_guest['id']}", 3 if source else 0)
     changes = [reason.partition("What has changed: ")[2] for reason in replay["undecided"]]
     assert changes == (["the guest kernel"] if source else [])

@@ -39,7 +39,7 @@ def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
             (folder / name).chmod(0o666 - umask)
             os.utime(folder / name, (len(digests), len(digests)))
         digests.append(packed(folder)[0])
-    for name in (*(f"out/{one}" for one in mounts.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
+    for name in (*(f"out/{path}" for path in mounts.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).touch()
     digest, archive = packed(folder)
@@ -94,7 +94,7 @@ def built(tmp_path, monkeypatch):
             build.find_or_build_kernel(
                 Progress(lambda _: None), downloads=downloads, source=source.KernelSource(str(given))
             )
-        assert not [one for one in build.CACHE.iterdir() if one.is_dir()]
+        assert not [path for path in build.CACHE.iterdir() if path.is_dir()]
         return str(raised.value)
 
     return run

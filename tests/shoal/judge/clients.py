@@ -94,10 +94,10 @@ def history(workload, count, *, clients=5, unanswered=0.01, forgets=(), seed=0):
                 effects.append((effect + rng.choice((0, 0.05)), number))
         heapq.heappush(free, (end + rng.expovariate(10_000), client))
     for _, number in sorted(effects):
-        one = operations[number]
-        result = server.do(model, one.function, one.argument)
-        if result is not None and one.outcome is Outcome.OK:
-            operations[number] = replace(one, result=result)
+        operation = operations[number]
+        result = server.do(model, operation.function, operation.argument)
+        if result is not None and operation.outcome is Outcome.OK:
+            operations[number] = replace(operation, result=result)
     at, last = max(free)[0] + 1, "dequeue" if isinstance(model, Queue) else "read"
     while True:
         result = server.do(model, last, None)

@@ -189,5 +189,5 @@ def test_many_right_answers_around_a_wrong_one_are_not_mentioned() -> None:
     many = [asked(f"d write n1 {n / 100} {n / 100 + 0.005}", n) for n in range(700)]
     reads = [asked(f"d read n1 {n / 100 + 0.006} {n / 100 + 0.008}", None, n) for n in range(700)]
     (finding,) = linearizable([*many, *reads, WRITE_2, asked("c read n3 9 9.2", None, 44)], REGISTER).findings
-    assert [one.argument for one in finding.operations] == [44, 2, None]
+    assert [operation.argument for operation in finding.operations] == [44, 2, None]
     assert finding.sentence.endswith("2 had been confirmed at 8.71 s by n1, and nobody wrote 44 after that")

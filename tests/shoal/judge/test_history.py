@@ -16,7 +16,7 @@ def test_a_client_records_what_it_was_answered() -> None:
         call.result = 4
     assert list(history) == [Operation("alice", "read", "x", None, 4, 1.0, 2.0, Outcome.OK, "n1")]
     history.begin("alice", "write", "x", 5)
-    assert [one.outcome for one in history] == [Outcome.OK, Outcome.UNKNOWN]
+    assert [operation.outcome for operation in history] == [Outcome.OK, Outcome.UNKNOWN]
 
 
 def test_after_an_exception_nobody_knows_whether_it_happened() -> None:
@@ -25,7 +25,10 @@ def test_after_an_exception_nobody_knows_whether_it_happened() -> None:
         raise TimeoutError
     with history.operation("alice", "write", "x", 5) as call:
         call.fail()  # as after a refused connection
-    assert [(one.outcome, one.end) for one in history] == [(Outcome.UNKNOWN, math.inf), (Outcome.FAILED, 1.0)]
+    assert [(operation.outcome, operation.end) for operation in history] == [
+        (Outcome.UNKNOWN, math.inf),
+        (Outcome.FAILED, 1.0),
+    ]
 
 
 def test_only_the_first_end_counts() -> None:
@@ -33,7 +36,7 @@ def test_only_the_first_end_counts() -> None:
     call = history.begin("alice", "read", "x")
     call.give_up()
     call.succeed(4)
-    assert [one.outcome for one in history] == [Outcome.UNKNOWN]
+    assert [operation.outcome for operation in history] == [Outcome.UNKNOWN]
 
 
 def test_a_full_history_says_so() -> None:

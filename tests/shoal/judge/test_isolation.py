@@ -38,13 +38,13 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_an_anomaly_is_named_with_the_strongest_level(name):
     found = judge_isolation(CASES[name][0])
-    assert (name in {one.name for one in found.anomalies}, found.strongest) == (True, CASES[name][1])
+    assert (name in {anomaly.name for anomaly in found.anomalies}, found.strongest) == (True, CASES[name][1])
 
 
 def test_a_finding_is_the_shortest_cycle_in_sentences():
     ring = [txn("a= b+1"), txn("b= c+1"), txn("c= a+1")]
     verdict = judge_isolation([*ring, *CASES["G2-item"][0]]).verdict("serializable")
-    assert [one.sentence for one in verdict.findings] == [
+    assert [finding.sentence for finding in verdict.findings] == [
         "G2-item: T1 read key x without 1, which T2 appended; T2 read key y without 1, which T1 appended. "
         "So T1 would come before itself\n"
         "  T1 = read x: []; append y: 1 (ada, 0.000 to 1.000 s)\n"
@@ -94,4 +94,4 @@ def test_an_internal_anomaly_says_what_is_wrong(read, said):
 
 def test_a_long_history_of_snapshots_has_only_write_skew():
     found = judge_isolation(played(random.Random(1), 3000, width=8))
-    assert [one.name for one in found.anomalies] == ["G2-item"]
+    assert [anomaly.name for anomaly in found.anomalies] == ["G2-item"]

@@ -35,7 +35,7 @@ def test_keys_are_judged_apart() -> None:
         with history.operation("a", "read", key) as call:
             call.result = 1 if key == "x" else 2
     (finding,) = linearizable(history, Register()).findings
-    assert {one.key for one in finding.operations} <= {"y"}
+    assert {operation.key for operation in finding.operations} <= {"y"}
     assert finding.at == 7
 
 

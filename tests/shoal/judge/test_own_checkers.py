@@ -62,11 +62,13 @@ def nearly_right(draw, model, requests):
         result = server.do(model, function, argument) if outcome is OK or draw(st.booleans()) else None
         result = tuple(result) if isinstance(result, list) else result
         begin = at - draw(st.integers(0, 3)) + draw(st.sampled_from([0, 0, 0, 0, 4, -4]))
-        one = Operation("a", function, "", argument, result, begin, begin + draw(st.integers(0, 4)), outcome)
+        operation = Operation(
+            "a", function, "", argument, result, begin, begin + draw(st.integers(0, 4)), outcome
+        )
         if outcome is OK and draw(st.integers(0, 5)) == 0:
             others = [other.result for other in found if other.function == function]
-            one = replace(one, result=draw(st.sampled_from([*others, 2, (1,), None])))
-        found.append(one.unanswered() if outcome is UNKNOWN else one)
+            operation = replace(operation, result=draw(st.sampled_from([*others, 2, (1,), None])))
+        found.append(operation.unanswered() if outcome is UNKNOWN else operation)
     return found
 
 

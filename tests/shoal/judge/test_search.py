@@ -65,7 +65,7 @@ def histories(name: str) -> st.SearchStrategy[list[Operation]]:
 def every_order(model: Model, found: list[Operation]) -> set[Hashable]:
     """The possible states at the end, by trying all orders of all subsets."""
     states: set[Hashable] = set()
-    must = {index for index, one in enumerate(found) if math.isfinite(one.end)}
+    must = {index for index, operation in enumerate(found) if math.isfinite(operation.end)}
     for size in range(len(must), len(found) + 1):
         for order in permutations(range(len(found)), size):
             if not must <= {*order} or any(
@@ -107,7 +107,10 @@ def test_the_answers_that_are_named_contradict_each_other(name: str) -> None:
     def check(found: list[Operation]) -> None:
         if not LinearizationSearch(model, found).has_linearization():
             finding = finding_from_violation(find_linearizability_violation(model, found, STEPS_MAX))
-            rest = [one if one in finding.operations else one.unanswered() for one in found]
+            rest = [
+                operation if operation in finding.operations else operation.unanswered()
+                for operation in found
+            ]
             assert every_order(model, rest) == set()
             assert finding.sentence
 

@@ -58,10 +58,10 @@ def served(rng: random.Random, model: Model, key: str, count: int) -> list[Opera
             argument = (rng.randrange(3), value) if function == "cas" else value
         result = state == argument[0] if function == "cas" else state if function in ("get", "read") else None
         begin, end = at - rng.randrange(3), at + rng.randrange(3)
-        one = Operation("a", function, key, argument, result, begin, end, Outcome.OK)
+        operation = Operation("a", function, key, argument, result, begin, end, Outcome.OK)
         if rng.random() < 0.6:
-            state = model.step(state, one)
-        found.append(one.unanswered() if rng.random() < 0.2 else one)
+            state = model.step(state, operation)
+        found.append(operation.unanswered() if rng.random() < 0.2 else operation)
     return found
 
 
@@ -78,7 +78,7 @@ def test_many_short_turns_agree_with_trying_every_order(
     for seed in range(100):
         by_key = {key: served(random.Random(f"{seed}{key}"), model, key, 5) for key in "xyz"}
         wrong = {key for key, found in by_key.items() if not every_order(model, found)}
-        verdict = linearizable([one for found in by_key.values() for one in found], model)
+        verdict = linearizable([operation for found in by_key.values() for operation in found], model)
         failed = {finding.operations[-1].key for finding in verdict.findings}
         stopped = {reason.split()[1] for reason in verdict.undecided if STOPPED in reason}
         assert failed <= wrong <= failed | stopped, seed
@@ -94,11 +94,15 @@ def test_a_finding_names_the_first_impossible_response_and_enough_others(model: 
     for seed in range(300):
         found = served(random.Random(seed), model, "x", 5)
         for finding in linearizable(found, model).findings:
-            named = [one if one in finding.operations else one.unanswered() for one in found]
+            named = [
+                operation if operation in finding.operations else operation.unanswered()
+                for operation in found
+            ]
             assert not every_order(model, named), seed
-            assert every_order(model, [one if one.end < finding.at else one.unanswered() for one in found]), (
-                seed
-            )
+            assert every_order(
+                model,
+                [operation if operation.end < finding.at else operation.unanswered() for operation in found],
+            ), seed
             checked += 1
     assert checked > 10
 
@@ -138,14 +142,16 @@ def test_taking_turns_repeats_no_step() -> None:
     alone, together = Text(), Text()
     assert LinearizationSearch(alone, appends("x", "abcdefg", "gfedcba")).has_linearization()
     assert alone.calls > 2 * linearizability.FIRST_STEPS
-    assert linearizable([one for key in "xyz" for one in appends(key, "abcdefg", "gfedcba")], together)
+    assert linearizable(
+        [operation for key in "xyz" for operation in appends(key, "abcdefg", "gfedcba")], together
+    )
     assert together.calls == 3 * alone.calls
 
 
 def test_searches_that_wait_for_their_turn_have_a_limit_of_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(linearizability, "FIRST_STEPS", 1_000)
     monkeypatch.setattr(linearizability, "PAUSED_BYTES_MAX", 500_000)
-    hard = [one for key in range(30) for one in appends(key, "abcdefg", "gfedcba")]
+    hard = [operation for key in range(30) for operation in appends(key, "abcdefg", "gfedcba")]
     tracemalloc.start()
     try:
         assert len(linearizable([*hard, *appends("easy", "a", "")], Text()).undecided) == 30

@@ -99,10 +99,10 @@ def observe(choice: ProgramInvocation, folder: Path, seed: str = "1", last: int 
 
 def test_random_numbers_and_orders_follow_the_seed(probe: ProgramInvocation, tmp_path: Path) -> None:
     first, *again = (observe(probe, tmp_path / name) for name in "abc")
-    assert [one.messages for one in again] == [first.messages] * 2
+    assert [rerun.messages for rerun in again] == [first.messages] * 2
     other = observe(probe, tmp_path / "other", seed="2")
     pairs = zip(first.body("drawn")["values"], other.body("drawn")["values"], strict=True)
-    assert [one for one, theirs in pairs if one == theirs] == []
+    assert [ours for ours, theirs in pairs if ours == theirs] == []
 
 
 @pytest.mark.parametrize("offset_s", [0.0, 86_400.5])

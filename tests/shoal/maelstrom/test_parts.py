@@ -61,7 +61,7 @@ def test_each_topology_connects_all_nodes_both_ways() -> None:
                     ahead += [] if other in reached else [other]
                     reached.add(other)
             assert reached == set(nodes), name
-            assert all(one in topology[other] for one in nodes for other in topology[one]), name
+            assert all(node in topology[other] for node in nodes for other in topology[node]), name
 
 
 def test_an_addition_without_an_answer_may_count_or_not() -> None:

@@ -63,8 +63,16 @@ def test_write_skew_and_a_lost_update_tell_two_levels_apart(name, write):
     skew = [txn(1, ("r", 0, None), (write, 1, 1)), txn(1, ("r", 1, None), (write, 0, 1))]
     lost = [txn(1, ("r", 0, None), (write, 0, 1)), txn(1, ("r", 0, None), (write, 0, 2))]
     models = ("read-committed", "snapshot-isolation", "serializable")
-    assert [workload(name, one).judge_history(skew).word for one in models] == ["passed", "passed", "failed"]
-    assert [workload(name, one).judge_history(lost).word for one in models] == ["passed", "failed", "failed"]
+    assert [workload(name, model).judge_history(skew).word for model in models] == [
+        "passed",
+        "passed",
+        "failed",
+    ]
+    assert [workload(name, model).judge_history(lost).word for model in models] == [
+        "passed",
+        "failed",
+        "failed",
+    ]
 
 
 def test_transactions_on_thousands_of_keys_are_decided():
@@ -75,19 +83,19 @@ def test_transactions_on_thousands_of_keys_are_decided():
 @pytest.mark.parametrize("outcome", [Outcome.UNKNOWN, Outcome.FAILED])
 @pytest.mark.parametrize("name", WORKLOADS)
 def test_a_run_without_an_answer_is_no_pass(name, outcome):
-    one = workload(name)
-    requests = [one.next_request("c1") for _ in range(20)]
+    named_workload = workload(name)
+    requests = [named_workload.next_request("c1") for _ in range(20)]
     operations = [Operation("c1", r.function, r.key, r.argument, outcome=outcome) for r in requests]
-    assert one.judge_history(operations).word == "undecided"
+    assert named_workload.judge_history(operations).word == "undecided"
 
 
 @pytest.mark.parametrize("name", ["g-set", "broadcast", "g-counter"])
 def test_a_last_read_that_is_refused_is_asked_again(name):
-    one = workload(name)
-    request = one.next_final_read("c1")
-    assert one.next_final_read("c1") is not None
-    one.follow_up_request("c1", request, None)
-    assert one.next_final_read("c1") is None
+    named_workload = workload(name)
+    request = named_workload.next_final_read("c1")
+    assert named_workload.next_final_read("c1") is not None
+    named_workload.follow_up_request("c1", request, None)
+    assert named_workload.next_final_read("c1") is None
 
 
 @pytest.mark.parametrize(

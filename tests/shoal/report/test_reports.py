@@ -200,11 +200,11 @@ def test_junit_has_a_case_for_each_step_and_what_failed(scenario: Scenario, resu
 def test_recovering_is_measured_for_tables_names_and_reachability(result: Result) -> None:
     cut, outage = result.recoveries
     assert cut.what.startswith("cut")
-    for one in (cut, outage):
-        assert one.tables_s is not None
-        assert one.names_s is not None
-        assert one.after_s is not None
-        assert 0 <= one.tables_s <= one.names_s <= one.after_s < 5
+    for recovery in (cut, outage):
+        assert recovery.tables_s is not None
+        assert recovery.names_s is not None
+        assert recovery.after_s is not None
+        assert 0 <= recovery.tables_s <= recovery.names_s <= recovery.after_s < 5
     assert (outage.after_s or 0) > 0
 
 

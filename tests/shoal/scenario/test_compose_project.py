@@ -14,12 +14,12 @@ from shoal.scenario.schema.descriptions import describe_step
 
 
 def project(place: dict[str, str], **services: dict[str, Any]) -> DeployableComposeProject:
-    joined = {name: {"networks": {"default": None}, **one} for name, one in services.items()}
+    joined = {name: {"networks": {"default": None}, **service} for name, service in services.items()}
     return DeployableComposeProject({"name": "shop", "services": joined, "networks": {"default": {}}}, place)
 
 
-def problems(one: DeployableComposeProject) -> list[str]:
-    return [text for _, text in one.find_scenario_errors(parse("title: t\nnodes: 3"))]
+def problems(compose_project: DeployableComposeProject) -> list[str]:
+    return [text for _, text in compose_project.find_scenario_errors(parse("title: t\nnodes: 3"))]
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def placement(*constraints: str, **more: Any) -> dict[str, Any]:
 def test_constraints_choose_the_host(constraints: list[str], host: str) -> None:
     shop = project({}, web=placement(*constraints))
     assert problems(shop) == []
-    assert [one.on for one in shop.containers_of("web").values()] == [host, host]
+    assert [container.on for container in shop.containers_of("web").values()] == [host, host]
     assert shop.compose_file_for_hosts()["services"]["web"]["deploy"] == {"replicas": 2}
 
 
@@ -140,7 +140,9 @@ def test_a_placement_that_cannot_be_obeyed_is_refused(
 def test_replicas_are_spread(place, service, hosts) -> None:
     shop = project(place, web={"build": {}, **service})
     assert problems(shop) == []
-    assert [one.on for one in shop.containers_of("web").values()] == [f"node-{n}" for n in hosts.split()]
+    assert [container.on for container in shop.containers_of("web").values()] == [
+        f"node-{n}" for n in hosts.split()
+    ]
     assert all(shop.services_to_build_on_host(f"node-{n}", {}) == ["web"] for n in hosts.split())
     assert (
         shop.add_networks_and_client_container(parse("title: t")).networks["play_default"].driver == "overlay"

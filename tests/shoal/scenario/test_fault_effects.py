@@ -45,7 +45,7 @@ def test_the_summary_and_the_json_have_the_count(tmp_path: Path) -> None:
     shown = json.loads(CliRunner().invoke(sim, [str(file), "--json"]).stdout)
     lost = sum(not sample["ok"] for sample in shown["samples"])
     assert shown["verdict"] == "passed"
-    assert [(one["unit"], one["hits"]) for one in shown["faults"]] == [("packet", lost)]
+    assert [(fault["unit"], fault["hits"]) for fault in shown["faults"]] == [("packet", lost)]
     assert (
         f"cut node-1 | node-2 for 2s: touched {lost} packets" in CliRunner().invoke(sim, [str(file)]).stdout
     )
@@ -216,7 +216,7 @@ def test_a_fault_says_when_it_was_healed_before_its_time() -> None:
         "{at: 3s, do: heal, ids: [first]}",
         "{at: 4s, do: heal}",
     )
-    assert [one.notes for one in result.faults] == [
+    assert [fault.notes for fault in result.faults] == [
         (),
         ("healed early, at 3.0 s",),
         ("healed early, at 4.0 s",),

@@ -53,7 +53,7 @@ def test_heal_leaves_the_faults_that_it_does_not_name():
         "{at: 3s, do: heal, ids: [frozen]}",
         f"{{at: 4s, {FAULTS[1]}, for: 1s}}",
     )
-    ends = [(one.ended_by, round(one.ended)) for one in result.faults]
+    ends = [(fault.ended_by, round(fault.ended)) for fault in result.faults]
     assert ends == [("time", 5), ("heal", 3), ("time", 5)]
 
 
@@ -63,7 +63,7 @@ def test_chaos_does_not_change_the_id_of_a_written_step():
         f"{{at: 6s, {FAULTS[0]}, for: 90s}}", "{at: 7s, do: heal, ids: [step-0]}", ANSWERS, rest=chaos
     )
     assert result.verdict, result.verdict
-    assert [one.is_drawn for one in result.faults].index(False) > 0
+    assert [fault.is_drawn for fault in result.faults].index(False) > 0
     assert parse(scenario_to_yaml(scenario)) == scenario
 
 
@@ -73,7 +73,7 @@ def test_a_start_ends_a_kill_and_a_dead_host_ends_its_fault():
         "{at: 2s, do: kill, node: node-1}",
         "{at: 4s, do: start, node: node-1}",
     )
-    assert [(one.ended_by, int(one.ended)) for one in result.faults] == [("host", 2), ("step", 4)]
+    assert [(fault.ended_by, int(fault.ended)) for fault in result.faults] == [("host", 2), ("step", 4)]
 
 
 def test_a_kill_that_was_undone_does_not_undo_a_later_one():
@@ -84,4 +84,4 @@ def test_a_kill_that_was_undone_does_not_undo_a_later_one():
         app.kill()
         swarm.sleep(6)
         assert app.status == "exited"
-        assert [one.ended_by for one in swarm.faults] == ["step"]
+        assert [fault.ended_by for fault in swarm.faults] == ["step"]

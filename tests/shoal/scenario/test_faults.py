@@ -69,8 +69,8 @@ def test_a_fault_between_containers_goes_to_all_nodes(more: str, hosts: tuple[st
     step = parse(f"title: t\n{CONTAINERS}timeline:\n{text}").timeline[0]
     assert isinstance(step, FaultStep)
     found = {
-        node: (one.scope.containers, one.scope.hosts)
-        for node, one in fault_injection_requests(step, NODES, HOMES)
+        node: (request.scope.containers, request.scope.hosts)
+        for node, request in fault_injection_requests(step, NODES, HOMES)
     }
     assert found == dict.fromkeys(NODES, (("web",), hosts))
 

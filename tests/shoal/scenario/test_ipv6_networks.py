@@ -40,7 +40,7 @@ def test_a_scenario_with_ipv6_passes_with_all_invariants():
 
 
 def test_an_ipv6_address_twice_is_found():
-    endpoints = tuple(replace(one, address="", address6="fd00::2") for one in (FIRST, SECOND))
+    endpoints = tuple(replace(endpoint, address="", address6="fd00::2") for endpoint in (FIRST, SECOND))
     found = messages_of("given-once", lambda at: moment(at, endpoints=endpoints))
     assert "fd00::2 in network web belongs to web on node-1 and app on node-2" in found
 
@@ -50,8 +50,8 @@ def test_an_ipv6_frame_from_another_bridge_is_found_unless_one_is_routed():
         networks = replace(BLUE, subnets=("fd00:1::/64",), **blue), replace(RED, subnets=("fd00:2::/64",))
         frame = bytes(12) + ethernet.IPV6 + bytes(8) + parse_ip(source) + bytes(16)
         return [
-            one.sentence
-            for one in watching(*networks).check_frame_hop("node-1", hop("deliver", "blue", frame))
+            finding.sentence
+            for finding in watching(*networks).check_frame_hop("node-1", hop("deliver", "blue", frame))
         ]
 
     assert "a frame from fd00:2::2 (network red)" in findings("fd00:2::2")[0]

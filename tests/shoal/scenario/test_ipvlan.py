@@ -27,4 +27,6 @@ def test_only_in_l2_must_hosts_keep_their_addresses_apart(mode: str, duplicates:
         '  - {at: 2s, do: exec, container: amy, command: [ping, -c, "1", ann], prints: "1 packets received"}'
     )
     result = played(ping, HEAD.replace("MODE", mode))
-    assert [re.findall(r"(\S*) in network", one.sentence)[0] for one in result.verdict.findings] == duplicates
+    assert [
+        re.findall(r"(\S*) in network", finding.sentence)[0] for finding in result.verdict.findings
+    ] == duplicates

@@ -44,7 +44,7 @@ def value_with(number, kind):
 def test_every_number_of_the_schema_has_a_limit(number):
     tried = 0
     for cls, kind in structs_in(inspect.type_info(Lab), {}).items():
-        required = {one.name: value_with(1, one.type) or "" for one in kind.fields if one.required}
+        required = {field.name: value_with(1, field.type) or "" for field in kind.fields if field.required}
         for field in kind.fields:
             if (value := value_with(number, field.type)) and field.encode_name not in limits.VALUES:
                 refused = [key[0] for key, _ in limits.problems(cls(**required | {field.name: value}))]

@@ -30,7 +30,8 @@ def test_an_outage_has_the_states_after_the_return_of_the_host() -> None:
 def test_an_http_error_is_an_answer() -> None:
     said = ("wget: server returned error: HTTP/1.1 503 Service Unavailable", "no answer within 3 s", "")
     samples = [
-        Sample(traffic=0, at=at, took_s=0, ok=not one, status=http_status(one)) for at, one in enumerate(said)
+        Sample(traffic=0, at=at, took_s=0, ok=not problem, status=http_status(problem))
+        for at, problem in enumerate(said)
     ]
     assert summarize_request_outcomes(samples) == (
         "1 of 3 succeeded, 1 got HTTP 503, 1 got no answer; longest time without success: 2.0 s"

@@ -69,7 +69,11 @@ def test_a_role_is_looked_up_at_its_step_and_not_in_old_answers():
 )
 def test_a_watch_says_plainly_why_it_gets_no_answer(subject, said):
     result = played(f"timeline: [{{at: 1.5s, do: kill, {subject}, for: 2s}}]\nlasts: 6s")
-    assert [one.said for one in result.answers if one.container == "bb"] == ["master", said, "master"]
+    assert [answer.said for answer in result.answers if answer.container == "bb"] == [
+        "master",
+        said,
+        "master",
+    ]
 
 
 def test_the_summary_shortens_the_error_messages_of_a_watch():
@@ -120,7 +124,7 @@ def test_two_leaders_are_marked_but_not_a_handover_or_shards():
         ]
 
     split = answers(("a", "master", 0, 9), ("b", "slave", 0, 3), ("b", "master", 4, 20))
-    assert [(one.containers, one.began, one.ended) for one in find_rival_leaders(split)] == [
+    assert [(rivalry.containers, rivalry.began, rivalry.ended) for rivalry in find_rival_leaders(split)] == [
         (("a", "b"), 4, 9)
     ]
     assert describe_split_brain(split) == "a and b still have r=master"
@@ -142,7 +146,7 @@ def test_the_summary_leads_with_the_lost_writes():
     assert "\n".join(summary(scenario, result, "again")).count("4 of 4 confirmed writes were lost") == 1
     shown = result.as_json()
     assert (shown["verdict"], shown["headline"]) == ("failed", "4 of 4 confirmed writes were lost")
-    assert [one["is_lost"] for one in shown["workloads"][0]["operations"]].count(True) == 4
+    assert [operation["is_lost"] for operation in shown["workloads"][0]["operations"]].count(True) == 4
 
 
 def test_a_script_has_roles_and_workloads():
@@ -169,7 +173,7 @@ def test_a_script_has_roles_and_workloads():
 def test_a_failed_watch_shows_the_error_and_not_the_mark_below_it():
     script = "echo ERROR: no table t; echo LINE 1: select; echo '   ^'; exit 1"
     result = played(f'  rows: {{containers: [aa], command: [sh, -c, "{script}"]}}\nlasts: 1s')
-    assert [one.said for one in result.answers if one.watch == "rows"] == ["ERROR: no table t"]
+    assert [answer.said for answer in result.answers if answer.watch == "rows"] == ["ERROR: no table t"]
 
 
 def test_steps_after_a_wait_keep_their_distance_although_earlier_steps_were_slow():
@@ -191,11 +195,13 @@ def test_chaos_whose_role_nobody_has_does_not_blame_the_seed():
 def test_workloads_of_one_container_have_names_of_their_own():
     entry = "{from: aa, model: counter, add: [echo, OK], read: [echo], reads: 0, settle: 1s}"
     result = played(f"traffic: [{entry}, {entry}]\nlasts: 1s")
-    assert [one.name for one in result.workloads] == ["counter from aa", "counter from aa (2)"]
+    assert [workload.name for workload in result.workloads] == ["counter from aa", "counter from aa (2)"]
 
 
 @pytest.mark.parametrize("subject", ["node: node-2", "container: bb"])
 def test_operations_in_a_container_that_is_down_have_failed(subject):
     result = played(f"""traffic: [{{from: bb, model: counter, add: [echo, OK], read: [echo], settle: 1s}}]
 timeline: [{{at: 1.02s, do: kill, {subject}, for: 2s}}]""")
-    assert {one.outcome for one in result.workloads[0].operations if 1.5 < one.began < 2.5} == {"failed"}
+    assert {
+        operation.outcome for operation in result.workloads[0].operations if 1.5 < operation.began < 2.5
+    } == {"failed"}

@@ -59,7 +59,7 @@ def test_each_client_starts_once():
 def test_a_client_is_replaced_and_its_late_reply_answers_nothing(quirk, said):
     result = Database().played(f"serial, {quirk}", f"{SET}, reads: 0.5, timeout: 1s", "lasts: 5s")
     assert result.verdict
-    assert {(one.outcome, one.said) for one in result.workloads[0].operations} == {
+    assert {(operation.outcome, operation.said) for operation in result.workloads[0].operations} == {
         ("ok", ""),
         ("unknown", said),
     }
@@ -241,7 +241,10 @@ def test_each_key_is_a_register_of_its_own(quirk, word):
     result = Database().played(
         quirk, 'model: register, keys: 3, write: "append {key} {value}", read: "last {key}"'
     )
-    assert (result.verdict.word, {one.key for one in result.workloads[0].operations}) == (word, {1, 2, 3})
+    assert (result.verdict.word, {operation.key for operation in result.workloads[0].operations}) == (
+        word,
+        {1, 2, 3},
+    )
 
 
 def test_the_clients_of_a_dead_container_take_turns_and_all_come_back():

@@ -31,21 +31,24 @@ def played(rest, seed=0):
 def test_a_step_hits_its_targets_at_one_instant(targets, count):
     result = played(f"timeline: [{{at: 1s, do: kill, {targets}, for: 1s}}]")
     assert result.verdict
-    assert (len({one.what for one in result.faults}), {one.at for one in result.faults}) == (count, {1})
+    assert (len({fault.what for fault in result.faults}), {fault.at for fault in result.faults}) == (
+        count,
+        {1},
+    )
 
 
 def test_chaos_picks_several_and_the_seed_decides_which():
     chaos = """chaos: [{containers: [c1, c2, c3], do: [pause], pick: [majority],
                         every: [2s, 2s], for: [1s, 1s], until: 5s}]"""
     runs = [played(chaos, seed).faults for seed in (0, 1, 2)]
-    assert {len([*some]) for run in runs for _, some in itertools.groupby(run, lambda one: one.at)} == {2}
-    assert len({tuple(one.what for one in run) for run in runs}) > 1
+    assert {len([*some]) for run in runs for _, some in itertools.groupby(run, lambda fault: fault.at)} == {2}
+    assert len({tuple(fault.what for fault in run) for run in runs}) > 1
 
 
 def test_a_script_kills_a_majority():
     with shoal.simulated(nodes=3) as swarm:
         swarm.do("kill", nodes="majority", seconds=1)
-        assert [one.at for one in swarm.faults] == [swarm.faults[0].at] * 2
+        assert [fault.at for fault in swarm.faults] == [swarm.faults[0].at] * 2
 
 
 @pytest.mark.parametrize(
@@ -58,8 +61,8 @@ def test_a_script_kills_a_majority():
 )
 def test_a_shape_cuts_only_its_pairs(members, cut):
     expected = ", ".join(
-        f"{{at: 2s, do: expect, from: c{one}, to: c{other}, reachable: {(one, other) not in cut}}}"
-        for one, other in itertools.combinations(NUMBERS, 2)
+        f"{{at: 2s, do: expect, from: c{first}, to: c{second}, reachable: {(first, second) not in cut}}}"
+        for first, second in itertools.combinations(NUMBERS, 2)
     )
     assert played(f"timeline: [{{at: 1s, do: partition, {members}, for: 9s}}, {expected}]").verdict
 
@@ -73,7 +76,7 @@ timeline: [{at: 5s, do: exec, container: c1, command: [cat, /tmp/log]}]
 """)
     words = result.steps[-1].said.split()
     assert (result.verdict.word, words[::2], words[1]) == ("passed", ["out", "in"] * 2, words[3])
-    assert [one.ended_by for one in result.faults] == ["time"] * 2
+    assert [fault.ended_by for fault in result.faults] == ["time"] * 2
 
 
 def test_commands_of_chaos_that_all_fail_are_no_pass():

@@ -34,7 +34,7 @@ def test_lost_writes_are_counted(model):
     result = run(store, ", reads: 0, clients: 1", forget)
     assert f"37 of {result.confirmed} confirmed writes were lost" in result.sentence
     assert (result.lost, result.verdict.word, result.verdict.undecided) == (37, "failed", ())
-    assert sum(one.is_lost for one in result.operations) == (0 if model == "counter" else 37)
+    assert sum(operation.is_lost for operation in result.operations) == (0 if model == "counter" else 37)
 
 
 @pytest.mark.parametrize("model", ["set", "register", "counter", "queue"])
@@ -46,7 +46,7 @@ def test_a_write_that_lands_after_its_timeout_accuses_nobody(model):
 
     result = run(changed(model, late))
     assert result.verdict, result
-    assert {one.outcome for one in result.operations if one.said} == {"unknown"}
+    assert {operation.outcome for operation in result.operations if operation.said} == {"unknown"}
 
 
 def test_error_replies_are_unknown_and_make_a_time_without_writes():
@@ -120,7 +120,10 @@ def test_missing_evidence_is_undecided(where, verb, text, reason):
     result = run(changed("set", odd), ", settle: 2s")
     assert result.verdict.word == "undecided"
     assert result.sentence.startswith("not decided: ")
-    assert reason.replace("202", str(sum(one.phase == "run" for one in result.operations))) in result.sentence
+    assert (
+        reason.replace("202", str(sum(operation.phase == "run" for operation in result.operations)))
+        in result.sentence
+    )
 
 
 def test_nothing_is_called_lost_while_all_clients_are_down_or_two_lead():
@@ -182,7 +185,9 @@ def test_two_live_runs_of_one_seed_share_no_value_unless_they_begin_empty():
     async def starting(asked, honest):
         return "LOADING Redis is loading\n" if asked.at < 1 else await honest()
 
-    first, *others = ({one.argument for one in run(changed("set", starting)).operations} for _ in range(3))
+    first, *others = (
+        {operation.argument for operation in run(changed("set", starting)).operations} for _ in range(3)
+    )
     assert first.intersection(*others) == {None}
     assert run(Store("set")).operations[1].argument == 1
 
@@ -224,7 +229,7 @@ def test_items_that_only_unknown_dequeues_explain_leave_a_queue_undecided():
         return "ERR lost\n" if asked.verb == "take" and 1 < asked.at < 3 and answer.strip() else answer
 
     result = run(changed("queue", swallowing))
-    swallowed = sum(one.outcome == "unknown" for one in result.operations)
+    swallowed = sum(operation.outcome == "unknown" for operation in result.operations)
     assert (result.verdict.word, result.lost) == ("undecided", None)
     assert f"nobody got {swallowed} confirmed items, which unknown dequeues may have taken" in result.sentence
 
@@ -239,9 +244,11 @@ def test_a_command_that_never_started_has_failed_and_excuses_no_loss(model):
             return await super().execute(name, words, limit_s)
 
     result = run(Restarting(model), ", reads: 0.2" if model == "queue" else ", clients: 1")
-    assert {one.outcome for one in result.operations if "is down" in one.said} == {"failed"}
+    assert {operation.outcome for operation in result.operations if "is down" in operation.said} == {"failed"}
     assert result.verdict.word == ("failed" if model == "queue" else "passed")
-    assert any(one.outcome == "ok" and one.began > result.began + 4 for one in result.operations)
+    assert any(
+        operation.outcome == "ok" and operation.began > result.began + 4 for operation in result.operations
+    )
 
 
 @pytest.mark.parametrize("model", ["set", "register", "counter", "queue"])
@@ -270,7 +277,7 @@ def test_a_pass_says_if_a_power_failure_met_no_data_folder(has_data):
     store = Store("set")
 
     def lose_power():
-        store.faults[0] = SimpleNamespace(began=store.start + 3, losses=["db"] * has_data)
+        store.faults[0] = SimpleNamespace(began=store.start + 3, losses=["db"] if has_data else [])
 
     result = run(store, meanwhile=lose_power)
     assert result.verdict

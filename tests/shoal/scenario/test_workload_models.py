@@ -64,7 +64,7 @@ def with_failed(monkeypatch):
 def test_a_release_that_failed_is_tried_again(is_reentrant, begins):
     result = run(Lock(is_reentrant=is_reentrant, down=(begins, begins + 1)))
     assert result.verdict, result
-    assert max((one.ended - one.began for one in result.outages), default=0) < 1.5
+    assert max((outage.ended - outage.began for outage in result.outages), default=0) < 1.5
 
 
 @pytest.mark.usefixtures("with_failed")
@@ -76,4 +76,6 @@ def test_a_client_goes_on_if_failed_matches_the_refusal_of_a_release():
             return await super().answer(name, verb, client)
 
     result = run(Expiring(refusal="refused: not the holder\n"))
-    assert any(one.outcome == "ok" and one.began - result.began > 4 for one in result.operations)
+    assert any(
+        operation.outcome == "ok" and operation.began - result.began > 4 for operation in result.operations
+    )

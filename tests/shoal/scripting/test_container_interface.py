@@ -52,8 +52,10 @@ def test_a_restarted_program_finds_its_files(counter: shoal.Container) -> None:
 
 
 def test_a_line_of_an_earlier_start_does_not_count() -> None:
-    with shoal.simulated(nodes=1) as one:  # where a restart takes no time
-        calm = one.run("calm", "python", "-c", "import time; print('ready'); time.sleep(99)", image="python")
+    with shoal.simulated(nodes=1) as swarm:  # where a restart takes no time
+        calm = swarm.run(
+            "calm", "python", "-c", "import time; print('ready'); time.sleep(99)", image="python"
+        )
         assert calm.wait_for_log("ready") == calm.logs[0]
         calm.restart()
         assert calm.wait_for_log("ready") is not None
@@ -173,8 +175,8 @@ def test_files_can_be_a_path(swarm: shoal.Swarm, tmp_path: Path) -> None:
 
 def test_the_numbers_of_a_script_come_from_the_seed() -> None:
     def numbers(seed: int) -> list[float]:
-        with shoal.simulated(nodes=1, seed=seed) as one:
-            return [one.random.random() for _ in range(3)]
+        with shoal.simulated(nodes=1, seed=seed) as swarm:
+            return [swarm.random.random() for _ in range(3)]
 
     assert numbers(1) == numbers(1) != numbers(2)
 

@@ -35,32 +35,35 @@ def test_everything_stable_is_documented() -> None:
 
 
 def test_a_refusal_is_the_engines_own() -> None:
-    with shoal.simulated(nodes=1) as one:
-        one.create_network("app")
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.create_network("app")
         with pytest.raises(shoal.Refused, match="network with name app already exists"):
-            one.create_network("app")
+            swarm.create_network("app")
 
 
 def test_real_programs_are_refused_in_a_simulation() -> None:
-    with shoal.simulated(nodes=1) as one, pytest.raises(shoal.Refused, match=r"use shoal\.live"):
-        one.run("kv", "redis-server", image="host")
+    with shoal.simulated(nodes=1) as swarm, pytest.raises(shoal.Refused, match=r"use shoal\.live"):
+        swarm.run("kv", "redis-server", image="host")
 
 
 def test_a_wrong_folder_is_named() -> None:
-    with shoal.simulated(nodes=1) as one, pytest.raises(ValueError, match='there is no folder "nothing" in '):
-        one.run("kv", "python", "server.py", image="python", files="nothing")
+    with (
+        shoal.simulated(nodes=1) as swarm,
+        pytest.raises(ValueError, match='there is no folder "nothing" in '),
+    ):
+        swarm.run("kv", "python", "server.py", image="python", files="nothing")
 
 
 def test_a_wrong_option_is_named() -> None:
-    with shoal.simulated(nodes=1) as one:
+    with shoal.simulated(nodes=1) as swarm:
         with pytest.raises(ValueError, match='"netwrk" means nothing here: did you mean "network"'):
-            one.run("web", netwrk="app")
+            swarm.run("web", netwrk="app")
         with pytest.raises(ValueError, match='loss: "rate" is missing'):
-            one.do("loss", seconds=1)
+            swarm.do("loss", seconds=1)
         with pytest.raises(ValueError, match='loss: "seconds" is missing'):
-            one.do("loss", rate=0.1)
+            swarm.do("loss", rate=0.1)
         with pytest.raises(ValueError, match='did you mean "loss"'):
-            one.do("los", rate=0.1, seconds=1)
+            swarm.do("los", rate=0.1, seconds=1)
 
 
 def test_a_wrong_host_is_named() -> None:
@@ -78,16 +81,16 @@ def test_a_wrong_host_is_named() -> None:
 
 
 def test_a_swarm_ends_with_its_block() -> None:
-    with shoal.simulated(nodes=1) as one:
-        web = one.run("web")
+    with shoal.simulated(nodes=1) as swarm:
+        web = swarm.run("web")
     with pytest.raises(RuntimeError, match="inside its with block"):
         web.ping("web")
 
 
 def test_asynchronous_code_needs_a_thread() -> None:
     def hosts() -> tuple[str, ...]:
-        with shoal.simulated(nodes=1) as one:
-            return one.hosts
+        with shoal.simulated(nodes=1) as swarm:
+            return swarm.hosts
 
     async def in_the_loop() -> None:
         hosts()

@@ -36,7 +36,7 @@ async def crash_in_a_timer(*_):
 
 
 def crashes(result):
-    return [one.sentence for one in result.verdict.findings if one.kind == "crash"]
+    return [finding.sentence for finding in result.verdict.findings if finding.kind == "crash"]
 
 
 @pytest.mark.parametrize(

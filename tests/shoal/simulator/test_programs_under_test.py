@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
     library = LIBRARIES[name]
     run = library.play(seed)
-    assert any(one.function != "state" for one in run.history)
+    assert any(operation.function != "state" for operation in run.history)
     assert {kind: text for kind, text in library.judge(run).items() if kind not in library.known} == {}
 
 

@@ -66,12 +66,12 @@ def go_to(page: Page, seconds: float) -> None:
 def dashed(page: Page) -> list[int]:
     """The numbers of the hosts beside which the lane app is dashed."""
     cells = page.locator("[data-network=app] .cell").all()
-    painted = [one.evaluate("one => getComputedStyle(one).backgroundImage") for one in cells]
+    painted = [cell.evaluate("one => getComputedStyle(one).backgroundImage") for cell in cells]
     return [number for number, paint in enumerate(painted, 1) if "repeating" in paint]
 
 
 def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(small_screen: Page) -> None:
-    places = [one.bounding_box() for one in small_screen.get_by_role("group", name="node-").all()]
+    places = [group.bounding_box() for group in small_screen.get_by_role("group", name="node-").all()]
     go_to(small_screen, 4.5)
     assert dashed(small_screen) == [], "node-2 still reaches both"
     expect(small_screen.locator("[data-network=app]").get_by_text("✂ partly")).to_have_count(2)
@@ -79,7 +79,7 @@ def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(small_scre
     assert dashed(small_screen) == [2, 3]
     problem = host(small_screen, "node-1").get_by_text("no path to")
     assert problem.evaluate("one => one.scrollHeight <= one.clientHeight + 1"), "all of it can be read"
-    assert [one.bounding_box() for one in small_screen.get_by_role("group", name="node-").all()] == places
+    assert [group.bounding_box() for group in small_screen.get_by_role("group", name="node-").all()] == places
 
 
 def test_traffic_is_thick_drops_burst_at_their_host_and_time_goes_slowly(small_screen: Page) -> None:
@@ -159,12 +159,12 @@ def changing(tmp_path: Path) -> Iterator[Page]:
         for name in hosts:
             overview = HostOverview(
                 containers=tuple(
-                    ContainerOverview(name=one, image="nginx", status="running", is_simulated=False)
-                    for one in containers
+                    ContainerOverview(name=name, image="nginx", status="running", is_simulated=False)
+                    for name in containers
                 ),
-                networks={one: NetworkOverview(driver="overlay") for one in networks},
+                networks={name: NetworkOverview(driver="overlay") for name in networks},
             )
-            faults = [ActiveFault(Fault(one, Loss(0.1), Scope(), 0.0, 9.0), 9.0, 0) for one in networks]
+            faults = [ActiveFault(Fault(name, Loss(0.1), Scope(), 0.0, 9.0), 9.0, 0) for name in networks]
             recorder.record_polled_state(name, Overview(host=overview), faults)
     with opened(report(tmp_path, recording, Result(title="Changing", world="live", seed=0))) as page:
         yield page

@@ -92,13 +92,14 @@ def test_to_record_a_run_does_not_change_it(name: str) -> None:
 def test_a_fork_has_the_same_past(name: str, step: int, at: int) -> None:
     scenario = load(EXAMPLES / f"{name}.yaml", simulated=True)
     original, fork = (
-        play(one, 3).result for one in (scenario, remove_faults_after_times(scenario, [f"{step}@{at}"]))
+        play(variant, 3).result
+        for variant in (scenario, remove_faults_after_times(scenario, [f"{step}@{at}"]))
     )
-    past = [one for one in original.samples if one.at + one.took_s < at]
+    past = [sample for sample in original.samples if sample.at + sample.took_s < at]
     assert past
     assert set(past) <= set(fork.samples)
-    assert {one.ok for one in fork.samples if one.at > at + 1} == {True}
-    assert {one.ok for one in original.samples if one.at > at + 1} == {True, False}
+    assert {sample.ok for sample in fork.samples if sample.at > at + 1} == {True}
+    assert {sample.ok for sample in original.samples if sample.at > at + 1} == {True, False}
     with pytest.raises(InvalidParameter, match="no fault that could be left out"):
         remove_faults_after_times(scenario, [f"{step}@1000"])
 

@@ -154,8 +154,8 @@ timeline:
   - {{at: 7s, do: start, node: node-2}}
 """)
     bands = system_report_data(scenario, play(scenario).result)["faults"]
-    assert [(round(one["from"]), round(one["until"])) for one in bands] == [(1, 2), (1, 3), (4, 6), (5, 7)]
-    assert [" ".join(one["details"]).count(" early") for one in bands] == [1, 0, 0, 0]
+    assert [(round(band["from"]), round(band["until"])) for band in bands] == [(1, 2), (1, 3), (4, 6), (5, 7)]
+    assert [" ".join(band["details"]).count(" early") for band in bands] == [1, 0, 0, 0]
 
 
 def test_a_stale_read_is_marked_and_losses_without_a_mark_are_told(cut):

@@ -27,7 +27,7 @@ def grading() -> Iterator[Ways]:
         def grade(version: Version) -> None:
             words = "grade", lab, f"{folder}/class", "--seeds", str(SEEDS), "--json"
             grades = json.loads(version.run("shoal", *words))["grades"]
-            full = [one for one in grades.values() if one["points"] == one["points_max"]]
+            full = [grade for grade in grades.values() if grade["points"] == grade["points_max"]]
             assert len(full) == STUDENTS, "a solution does not get all points"
 
         cpu.adopt_orphans()

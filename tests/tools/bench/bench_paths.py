@@ -86,15 +86,20 @@ def _flood_us(client: networks.Run, target: str) -> float:
 @contextmanager
 def overhead() -> Iterator[Ways]:
     """Requests and pings, beside the same without Shoal and without a scenario."""
-    with two_containers() as (up, near, far), networks.peers() as (one, two), redis(far), redis(two):
+    with (
+        two_containers() as (up, near, far),
+        networks.peers() as (first_peer, second_peer),
+        redis(far),
+        redis(second_peer),
+    ):
         yield {
-            "cable": sets(one, CABLE),
+            "cable": sets(first_peer, CABLE),
             "direct": sets(near, "far"),
             "played": playing(up)(sets(near, "far")),
             "ping": partial(_flood_us, near, "far"),
-            "vxlan": partial(_flood_us, one, VXLAN),
+            "vxlan": partial(_flood_us, first_peer, VXLAN),
             "delay": under(up, "delay 1ms", lambda: ping_ms(near, "far", PINGS, INTERVAL_S) - 2),
-            "vde": partial(ping_ms, one, VDE, PINGS, INTERVAL_S),
+            "vde": partial(ping_ms, first_peer, VDE, PINGS, INTERVAL_S),
         }
 
 

@@ -100,8 +100,10 @@ def endpoints(version: Version) -> Figures:
         before, begun = cpu.tree_s(swarm.pid), time.perf_counter()
         asyncio.run(_connect_all(swarm))
         figures = {"rate": count / (time.perf_counter() - begun), "cpu": cpu.tree_s(swarm.pid) - before}
-        listed = [one for engine in engines for one in engine.request_json("GET", "/containers/json")]
-        made = sum(len(one["NetworkSettings"]["Networks"].keys() - {"bridge"}) for one in listed)
+        listed = [
+            container for engine in engines for container in engine.request_json("GET", "/containers/json")
+        ]
+        made = sum(len(container["NetworkSettings"]["Networks"].keys() - {"bridge"}) for container in listed)
         assert made == count, f"there are {made} endpoints instead of {count}"
     return figures
 

@@ -41,7 +41,7 @@ def workload_rate(fields: dict, workload: dict) -> float:
     result = play(parse(json.dumps(fields | {"traffic": [traffic], "lasts": f"{SECONDS}s"})))
     result.verdict.require()
     (done,) = result.workloads
-    return sum(one.outcome == "ok" and one.phase == "run" for one in done.operations) / (
+    return sum(operation.outcome == "ok" and operation.phase == "run" for operation in done.operations) / (
         done.ended - done.began
     )
 
@@ -49,7 +49,9 @@ def workload_rate(fields: dict, workload: dict) -> float:
 def peer_rate(fields: dict, peer: list[str], rate: str) -> float:
     """Return the rate that a peer prints in the server's container."""
     step = {"at": "0s", "do": "exec", "container": "db", "command": peer}
-    (said,) = (one.said for one in play(parse(json.dumps(fields | {"timeline": [step]}))).steps)
+    (said,) = (
+        played_step.said for played_step in play(parse(json.dumps(fields | {"timeline": [step]}))).steps
+    )
     return float(re.findall(rate, said)[-1])
 
 

@@ -81,7 +81,10 @@ class Row:
         ratios = self.ratios(measured)
         spread = f"{number(min(ratios))} to {number(max(ratios))}" if len(ratios) > 1 else "one round"
         medians = (statistics.median(measured.figures[name]) for name in (self.value, self.baseline))
-        ratio, values = number(statistics.median(ratios)), (f"{number(one)} {self.unit}" for one in medians)
+        ratio, values = (
+            number(statistics.median(ratios)),
+            (f"{number(median)} {self.unit}" for median in medians),
+        )
         return self.what, ratio, spread, self.target, self.verdict(measured), *values
 
 

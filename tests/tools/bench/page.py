@@ -127,7 +127,7 @@ def _overview(benchmarks: Iterable[Benchmark], results: dict[str, Measured]) -> 
 def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
     """Return the page. ``facts`` are those of machine(), and the run's minutes and options."""
     benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
-    verdicts = (row.verdict(results[one.name]) for one in benchmarks for row in one.rows)
+    verdicts = (row.verdict(results[benchmark.name]) for benchmark in benchmarks for row in benchmark.rows)
     lines = (line for section in sections for line in _section(section, results))
     overview = "\n".join(_overview(benchmarks, results))
     return "\n".join([HEAD.format(overview=overview, summary=summary(verdicts), **facts), *lines])

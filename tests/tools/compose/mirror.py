@@ -23,7 +23,8 @@ SUITE = "trixie"
 ESSENTIAL = ("?essential", "apt", "mawk", "passwd")
 LEFT_OUT = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
 FILES = {
-    "etc/dpkg/dpkg.cfg.d/docker": "force-unsafe-io\n" + "".join(f"path-exclude {one}\n" for one in LEFT_OUT),
+    "etc/dpkg/dpkg.cfg.d/docker": "force-unsafe-io\n"
+    + "".join(f"path-exclude {pattern}\n" for pattern in LEFT_OUT),
     "usr/sbin/policy-rc.d": "#!/bin/sh\nexit 101\n",
     "var/lib/dpkg/status": "",
 }
@@ -55,7 +56,7 @@ def prepare(say: Say) -> tuple[Path, Path]:
         release = Release(folder / "apt", SUITE)
         archives = release.folder / "cache/archives"
         release.download(
-            ESSENTIAL, base, lambda root: _configure(root, archives), [f".{one}" for one in LEFT_OUT]
+            ESSENTIAL, base, lambda root: _configure(root, archives), [f".{pattern}" for pattern in LEFT_OUT]
         )
         release.apt.run(
             "apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages()

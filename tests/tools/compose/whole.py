@@ -90,7 +90,9 @@ def has_few_rights(project: Project) -> str:
     """Shoal is an ordinary user without a capability, and two programs can get one each."""
     shown = json.loads(project.docker("inspect", "shoal-whole-shoal-1"))[0]
     project.expect(not shown["HostConfig"]["Privileged"], "it is not privileged", shown)
-    addresses = {one["HostIp"] for ports in shown["NetworkSettings"]["Ports"].values() for one in ports}
+    addresses = {
+        binding["HostIp"] for ports in shown["NetworkSettings"]["Ports"].values() for binding in ports
+    }
     project.expect(addresses == {"127.0.0.1"}, "all ports are published on loopback", addresses)
     said = inside(
         project, "cat /proc/1/status; ! touch /opt/shoal/x; test ! -w /proc/sys/kernel/core_pattern"

@@ -231,10 +231,10 @@ def watch_skips_a_revision(stack: ExitStack) -> None:
 
     async def skip(updates: Updates) -> Updates:
         count = 0
-        async for one in updates:
-            count += _has_deletion(one)
-            if count % 2 or not _has_deletion(one):
-                yield one
+        async for update in updates:
+            count += _has_deletion(update)
+            if count % 2 or not _has_deletion(update):
+                yield update
 
     _twisted(stack, skip)
 
@@ -245,11 +245,11 @@ def events_out_of_order(stack: ExitStack) -> None:
 
     async def exchange(updates: Updates) -> Updates:
         late = None
-        async for one in updates:
-            if late is None and _has_deletion(one):
-                late = one
+        async for update in updates:
+            if late is None and _has_deletion(update):
+                late = update
                 continue
-            yield one
+            yield update
             if late is not None:
                 yield late
                 late = None
@@ -279,8 +279,8 @@ def deaf_after_an_outage(stack: ExitStack) -> None:
     """A node does not watch the store again after the connection broke."""
 
     async def once(updates: Updates) -> Updates:
-        async for one in updates:
-            yield one
+        async for update in updates:
+            yield update
 
     def make(_: Any) -> Any:
         def deaf(*arguments: Any, sleep: Any, **options: Any) -> Updates:

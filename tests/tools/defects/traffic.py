@@ -100,9 +100,10 @@ def shared_alias_forgotten(stack: ExitStack) -> None:
         def thorough(self: Zone, endpoint: str) -> None:
             entry = self._entries.get(endpoint)
             remove(self, endpoint)
-            for name in entry.names if entry is not None else ():
-                for other in list(self._names.get(name, {})):
-                    remove(self, other)
+            if entry is not None:
+                for name in entry.names:
+                    for other in list(self._names.get(name, {})):
+                        remove(self, other)
 
         return thorough
 

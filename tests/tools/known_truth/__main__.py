@@ -27,12 +27,17 @@ def main(arguments: list[str]) -> int:
     counts: Counter[tuple[bool, str, str]] = Counter()
     wrong = 0
     with multiprocessing.Pool(options.jobs, maxtasksperchild=20) as pool:
-        for number, one in enumerate(pool.imap(checked, map(drawn, seeds), 10), 1):
-            store = "right" if one.case.is_right else "wrong, seen" if one.is_visible else "wrong, not seen"
-            counts[bool(one.case.stall), store, one.word] += 1
-            wrong += bool(one.wrong)
-            if one.wrong or (options.undecided and one.word == "undecided" and not one.case.stall):
-                print(f"{one.wrong or one.word}\n  {one.case}\n  {one.said}", flush=True)
+        for number, judged in enumerate(pool.imap(checked, map(drawn, seeds), 10), 1):
+            store = (
+                "right" if judged.case.is_right else "wrong, seen" if judged.is_visible else "wrong, not seen"
+            )
+            counts[bool(judged.case.stall), store, judged.word] += 1
+            wrong += bool(judged.wrong)
+            if judged.wrong or (options.undecided and judged.word == "undecided" and not judged.case.stall):
+                print(
+                    f"{judged.wrong or judged.word}\n  {judged.case}\n  {judged.said}",
+                    flush=True,
+                )
             if number % 100 == 0:
                 print(f"{number:,} of {len(seeds):,} runs", file=sys.stderr, flush=True)
     for (stalls, store, word), count in sorted(counts.items()):

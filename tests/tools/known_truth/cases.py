@@ -130,7 +130,9 @@ class Case:
             [] if function in READS or self.model == "counter" else ARGUMENTS.get(function, ["{value}"])
         )
         patterns = {
-            key: one for key, one in PATTERNS[self.style].items() if key != "values" or function in READS
+            key: pattern
+            for key, pattern in PATTERNS[self.style].items()
+            if key != "values" or function in READS
         }
         arguments = ["{key}", *arguments] if self.model == "list-append" else arguments
         if self.stays_alive:
@@ -147,7 +149,7 @@ class Case:
         yield {"at": f"{self._last_end() + 0.01:.2f}s", "do": "exec", "container": used, "command": ["true"]}
 
     def _last_end(self):
-        ends = (float(one["at"][:-1]) + float(one.get("for", "0s")[:-1]) for one in self.faults)
+        ends = (float(fault["at"][:-1]) + float(fault.get("for", "0s")[:-1]) for fault in self.faults)
         return max(ends, default=1)
 
 
@@ -165,7 +167,7 @@ def drawn(seed):
     if mistake == "exits by design":
         kinds[:1] = FAULTS[:1]
     if mistake in ("forgets", "restarts slowly", *AFTER_RESTART):
-        kinds[:1] = [rng.choice([one for one in FAULTS if one["do"] in WIPES])]
+        kinds[:1] = [rng.choice([fault for fault in FAULTS if fault["do"] in WIPES])]
     faults, at = [], rng.uniform(0, 0.3) if rng.random() < 0.02 else rng.uniform(1.2, 2)
     for kind in kinds:
         lasts = 0 if kind["do"] == "restart" else rng.uniform(0.5, 1.2)

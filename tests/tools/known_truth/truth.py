@@ -35,9 +35,11 @@ def _seen(simulation, result):
     # Only the last final read of a container counts, because a store may take time to settle.
     last = {(call.client, call.request): call for call in calls if "/" not in call.client}
     # A frozen host delays what Shoal sees by any time.
-    is_exact = not result.troubles and not any(one.kind == "pause" for one in result.faults)
-    operations = [one for one in result.workloads[0].operations if one.outcome != "unknown"]
-    slack_s = 0.0 if is_exact else max((one.ended - one.began for one in operations), default=0.0)
+    is_exact = not result.troubles and not any(fault.kind == "pause" for fault in result.faults)
+    operations = [operation for operation in result.workloads[0].operations if operation.outcome != "unknown"]
+    slack_s = (
+        0.0 if is_exact else max((operation.ended - operation.began for operation in operations), default=0.0)
+    )
     recorded = result.workloads[0].operations
     for call in calls:
         # The writes that check whether the store works again come after the history.
@@ -68,7 +70,7 @@ def is_explained(model, calls):
         first_end = min((calls[number][1] for number in left), default=math.inf)
         if first_end == math.inf or next(steps, None) is None:
             return True
-        for number in sorted(left, key=lambda one: calls[one][1]):
+        for number in sorted(left, key=lambda call_id: calls[call_id][1]):
             began, _, request, seen = calls[number]
             if began <= first_end:
                 after, reply = right(model, state, *request)

@@ -67,7 +67,9 @@ def cut(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     is_alone, one_way = rng.random() < 0.5, rng.random() < 0.3
     name, host = slot.member.name, slot.member.host
     way = "does not reach" if one_way else "is cut off from"
-    others = [one for one in slot.hosts if one != host] if is_alone else [slot.other.host]
+    others = (
+        [other_host for other_host in slot.hosts if other_host != host] if is_alone else [slot.other.host]
+    )
     text = f"{name} {way} {'all others' if is_alone else slot.other.name}"
     yield slot.fault(text, "partition", groups=[[host], others], one_way=one_way, planes=["data"])
 

@@ -57,7 +57,7 @@ class Run:
     @property
     def states(self) -> dict[str, Operation]:
         """The last question of each member for its state."""
-        return {one.server: one for one in self.history if one.function == "state"}
+        return {operation.server: operation for operation in self.history if operation.function == "state"}
 
 
 def play(setup: Setup, seed: int, programs: Path = PROGRAMS) -> Run:

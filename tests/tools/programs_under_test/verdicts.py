@@ -39,12 +39,14 @@ def contradiction(operations: Iterable[Operation], model: Model) -> str:
 
 def wrong_sum(run: Run) -> str:
     """Return which answers of a counter contradict each other."""
-    return contradiction((one for one in run.history if one.function == "add"), Sum())
+    return contradiction((operation for operation in run.history if operation.function == "add"), Sum())
 
 
 def wrong_value(run: Run) -> str:
     """Return which answers of a register contradict each other."""
-    return contradiction((one for one in run.history if one.function in ("read", "write")), Register(""))
+    return contradiction(
+        (operation for operation in run.history if operation.function in ("read", "write")), Register("")
+    )
 
 
 def damaged(run: Run) -> str:
@@ -62,8 +64,10 @@ def two_leaders(run: Run) -> str:
 def judge_pysyncobj(run: Run) -> dict[str, str]:
     """Return what pysyncobj did that a replicated object never does, each kind with a sentence."""
     found = {}
-    asked = [one for one in run.history if one.function != "state"]
-    changes = {name: [one for one in asked if one.function == name] for name in ("add", "write")}
+    asked = [operation for operation in run.history if operation.function != "state"]
+    changes = {
+        name: [operation for operation in asked if operation.function == name] for name in ("add", "write")
+    }
     if not _agree(run):
         found["no agreement"] = _disagreement(run)
     else:  # whatever was acknowledged must still be there
@@ -71,12 +75,14 @@ def judge_pysyncobj(run: Run) -> dict[str, str]:
             for place, function in enumerate(changes):
                 changes[function].append(replace(state, function="read", key="", result=state.result[place]))
     for operations, model in ((changes["add"], Sum()), (changes["write"], Register(""))):
-        together = [replace(one, key="") for one in operations]
+        together = [replace(operation, key="") for operation in operations]
         if message := contradiction(_unsure(together), model):
             found["contradiction"] = message
         elif message := contradiction(together, model):
             found["failed, but has happened"] = message
-    if message := contradiction(_unsure(one for one in asked if one.function != "add"), Register("")):
+    if message := contradiction(
+        _unsure(operation for operation in asked if operation.function != "add"), Register("")
+    ):
         found["stale read"] = message
     if warnings := never(run.logs, "truncating already-applied").findings:
         found["warning"] = warnings[0].sentence
@@ -85,7 +91,9 @@ def judge_pysyncobj(run: Run) -> dict[str, str]:
 
 def _unsure(operations: Iterable[Operation]) -> list[Operation]:
     """Take back what members said of failures: what has failed may have happened."""
-    return [one if one.outcome is Outcome.OK else one.unanswered() for one in operations]
+    return [
+        operation if operation.outcome is Outcome.OK else operation.unanswered() for operation in operations
+    ]
 
 
 def _agree(run: Run) -> bool:
@@ -104,7 +112,11 @@ def judge_pycrdt(run: Run) -> dict[str, str]:
     found = {}
     if not _agree(run):
         found["no agreement"] = _disagreement(run)
-    added = {one.argument for one in run.history if one.function == "add" and one.outcome is Outcome.OK}
+    added = {
+        operation.argument
+        for operation in run.history
+        if operation.function == "add" and operation.outcome is Outcome.OK
+    }
     for server, state in run.states.items():
         items = state.result or ()
         if lost := added - set(items):

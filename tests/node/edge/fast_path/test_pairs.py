@@ -59,7 +59,7 @@ def test_a_broken_pair_leaves_the_others_alone() -> None:
         TWO: statement(TWO, ONE, THREE),
         THREE: statement(THREE, ONE, TWO),
     }
-    senders = {(one, two) for (_, two), one in permitted_lossless_entries(said).items()}
+    senders = {(first, second) for (_, second), first in permitted_lossless_entries(said).items()}
     assert senders == {(PORT[a], MAC[a]) for a in (ONE, TWO, THREE)}
     assert (PORT[TWO], MAC[ONE]) not in permitted_lossless_entries(said)
 

@@ -73,7 +73,7 @@ def test_a_port_that_is_used_again_meets_no_entry_of_its_earlier_connection(
     peers = tuple(replace(peer, **change) if place == end else peer for place, peer in enumerate(PEERS))
     later = replace(CLIENT, connections=(LoadBalancedConnection("app", TWO, peers),))
     before, after = (
-        set(permitted_loss_and_nat_entries({ONE: one, TWO: TASK}).values()) for one in (CLIENT, later)
+        set(permitted_loss_and_nat_entries({ONE: client, TWO: TASK}).values()) for client in (CLIENT, later)
     )
     assert len(after) == 2
     assert not before & after

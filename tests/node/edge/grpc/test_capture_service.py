@@ -64,7 +64,7 @@ async def test_every_interface_is_told_first_and_then_every_frame_at_every_place
 ) -> None:
     async with asyncio.timeout(TIMEOUT_S), bench.client.capture_packets(CaptureFilter()) as answers:
         first, _ = await anext(answers)
-        assert [one.name for one in first.interfaces] == ["one eth0", "two eth0"]
+        assert [interface.name for interface in first.interfaces] == ["one eth0", "two eth0"]
         assert first.interfaces[0].description == "eth0 of one in network mine"
         bench.shown.switchboard.transmit(port, ping(TWO), 1.5)
         caught = await frames(answers)

@@ -71,7 +71,7 @@ def test_a_log_of_version_0_4_is_played_back(tmp_path: Path) -> None:
         (3, inode, 0, b""),
     )
     (tmp_path / "log").write_bytes(
-        b"".join(struct.pack("<BQQI", *one[:3], len(one[3])) + one[3] for one in records)
+        b"".join(struct.pack("<BQQI", *record[:3], len(record[3])) + record[3] for record in records)
     )
     with Disk(tmp_path) as disk:
         assert disk.log.files[inode].sizes.lowest == 0

@@ -134,7 +134,7 @@ class Model:
             assert min(map(len, versions)) <= len(content) <= max(map(len, versions)), "synced data is cut"
             for at in range(0, len(content), SECTOR):
                 part = content[at : at + SECTOR]
-                was = (one[at : at + len(part)].ljust(len(part), b"\0") for one in versions)
+                was = (version[at : at + len(part)].ljust(len(part), b"\0") for version in versions)
                 assert part in was, "a block is what it never was"
             assert not must_lose or versions[0] == versions[-1] or content != versions[-1], "nothing is lost"
             seen.update(torn=content not in versions, undone=content == versions[0] != versions[-1])
@@ -147,10 +147,10 @@ def call(watched: folder.UndoableFolder, model: Model, rng: random.Random) -> No
     known = [table.root, *(inode for _, _, inode in table.walk(table.root))]
     for inode in known:
         inode.lookups = 1
-    directories = [one for one in known if one.is_directory]
+    directories = [entry for entry in known if entry.is_directory]
     place, other = ((rng.choice(directories), rng.choice(NAMES)) for _ in range(2))
     there, target = table.find(*place), table.find(*other)
-    file = rng.choice([one for one in known if not one.is_directory] or [None])
+    file = rng.choice([entry for entry in known if not entry.is_directory] or [None])
     at, length = rng.randrange(20) * SECTOR, rng.randint(1, 10) * SECTOR
 
     def is_path_in_folders(directory, inode) -> bool:

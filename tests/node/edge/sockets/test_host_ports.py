@@ -101,11 +101,11 @@ async def test_a_client_that_breaks_off_leaves_nobody_waiting() -> None:
     async with asyncio.timeout(TIMEOUT_S):
         assert await loop.sock_recv(others[0], 1) == b""
         for _ in range(5):
-            one, other = socket.socketpair()
-            others += (one, other)
-            one.setblocking(False)
-            loop.call_later(0.01, other.send, b"x")
-            assert await loop.sock_recv(one, 1) == b"x"
+            near_end, far_end = socket.socketpair()
+            others += (near_end, far_end)
+            near_end.setblocking(False)
+            loop.call_later(0.01, far_end.send, b"x")
+            assert await loop.sock_recv(near_end, 1) == b"x"
     opened.close()
     for each in others:
         each.close()
@@ -116,7 +116,7 @@ async def test_a_port_on_all_addresses_is_open_at_localhost_and_at_the_host_s_ow
     port = free_port("127.0.0.1", socket.SOCK_STREAM)
     real = host(own)
     opened = real.open_real_port(published(port), connect)
-    assert [one.address for one in real.list_open_ports()] == ["127.0.0.1", own]
+    assert [open_port.address for open_port in real.list_open_ports()] == ["127.0.0.1", own]
     for address in ("127.0.0.1", own, "localhost"):
         assert await answers(address, port)
     opened.close()
@@ -138,11 +138,11 @@ async def test_the_second_host_is_told_where_its_port_is_and_has_localhost_after
     )
     waiting = second.open_real_port(published(port), connect)
     assert waiting.is_shared
-    assert [one.address for one in second.list_open_ports()] == [address]
+    assert [open_port.address for open_port in second.list_open_ports()] == [address]
     assert await answers(address, port)
     held.close()
     await until(lambda: not waiting.is_shared)
-    assert {one.address for one in second.list_open_ports()} == {"127.0.0.1", address}
+    assert {open_port.address for open_port in second.list_open_ports()} == {"127.0.0.1", address}
     assert await answers("127.0.0.1", port)
     waiting.close()
 
@@ -161,7 +161,7 @@ async def test_what_the_host_alone_is_to_reach_opens_at_localhost_alone() -> Non
     far = host("203.0.113.7")  # an address that other machines would reach
     for wanted, found in (("127.0.0.1", ["127.0.0.1"]), ("172.17.0.1", [])):
         opened = far.open_real_port(published(port, wanted), connect)
-        assert [one.address for one in far.list_open_ports()] == found
+        assert [open_port.address for open_port in far.list_open_ports()] == found
         assert not opened.missing
         opened.close()
     assert list(far.open_real_port(published(port, LAN), connect).missing) == [("203.0.113.7",)]

@@ -34,7 +34,7 @@ async def ends(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[SimpleNamespace
     made = SimpleNamespace(here=some_address(), there=some_address(), heard=[], lost=[])
     made.port = free_port(made.there, socket.SOCK_DGRAM)
     made.one, made.two = (
-        underlay.UdpUnderlay(one, {Channel.DATA: made.port}) for one in (made.here, made.there)
+        underlay.UdpUnderlay(address, {Channel.DATA: made.port}) for address in (made.here, made.there)
     )
     made.one.refused_late = lambda: made.lost.append(1)
     made.one.register_receiver(lambda *_: None)
@@ -48,8 +48,8 @@ async def ends(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[SimpleNamespace
 
 
 async def test_a_window_of_four_megabytes_arrives_whole_and_in_order(ends: SimpleNamespace) -> None:
-    sent = [b"first", *(one for number in range(64) for one in (LARGEST, b"short %d" % number))]
-    assert all(ends.send(one) for one in sent)  # meanwhile the peer reads nothing
+    sent = [b"first", *(datagram for number in range(64) for datagram in (LARGEST, b"short %d" % number))]
+    assert all(ends.send(datagram) for datagram in sent)  # meanwhile the peer reads nothing
     await until(lambda: len(ends.heard) >= len(sent))
     assert ends.heard == sent
     assert list(map(segment_count, ends.heard)) == list(map(segment_count, sent))
@@ -71,9 +71,10 @@ async def test_an_older_release_gets_wire_frames_also_in_place_of_a_newer_one(en
     with socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as older:
         older.bind((ends.there, ends.port))
         await until(lambda: ends.send(SMALL))
-        for one in cut(SMALL):
+        for datagram in cut(SMALL):
             assert (
-                await asyncio.wait_for(asyncio.get_running_loop().sock_recv(older, 65_535), TIMEOUT_S) == one
+                await asyncio.wait_for(asyncio.get_running_loop().sock_recv(older, 65_535), TIMEOUT_S)
+                == datagram
             )
 
 
@@ -138,7 +139,7 @@ async def test_a_busy_flow_keeps_its_order_while_many_others_come(ends: SimpleNa
         assert all(ends.one.send(Channel.DATA, ends.there, flow, SMALL) for flow in (other, other + 100))
         assert ends.send(sent[-1])
     await until(lambda: len(ends.heard) == 40)
-    assert [one for one in ends.heard if one != SMALL] == sent
+    assert [datagram for datagram in ends.heard if datagram != SMALL] == sent
 
 
 @pytest.mark.parametrize("links_max", [0, 1])

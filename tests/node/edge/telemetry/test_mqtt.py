@@ -69,7 +69,7 @@ async def test_a_node_hears_of_a_broker_that_comes_later_and_says_how_it_stands(
     assert (standing.status, standing.containers, standing.revision) == ("online", 2, 7)
     async with subscribed(bench.broker.address, "shoal/#") as reader:
         recent = msgspec.json.decode(await first(reader, "/recent"), type=Recent)
-        assert [(one.kind, one.action, one.fields) for one in recent.events] == [
+        assert [(event.kind, event.action, event.fields) for event in recent.events] == [
             ("container", "start", {"name": "early"})
         ]
         metrics = msgspec.json.decode(await first(reader, "/metrics"), type=NodeMetrics)
@@ -132,8 +132,8 @@ async def test_a_broker_that_freezes_holds_nobody_up_and_hears_the_rest_when_it_
         bench.broker.process.send_signal(signal.SIGCONT)
         heard: set[int] = set()
         while len(heard) < 100:
-            one = msgspec.json.decode(await first(reader, "/events/container"), type=TelemetryEvent)
-            heard.add(one.sequence)
+            event = msgspec.json.decode(await first(reader, "/events/container"), type=TelemetryEvent)
+            heard.add(event.sequence)
     assert heard == set(range(1, 101))
 
 

@@ -90,8 +90,8 @@ async def served(credentials: ReloadingTlsCredentials, address: str = "") -> Asy
 
 async def test_nodes_of_one_authority_hear_each_other(authority: Path) -> None:
     host = some_address()
-    async with served(node(authority, "node-1", host), host) as one:
-        assert await one.refuses(node(authority, "node-2"), "node-2") == ""
+    async with served(node(authority, "node-1", host), host) as server:
+        assert await server.refuses(node(authority, "node-2"), "node-2") == ""
 
 
 async def test_a_caller_without_a_good_certificate_is_refused_and_told_why(
@@ -101,12 +101,12 @@ async def test_a_caller_without_a_good_certificate_is_refused_and_told_why(
     create_certificate_authority(elsewhere, "somebody", time.time())
     alien = node(elsewhere, "node-2").directory
     (alien / "ca.pem").write_bytes((authority / "authority" / "ca.pem").read_bytes())
-    async with served(node(authority, "node-1", host), host) as one:
-        begin = f"{one.address} refuses the certificate"
-        assert await one.refuses(None, "node-2") == "refused without a word"
-        reason = await one.refuses(ReloadingTlsCredentials(alien), "node-2")
+    async with served(node(authority, "node-1", host), host) as server:
+        begin = f"{server.address} refuses the certificate"
+        assert await server.refuses(None, "node-2") == "refused without a word"
+        reason = await server.refuses(ReloadingTlsCredentials(alien), "node-2")
         assert reason.startswith(f'{begin} {alien}/cert.pem: it was signed by "somebody"')
-        reason = await one.refuses(node(authority, "node-2", age_days=91), "node-2")
+        reason = await server.refuses(node(authority, "node-2", age_days=91), "node-2")
         assert reason.startswith(f"{begin} {authority}/node-2/cert.pem: it has expired on")
 
 
@@ -120,18 +120,18 @@ async def test_a_node_without_a_good_certificate_is_refused_by_its_callers(
         (node(authority, "node-1", host, age_days=91), "certificate has expired"),
         (node(authority, "node-3", "10.0.0.3"), "IP address mismatch"),
     ):
-        async with served(credentials, host) as one:
-            said = await one.refuses(caller, "node-2")
-            assert said.startswith(f"the certificate that {one.address} shows is refused here: {reason}")
+        async with served(credentials, host) as server:
+            said = await server.refuses(caller, "node-2")
+            assert said.startswith(f"the certificate that {server.address} shows is refused here: {reason}")
 
 
 async def test_a_node_speaks_in_its_own_name_only(authority: Path) -> None:
     host = some_address()
-    async with served(node(authority, "node-1", host), host) as one:
+    async with served(node(authority, "node-1", host), host) as server:
         reason = 'the call says that it comes from "node-3", and its certificate is for "node-2"'
-        said = await one.refuses(node(authority, "node-2"), "node-3")
-        assert said == f"{one.address} refuses the call: {reason}"
-        [(event, fields)] = one.told.events
+        said = await server.refuses(node(authority, "node-2"), "node-3")
+        assert said == f"{server.address} refuses the call: {reason}"
+        [(event, fields)] = server.told.events
         assert (event, fields["reason"]) == ("call.refused", reason)
 
 
@@ -139,12 +139,12 @@ async def test_a_node_speaks_in_its_own_name_only(authority: Path) -> None:
 async def test_a_node_cannot_pose_as_a_host_by_its_name(authority: Path, name: str) -> None:
     """New nodes choose their names, and the store is known by the name etcd."""
     caller = node(authority, "node-2")
-    async with served(node(authority, name, "10.0.0.9"), "127.0.0.1") as one:
+    async with served(node(authority, name, "10.0.0.9"), "127.0.0.1") as server:
         expected = SERVER_NAME if name != "127.0.0.1" else name
-        assert "is refused here" in await diagnose_handshake(one.address, caller, time.time(), expected)
+        assert "is refused here" in await diagnose_handshake(server.address, caller, time.time(), expected)
         options = [("grpc.ssl_target_name_override", expected)]
         async with grpc.aio.secure_channel(
-            one.address, caller.grpc_channel_credentials(), options
+            server.address, caller.grpc_channel_credentials(), options
         ) as channel:
             with pytest.raises(grpc.aio.AioRpcError) as refused:
                 await channel.unary_unary("/etcdserverpb.KV/Range")(b"", timeout=TIMEOUT_S)
@@ -156,31 +156,31 @@ async def test_only_the_bench_breaks_and_inspects_nodes(authority: Path) -> None
     bench = ReloadingTlsCredentials(
         issue_certificate(authority, CertificateSubject("bench", "client"), time.time())
     )
-    async with served(node(authority, "node-1", host), host) as one:
-        async with NodeClient(one.address, TIMEOUT_S, bench) as client:
+    async with served(node(authority, "node-1", host), host) as server:
+        async with NodeClient(server.address, TIMEOUT_S, bench) as client:
             assert await client.list_active_faults() == ()
             assert (await client.fetch_status()).name == "node-1"
-        async with NodeClient(one.address, TIMEOUT_S, node(authority, "node-2")) as client:
+        async with NodeClient(server.address, TIMEOUT_S, node(authority, "node-2")) as client:
             with pytest.raises(
                 Failed, match="answers a client, and the certificate is for the manager node-2"
             ):
                 await client.heal_all()
-        assert "certificate is for the client bench" in await one.refuses(bench, "bench")
+        assert "certificate is for the client bench" in await server.refuses(bench, "bench")
 
 
 async def test_new_files_count_without_a_restart(authority: Path) -> None:
     """Both certificates end, and new ones take their places: nobody is started again."""
     host = some_address()
     mine, theirs = node(authority, "node-1", host, age_days=91), node(authority, "node-2", age_days=91)
-    async with served(mine, host) as one:
+    async with served(mine, host) as server:
         control = GrpcControlTransport(SystemClock(), theirs, Told())
         with pytest.raises(NodeUnreachable):
-            await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
+            await control.measure_round_trip(server.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-1", host)
         with pytest.raises(NodeUnreachable):  # the caller's own has still ended
-            await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
+            await control.measure_round_trip(server.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-2")
-        await control.measure_round_trip(one.address, sender="node-2", timeout_s=TIMEOUT_S)
+        await control.measure_round_trip(server.address, sender="node-2", timeout_s=TIMEOUT_S)
         await control.close()
 
 
@@ -244,9 +244,9 @@ async def test_callers_change_nothing_in_a_server_whose_files_are_the_same(
         grpc, "ssl_server_certificate_configuration", lambda *held: made.append(held) or make(*held)
     )
     host = some_address()
-    async with served(node(authority, "node-1", host), host) as one:
+    async with served(node(authority, "node-1", host), host) as server:
         for name in ("node-2", "node-3", "node-4"):
-            assert await one.refuses(node(authority, name), name) == ""
+            assert await server.refuses(node(authority, name), name) == ""
     assert len(made) == 1
 
 
@@ -256,11 +256,11 @@ async def test_strangers_who_only_connect_do_not_take_all_files_of_a_node(
     monkeypatch.setattr(server, "CONNECTIONS_MAX", 4)
     monkeypatch.setattr(server, "HANDSHAKE_S", 0.2)
     host = some_address()
-    async with served(node(authority, "node-1", host), host) as one:
-        strangers = [await asyncio.open_connection(*one.address.split(":")) for _ in range(12)]
+    async with served(node(authority, "node-1", host), host) as serving_node:
+        strangers = [await asyncio.open_connection(*serving_node.address.split(":")) for _ in range(12)]
         async with asyncio.timeout(TIMEOUT_S):
             for reader, writer in strangers:
                 with suppress(ConnectionError):
                     assert await reader.read() == b""
                 writer.close()
-        assert await one.refuses(node(authority, "node-2"), "node-2") == ""
+        assert await serving_node.refuses(node(authority, "node-2"), "node-2") == ""

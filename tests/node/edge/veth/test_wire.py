@@ -79,8 +79,8 @@ class Pair:
                 each.setsockopt(socket.SOL_SOCKET, option, 212_992)
         self.wires = VethFrameRelay(containers.sockets, time.monotonic, self._count)
         self.to_one, self.to_two = (
-            self.wires.start_relaying(outer_end(one.end, one.number, partial(self._carry, other)))
-            for one, other in ((self.one, 1), (self.two, 0))
+            self.wires.start_relaying(outer_end(side.end, side.number, partial(self._carry, other)))
+            for side, other in ((self.one, 1), (self.two, 0))
         )
 
     def _carry(self, other: int, frame: bytes, now: float) -> None:
@@ -144,7 +144,9 @@ async def test_answers_do_not_nest_on_a_slow_processor(pair: Pair, monkeypatch: 
     depths, carry = set(), pair.wires._complete_offloads_and_transmit
 
     def measured(*arguments: object) -> None:
-        depths.add(sum(one.f_code.co_name == "measured" for one, _ in traceback.walk_stack(sys._getframe())))
+        depths.add(
+            sum(frame.f_code.co_name == "measured" for frame, _ in traceback.walk_stack(sys._getframe()))
+        )
         carry(*arguments)
 
     monkeypatch.setattr(pair.wires, "_complete_offloads_and_transmit", measured)

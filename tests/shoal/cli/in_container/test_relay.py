@@ -139,8 +139,10 @@ async def test_silent_clients_are_limited_in_number_and_time(directory, monkeypa
     monkeypatch.setattr(relay, "CONNECTIONS_MAX", 1)
     monkeypatch.setattr(relay, "HANDSHAKE_S", 0.5)
     async with engine(directory, Upstream()) as port, asyncio.timeout(TIMEOUT_S):
-        (first, one), (second, other) = [await asyncio.open_connection("127.0.0.1", port) for _ in range(2)]
-        with contextlib.closing(one), contextlib.closing(other):
+        (first, first_writer), (second, second_writer) = [
+            await asyncio.open_connection("127.0.0.1", port) for _ in range(2)
+        ]
+        with contextlib.closing(first_writer), contextlib.closing(second_writer):
             assert await second.read() == b""
             assert not first.at_eof()
             assert await first.read() == b""

@@ -42,9 +42,9 @@ def test_every_incident_has_its_page(name: str) -> None:
     page = found.page
     for text in (page.title, page.issue_url, page.cause, page.remedy):
         assert " ".join(text.split()) in words
-    for one in (*page.reproduce, *page.diagnosis, *page.fix):
-        assert " ".join(one.run.split()) in words
-        assert not one.run.startswith("docker") or one.on in _nodes(found), one
+    for step in (*page.reproduce, *page.diagnosis, *page.fix):
+        assert " ".join(step.run.split()) in words
+        assert not step.run.startswith("docker") or step.on in _nodes(found), step
     assert re.fullmatch(r"(moby|libnetwork)#\d+", page.issue)
     assert len(page.diagnosis) >= 3, "a path has several steps"
 

@@ -107,7 +107,11 @@ def test_what_networks_reserve_goes_with_them() -> None:
 
 def hand_to_hand(count: int, start: float) -> list[StoreTransactionRecord]:
     moments = [(f"c{number}", start + 10 * number) for number in range(count)]
-    return [one for name, at in moments for one in (take(name, at, at + 1), release(name, at + 2, at + 3))]
+    return [
+        operation
+        for name, at in moments
+        for operation in (take(name, at, at + 1), release(name, at + 2, at + 3))
+    ]
 
 
 def test_an_unanswered_operation_does_not_end_the_checks_of_its_address() -> None:

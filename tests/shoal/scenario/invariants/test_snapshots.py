@@ -260,4 +260,4 @@ def test_a_state_that_goes_wrong_after_a_quiet_time_and_stays_so_is_reported(cas
     runner = InvariantRunner(create_invariants((name,)), found.append, lambda: 0.0)
     for second in range(3 + int(LONG_S)):
         runner.on_snapshot(moment(second) if second < 3 else make(second))
-    assert any(words in one.sentence for one in found), found
+    assert any(words in finding.sentence for finding in found), found

@@ -98,7 +98,7 @@ def printed(style, reply):
         text = {"ok": "UPDATE 1\r\n", "no": "UPDATE 0\r\n"}.get(word, lines)
         return 0, [
             (1, text[:1]),
-            (2, "connected to server 15\n" * (word == "ok" or any(values))),
+            (2, "connected to server 15\n" if word == "ok" or any(values) else ""),
             (1, text[1:]),
         ]
     if style == "status":
@@ -108,7 +108,7 @@ def printed(style, reply):
     if word in ("ok", "values"):
         body = {"ok": True, "rows": [{"id": value} for value in values]}
     text = json.dumps(body)
-    return 0, [(1, text[:-4]), (2, 'fetching after "id": 1\n' * bool(values)), (1, f"{text[-4:]}\n")]
+    return 0, [(1, text[:-4]), (2, 'fetching after "id": 1\n' if values else ""), (1, f"{text[-4:]}\n")]
 
 
 def serve(model, mistake):
