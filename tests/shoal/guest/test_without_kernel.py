@@ -110,7 +110,7 @@ def test_a_machine_that_cannot_build_gets_the_remedy(built, monkeypatch, tmp_pat
 
 def test_a_source_that_does_not_serve_gets_the_remedy(built, monkeypatch, tmp_path):
     need_command("make", "make")
-    monkeypatch.setattr(build, "why_kernel_cannot_be_built", str)
+    monkeypatch.setattr(build, "check_kernel_can_be_built", lambda: None)
     assert "which SHOAL_NODE_INTERNET forbids: set SHOAL_KERNEL_SOURCE" in built()
     tree = tmp_path / "linux"
     assert "does not exist" in built(tree)

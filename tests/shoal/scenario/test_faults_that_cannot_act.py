@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shoal.cluster.testbed.play import play as play_live
-from shoal.cluster.testbed.refusals import describe_why_unplayable
+from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.worlds.testbed import Unsupported
 
@@ -62,7 +62,7 @@ def test_only_the_guest_kernel_gives_real_programs_a_wrong_clock(text: str) -> N
     scenario = parse(f"title: t\n{text}")
     with pytest.raises(Unsupported, match="real programs keep the clock"):
         play_live(scenario)
-    assert not describe_why_unplayable(scenario, is_guest=True)
+    check_scenario_is_playable(scenario, is_guest=True)
 
 
 @pytest.mark.parametrize(
