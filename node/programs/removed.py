@@ -48,7 +48,7 @@ def hint_for_removed_stub(command: str) -> str:
     """
     name = command.rpartition("/")[2]
     if name in INSTEAD:
-        return f": the stub of {name} was removed: {INSTEAD[name]}; {_REAL}"
+        return f": there is no stub for {name}: {INSTEAD[name]}; {_REAL}"
     if command in SHELL_INSTEAD:
-        return f": the stub shell has no {name} any more: {SHELL_INSTEAD[name]}"
+        return f": the stub shell has no {name}: {SHELL_INSTEAD[name]}"
     return ""

@@ -32,7 +32,7 @@ def swarm():
 
 @pytest.mark.parametrize("name", REMOVED)
 def test_a_removed_program_is_refused_with_what_to_use(swarm, name):
-    advice = f"the stub of {name} was removed: use "
+    advice = f"there is no stub for {name}: use "
     with pytest.raises(shoal.Refused, match=f"executable file not found in .PATH: {advice}"):
         swarm.run(f"run-{name}", name)
     box = swarm.containers["box"]
@@ -45,7 +45,7 @@ def test_a_removed_program_is_refused_with_what_to_use(swarm, name):
 
 @pytest.mark.parametrize("name", ["local", "return", "shift", "trap", "unset"])
 def test_so_is_a_removed_command_of_the_shell(swarm, name):
-    assert f"has no {name} any more: use " in swarm.containers["box"].execute("sh", "-c", name).text
+    assert f"has no {name}: use " in swarm.containers["box"].execute("sh", "-c", name).text
 
 
 @pytest.mark.parametrize(
@@ -60,11 +60,11 @@ def test_a_scenario_says_what_to_use(tmp_path, container, timeline):
     (file := tmp_path / "s.yaml").write_text(
         f"title: t\nnodes: 1\ncontainers:\n  box: {container}\ntimeline: {timeline}"
     )
-    assert "curl was removed: use `wget -qO- URL`" in shoal.play(file).failures[0].text
+    assert "no stub for curl: use `wget -qO- URL`" in shoal.play(file).failures[0].text
 
 
 def test_the_image_of_iperf3_says_what_to_use(swarm):
-    with pytest.raises(shoal.Refused, match=r"iperf3 was removed: use .* nicolaka/netshoot"):
+    with pytest.raises(shoal.Refused, match=r"no stub for iperf3: use .* nicolaka/netshoot"):
         swarm.request("node-1", "POST", "/containers/create", {"Image": "networkstatic/iperf3"})
 
 

@@ -216,7 +216,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
         if "clock-skew" in settings.faults and (
             settings.is_real_time or settings.cluster or not choice.language
         ):
-            raise click.UsageError("this run is in real time, where no clock is wrong: leave out clock-skew")
+            raise click.UsageError("Shoal cannot skew clocks in a run in real time: leave out clock-skew")
         if settings.cluster and {"latency", "late-copy"}.intersection(settings.faults):
             raise click.UsageError(
                 "latency and late-copy do not act on real packets: leave out --in-containers"
