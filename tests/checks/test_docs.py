@@ -80,8 +80,10 @@ def test_a_page_names_files_that_exist(page: Path) -> None:
 
 
 def test_the_readme_launches_the_cluster_as_the_compose_test_does() -> None:
-    commands = re.findall(r"^docker compose (.*?) *(?:#.*)?$", (ROOT / "README.md").read_text(), re.MULTILINE)
-    assert commands == [shlex.join(story.UP), shlex.join(story.DOWN)]
+    commands = re.findall(
+        r"^\$ docker compose (.*?) *(?:#.*)?$", (ROOT / "README.md").read_text(), re.MULTILINE
+    )
+    assert commands == [shlex.join(story.UP), shlex.join(story.PS), shlex.join(story.DOWN)]
 
 
 def test_the_tables_of_the_engines_are_current() -> None:

@@ -12,8 +12,9 @@ from tests.tools.compose.project import Project
 
 NODES = 3
 UP = ("up", "--detach", "--wait", "--scale", f"node={NODES}")
+PS = ("ps", "node", "--format", "{{.Name}} {{.Health}}")
 DOWN = ("down", "--volumes")
-"""The README has these two commands."""
+"""The README has these three commands."""
 UP_S_MAX = 15.0
 """From `docker compose up` to all healthy, on a machine with nothing else to do."""
 PING = ("run", "--rm", "--network", "app", "alpine", "ping", "-c", "1", "-W", "1")
@@ -27,6 +28,9 @@ def comes_up(project: Project) -> str:
     rows = [json.loads(line) for line in project.compose("ps", "--format", "json").splitlines()]
     project.expect(len(rows) == 5 + NODES, "three etcd members, a broker, the page and all nodes run", rows)
     project.expect(all(row["Health"] == "healthy" for row in rows), "all of them are healthy", rows)
+    shown = project.compose(*PS).splitlines()
+    healthy = [f"shoal-node-{number} healthy" for number in range(1, NODES + 1)]
+    project.expect(shown == healthy, "ps prints the lines in the README", shown)
     said = project.compose("logs", "node")
     project.expect(all(f"node.ready node=node-{n + 1}" in said for n in range(NODES)), "nodes log", said)
     late = f", more than the {UP_S_MAX:.0f} s that it may take" if seconds > UP_S_MAX else ""
