@@ -210,7 +210,7 @@ def test_there_is_a_json_schema() -> None:
 
 def test_every_step_and_its_keys_are_listed() -> None:
     shown = CliRunner().invoke(list_steps, env={"COLUMNS": "200"}).stdout
-    assert re.search(r"^loss +rate \[burst\] +A fraction", shown, re.MULTILINE), shown
+    assert re.search(r"^loss +rate \[burst\] +Drops a fraction", shown, re.MULTILINE), shown
     assert re.search(
         r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +A node or a",
         shown,
