@@ -6,7 +6,7 @@
     judge                                     checks the containers' output at the end
     invariants                                are checked all the time; if one is violated, the run fails
 
-More steps are in exec_step.py, fault_steps.py and swarm_steps.py.
+More steps are in exec_step.py, expect_step.py, fault_steps.py and swarm_steps.py.
 The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
 """
 
@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import errno
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal, TypeAlias, Union
+from typing import TYPE_CHECKING, TypeAlias, Union
 
 import msgspec
 
@@ -25,8 +25,8 @@ from shoal.scenario.schema.containers import Folders, ScenarioContainer, Scenari
 from shoal.scenario.schema.crash_point import CrashPoint as CrashPoint
 from shoal.scenario.schema.exec_step import ExecStep as ExecStep
 from shoal.scenario.schema.exec_step import is_local_exec_step as is_local_exec_step
+from shoal.scenario.schema.expect_step import ExpectStep as ExpectStep
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
-from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.rules import ScenarioRule
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, Step
@@ -288,61 +288,6 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
     optional: bool = False
     """If true, a timeout does not fail the run, and the timeline continues. The `wait` steps that `chaos`
     generates use this option."""
-
-
-class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
-    """Checks a condition, such as that one container can reach another.
-
-    With `within`, Shoal retries the check until it succeeds or that time is up.
-    """
-
-    source: str = msgspec.field(name="from", default="")
-    """The container that sends the ping, the DNS query or the HTTP request."""
-    to: str = ""
-    """The container, service or address that a `reachable` or `throughput` check connects to."""
-    reachable: bool | None = None
-    """If true, the target `to` must answer a ping. If false, it must not answer."""
-    resolves: str = ""
-    """A name that the `from` container looks up in DNS."""
-    addresses: tuple[str, ...] | None = None
-    """The addresses that the DNS lookup in `resolves` must return. An empty list means that the name must not
-    exist. You can write a container's name in place of its addresses."""
-    fetches: str = ""
-    """An address or URL that the `from` container must be able to fetch over HTTP."""
-    method: Method | None = None
-    """The HTTP method for `fetches`. The default is POST if there is a `body`, and GET otherwise."""
-    body: str | None = None
-    """The body of the HTTP request. It is sent as JSON if it begins with `{` or `[`, else as a form."""
-    status: Statuses | None = None
-    """The expected HTTP status, or a list of them. By default, any status below 400 is a success."""
-    throughput: float = 0.0
-    """The minimum TCP throughput between `from` and `to`, in bits per second."""
-    service: str = ""
-    """The service that `running`, `on`, `update`, `task_error` and `converged` refer to."""
-    running: int | None = None
-    """The number of the service's tasks that must be running."""
-    on: tuple[str, ...] | None = None
-    """The service's tasks must run on these nodes, and on no others."""
-    update: Literal["updating", "paused", "completed", "rollback_paused", "rollback_completed"] | None = None
-    """The state that the service's last update must have, as `docker service inspect` shows it."""
-    task_error: str = ""
-    """A task of the service must have an error with this text, as `docker service ps` shows it."""
-    converged: bool = False
-    """If true, all running nodes must be up to date with the swarm's shared state in etcd. If `service` is
-    set, Shoal instead checks that all tasks of that service are running and up to date."""
-    no_drops: tuple[str, ...] = ()
-    """A list of reasons for dropping a packet, as `shoal drops` shows them. The step fails if a packet has
-    been dropped for any of these reasons since the start."""
-    drops: tuple[str, ...] = ()
-    """A list of reasons for dropping a packet, as `shoal drops` shows them. For each reason, at least one
-    packet must have been dropped since the start."""
-    within: Seconds = seconds(0.0)
-    """How long Shoal keeps retrying the check before the step fails."""
-
-    @property
-    def http_request(self) -> HttpRequest:
-        """The HTTP request that this step sends to the URL in its `fetches` key."""
-        return HttpRequest(self.fetches, self.method, self.body, self.status)
 
 
 if TYPE_CHECKING:
