@@ -65,7 +65,7 @@ def play(laptop, engine, request):
         assert not [step for step in result["steps"] if step["problem"]]
         assert not result["undecided"]
         assert not result["broken"]
-        assert engine == "play" or result["guest"]["has_repeated"] == fails
+        assert engine == "play" or result["guest"]["has_repeated"] == fails, result["replay_differs"]
         assert [workload["passed"] for workload in result["workloads"]] == [not fails]
         return result
 
