@@ -43,7 +43,7 @@ load average of {{load}}, and took {{minutes}} minutes. {{summary}}
 
 Absolute times depend on the machine and its load. Each row below therefore gives the ratio of Shoal's value
 to a baseline that was measured in the same run. The baseline is another tool (a peer), Shoal in another
-setup, or Shoal at the commit {RELEASE_COMMIT}, which was published between 0.4.0 and 0.5.0 and is called
+setup, or Shoal at the commit {RELEASE_COMMIT}, which was published after version 0.4.0 and is called
 "the release" below. Shoal and the baseline are measured alternately, by default for three rounds.
 The table shows the median of the rounds' ratios, and their range
 as the spread. The last two columns give the median absolute values, as a rough guide.
