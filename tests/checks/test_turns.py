@@ -39,6 +39,12 @@ def test_every_function_runs_in_each_turn_and_every_case_in_some_turn(seed):
     assert never_run == set()
 
 
+def test_a_costly_second_case_runs_in_only_one_turn():
+    cases = [("test_system[play]", True), ("test_system[sim]", True)]
+    turns = [turn for turn in range(TURNS) if "test_system[sim]" not in waiting_cases(cases, turn)]
+    assert len(turns) == 1
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("options", "summary"), [((), "4 passed"), (("--turn=2dfa",), "2 passed, 2 desel")])
 def test_the_option_deselects_cases(tmp_path, options, summary):

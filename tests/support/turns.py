@@ -38,7 +38,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def waiting_cases(cases: Iterable[tuple[str, bool]], turn: int) -> set[str]:
     """Return the ids of the cases that do not run in a turn. Each case is (its id, whether it is `further`).
 
-    A function that has only `further` cases runs at least one case in every turn.
+    A function that has only `further` cases runs its first case if no other case has its turn. So put the
+    cheapest case first: a gallery example takes a minute live, and up to ten minutes in the guest kernel.
     """
     further_cases = defaultdict(list)
     has_ordinary_case = set()
@@ -50,9 +51,10 @@ def waiting_cases(cases: Iterable[tuple[str, bool]], turn: int) -> set[str]:
             has_ordinary_case.add(function)
     waiting = set()
     for function, case_ids in further_cases.items():
-        period = TURNS if function in has_ordinary_case else min(TURNS, len(case_ids))
         offset = zlib.crc32(function.encode())  # otherwise all first cases would share one turn
         for index, case_id in enumerate(sorted(case_ids)):
-            if (offset + index) % period != turn % period:
+            if (offset + index) % TURNS != turn % TURNS:
                 waiting.add(case_id)
+        if function not in has_ordinary_case and waiting.issuperset(case_ids):
+            waiting.remove(case_ids[0])
     return waiting
