@@ -12,7 +12,7 @@ ANSWER_S_MAX = 1.0
 """How long to wait for the process's stack dump."""
 _FRAME = re.compile(r'File "(?P<file>[^"]+)", line (?P<line>\d+) in (?P<function>.+)\n')
 _OWN = "/shim/"
-_WAITS = " in _take_turn\n"
+_WAITS = " in _wait_until_scheduled\n"
 """This frame is on the stack of every thread except the running one."""
 
 
