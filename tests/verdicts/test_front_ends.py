@@ -1,5 +1,6 @@
 """Every front end and every output format has the same verdict on the same run."""
 
+import csv
 import json
 
 import pytest
@@ -137,6 +138,8 @@ def test_a_maelstrom_node_and_its_grade(name, tmp_path):
     found = grade(GradingJob(LabFile("own", LAB), "ada", (0,), {"main.py": way.text.encode()}))
     (report := tmp_path / "grade.xml").write_text(formats.as_junit_xml(found))
     assert found.points == (way.word == "passed")
+    (row,) = csv.DictReader(formats.as_csv({"ada": found}, {"ada": ""}).splitlines())
+    assert row["undecided"] == ("It" if way.word == "undecided" else "")
     check(
         way,
         lab=(found.verdict.word, str(found.verdict)),
