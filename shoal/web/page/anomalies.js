@@ -11,7 +11,7 @@ function picture({ name, sentence, transactions, links }) {
   const label = ([kind, key]) => `${WORDS[kind]}${key && `, key ${key}`}`;
   const arrow = (n) => (n + 1 === transactions.length ? nothing : links.length ? html`<div class="arrow">${label(links[n])}</div>` : html`<div></div>`);
   return html`<figure class="anomaly" aria-label=${name}>
-    <div class="cycle"><div class="chain">${transactions.map((one, n) => [box(one, n), arrow(n)])}</div>
+    <div class="cycle"><div class="chain">${transactions.map((transaction, n) => [box(transaction, n), arrow(n)])}</div>
       ${links.length ? html`<div class="back">${label(links.at(-1))}</div>` : nothing}</div>
     <figcaption>${sentence}.</figcaption></figure>`;
 }
@@ -21,5 +21,5 @@ export function anomalies(all) {
   const forbidden = all.filter((anomaly) => anomaly.is_forbidden), first = forbidden.find((anomaly) => anomaly.links.length) ?? forbidden[0];
   const title = ({ words, is_forbidden: isForbidden }) => `${words[0].toUpperCase()}${words.slice(1)}${isForbidden ? "" : ", which the claimed level allows"}`;
   return [first ? html`<h2 class="bad">${title(first)}</h2>${picture(first)}` : nothing,
-    all.filter((one) => one !== first).map((one) => folded(title(one), () => picture(one)))];
+    all.filter((anomaly) => anomaly !== first).map((anomaly) => folded(title(anomaly), () => picture(anomaly)))];
 }

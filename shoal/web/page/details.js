@@ -18,7 +18,7 @@ function chaos(page, { name, state }, hosts) {
   if (state === "frozen") return action(page, "Resume", `resume ${name}`);
   const peer = page.selection.peer ?? "", duration = `--for ${page.duration}s`;
   const scope = `--on ${name} ${peer && `--peer ${peer} `}${duration}`;
-  const peers = [["", "all other hosts"], ...hosts.filter((one) => one.name !== name).map((one) => [one.name, one.name])];
+  const peers = [["", "all other hosts"], ...hosts.filter((other) => other.name !== name).map((other) => [other.name, other.name])];
   return html`<p class="controls">${choice(`Between ${name} and`, peers, peer, (chosen) => page.change({ selection: { host: name, peer: chosen } }))}
       ${choice("Duration", DURATIONS, page.duration, (chosen) => page.change({ duration: chosen }))}</p>
     ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${duration}`)}
@@ -35,7 +35,7 @@ function chaos(page, { name, state }, hosts) {
 function ofHost(page, host, hosts) {
   return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, host.address6, problemOf(host)].filter(Boolean).join(", ")}</p>
     ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
-    ${page.selection.peer ? nothing : html`<ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>`}`];
+    ${page.selection.peer ? nothing : html`<ul>${byName(host.containers, (container) => containerRow(page, host, container))}</ul>`}`];
 }
 
 function ofContainer(page, host, container) {
@@ -47,16 +47,16 @@ function ofContainer(page, host, container) {
 }
 
 function save(page, packets) {
-  const bytes = [page.about.pcapng, ...packets.map((one) => one.value.block)].map((text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0)));
+  const bytes = [page.about.pcapng, ...packets.map((packet) => packet.value.block)].map((text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0)));
   const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(new Blob(bytes)), download: "shoal.pcapng" });
   link.click();
   URL.revokeObjectURL(link.href);
 }
 
 function ofNetwork(page, network) {
-  const { journal, span, moment } = page, isIts = (one) => one.value.network === network.name;
-  const saved = journal.between("packet", span[0] - 1e-6, span[1]).filter((one) => isIts(one) && one.value.block);
-  const leftOut = journal.between("left_out", ...span).reduce((sum, one) => sum + one.value, 0);
+  const { journal, span, moment } = page, isIts = (packet) => packet.value.network === network.name;
+  const saved = journal.between("packet", span[0] - 1e-6, span[1]).filter((packet) => isIts(packet) && packet.value.block);
+  const leftOut = journal.between("left_out", ...span).reduce((sum, entry) => sum + entry.value, 0);
   const last = journal.between("packet", -Infinity, moment).filter(isIts).slice(-LINES).reverse();
   return [`Network ${network.name}`, html`<p>${[driverOf(network), network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
     ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
@@ -88,28 +88,28 @@ function help(page, isEmpty) {
 }
 
 export function details(page, { hosts, networks }) {
-  const wanted = page.selection, host = hosts.find((one) => one.name === wanted.host);
-  const container = host?.containers.find((one) => one.name === wanted.container), network = networks.find((one) => one.name === wanted.network);
+  const wanted = page.selection, host = hosts.find((candidate) => candidate.name === wanted.host);
+  const container = host?.containers.find((candidate) => candidate.name === wanted.container), network = networks.find((candidate) => candidate.name === wanted.network);
   const [title, content] =
     wanted.packet ? ofPacket(page, wanted.packet)
     : network ? ofNetwork(page, network)
     : container ? ofContainer(page, host, container)
     : wanted.container || wanted.network ? [wanted.container ?? wanted.network, html`<p>It does not exist at this moment.</p>`]
     : host ? ofHost(page, host, hosts)
-    : help(page, hosts.every((one) => !one.containers.length));
+    : help(page, hosts.every((candidate) => !candidate.containers.length));
   return html`<section class="box details" aria-label="Details"><h2 id="details" tabindex="-1">${title}</h2>${content}</section>`;
 }
 
 export function lists(page, { hosts, faults, drops, change }) {
-  const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${byName(items, (one) => html`<li>${one.content}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
+  const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${byName(items, (item) => html`<li>${item.content}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
   const numbered = (contents) => contents.map((content, name) => ({ name, content }));
   const fault = ([id, parts]) =>
     ({ name: id, content: html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
-  const away = hosts.filter((one) => ["dead", "frozen"].includes(one.state)).map((one) => `${one.name} is ${one.state}.`);
-  const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b title=${one.reason}>${WORDS[one.reason]}</b>, ${page.about.meanings[one.reason]}`;
+  const away = hosts.filter((host) => ["dead", "frozen"].includes(host.state)).map((host) => `${host.name} is ${host.state}.`);
+  const drop = (loss) => html`${counted(loss.count, "packet")} on ${loss.node}: <b title=${loss.reason}>${WORDS[loss.reason]}</b>, ${page.about.meanings[loss.reason]}`;
   const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;
   return html`<section class="box" aria-label="Faults, drops and events">
-    ${list("Faults", [...numbered(away), ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}
+    ${list("Faults", [...numbered(away), ...[...groupedBy(faults, (part) => part.id)].map(fault)], change ?? "No host lists a fault.")}
     ${list(`Lost in the last ${LOST_S} s`, numbered(drops.slice(0, LINES).map(drop)), "No host has dropped a packet.")}
     ${list("Events", numbered(page.journal.between("event", -Infinity, page.moment).slice(-LINES).reverse().map(event)), "None yet.")}
   </section>`;

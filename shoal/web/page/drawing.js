@@ -67,7 +67,7 @@ function card(page, host, isSmall) {
     ${isSmall
       ? html`<p role="img" aria-label=${counted(host.containers.length, "container")}>${[...groupedBy(host.containers, shapeOf)].map(([shape, all]) => shape + all.length).join(" ")}</p>`
       : html`<p class="soft">${host.role} <span class="address">${host.address}</span></p>
-          <ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>
+          <ul>${byName(host.containers, (container) => containerRow(page, host, container))}</ul>
           <p class="problem" title=${problemOf(host)}>${problem}</p>`}
   </div>`;
 }
@@ -83,7 +83,7 @@ function lane(page, network, hosts, isSmall) {
   const thickness = 4 + Math.min(14, 4 * Math.log10(1 + network.rate));
   const cell = (host, column) => {
     if (!network.spansHosts && !Object.hasOwn(host.networks, network.name)) return html`<div class="cell none"></div>`;
-    const count = host.containers.filter((one) => Object.hasOwn(one.addresses, network.name)).length, isLan = network.name === "lan";
+    const count = host.containers.filter((container) => Object.hasOwn(container.addresses, network.name)).length, isLan = network.name === "lan";
     const [sign, word] = markOf(network, host), isAlone = host.state !== "alive" || word === "cut";
     const isBroken = (side) => (network.spansHosts && side > 0 && side < hosts.length ? !network.carries[side] : isAlone);
     const text = isSmall ? sign : sign ? `${sign} ${word}` : isLan ? "eth0" : count ? `${count} joined` : "";
@@ -102,10 +102,10 @@ export function drawing(page, { hosts, networks, services }) {
   return html`<section class="drawing" aria-label="The swarm">
     <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}; --rows: ${isSmall ? 0 : page.rows}">
       <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n⚠ has a fault\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
-      ${byName(page.lanes.flatMap((name) => networks.filter((one) => one.name === name)), (network) => lane(page, network, hosts, isSmall))}
+      ${byName(page.lanes.flatMap((name) => networks.filter((network) => network.name === name)), (network) => lane(page, network, hosts, isSmall))}
       <canvas aria-hidden="true"></canvas>
     </div></div>
-    ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}${one.cutOff ? `, ✂ ${one.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
+    ${services.length ? html`<p>Services: ${services.map((service) => html`<span class="chip">◆ ${service.name} ${service.running}${service.wanted === null ? "" : ` of ${service.wanted}`}${service.cutOff ? `, ✂ ${service.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
   </section>`;
 }
 
@@ -135,9 +135,9 @@ export function calls(page, swarm) {
 export function asTable(page, { hosts, networks }) {
   const tables = () => [
     table(["Host", "State", "Problem"], hosts.map((host) => [host.name, stateOf(host), problemOf(host)])),
-    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, driverOf(one), one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
-    hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
-      [one.name, host.name, kindOf(one), [one.status, faultsOf(one)].filter(Boolean).join("; "), Object.keys(one.addresses).map((network) => `${network} ${addressesIn(one, network).join(" and ")}`).join(", ")]))) : nothing,
+    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((network) => [network.name, driverOf(network), network.rate, [...network.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
+    hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((container) =>
+      [container.name, host.name, kindOf(container), [container.status, faultsOf(container)].filter(Boolean).join("; "), Object.keys(container.addresses).map((network) => `${network} ${addressesIn(container, network).join(" and ")}`).join(", ")]))) : nothing,
   ];
   return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
     <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;

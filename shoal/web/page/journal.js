@@ -43,7 +43,7 @@ export class Journal {
   }
 
   get size() {
-    return [...this.#histories.values()].flatMap((one) => [...one.values()]).reduce((sum, one) => sum + one.length, 0);
+    return [...this.#histories.values()].flatMap((histories) => [...histories.values()]).reduce((sum, entries) => sum + entries.length, 0);
   }
 
   /** Returns the states of one kind at a given time, as a Map by key. */

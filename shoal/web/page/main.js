@@ -60,7 +60,7 @@ class Page {
     Object.assign(WORDS, message.about?.words);
     if (message.about?.run) {
       const { steps, failures } = this.about.run.result, origin = this.about.origin;
-      const events = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, one.kind === "undecided" ? one.text : `FAILED: ${one.text}`])];
+      const events = [...steps.map((step) => [step.began, step.what]), ...failures.map((failure) => [failure.at, failure.kind === "undecided" ? failure.text : `FAILED: ${failure.text}`])];
       this.journal.take({ ...message, records: events.map(([at, text]) => [origin + at, "event", "", text]) });
       const { system } = this.about.run, fault = system?.faults[0], opensAt = fault ? (fault.from + fault.until) / 2 : failures[0]?.at ?? FIRST_S;
       Object.assign(this, { mode: "paused", report: report(this), system: system && new SystemView(this), moment: isFirst ? origin + opensAt : this.moment });
@@ -147,7 +147,7 @@ class Page {
     Object.assign(this, changes, { isStale: false, renderedAt: performance.now() });
     this.moment = this.mode === "live" ? this.journal.now : Math.min(this.journal.now, Math.max(this.begin, this.moment));
     const swarm = swarmAt(this.journal, this.moment);
-    this.lanes = [...new Set([...(this.lanes.length < LANES_MAX ? this.lanes : []), ...swarm.networks.map((one) => one.name)])];
+    this.lanes = [...new Set([...(this.lanes.length < LANES_MAX ? this.lanes : []), ...swarm.networks.map((network) => network.name)])];
     this.rows = Math.max(this.rows, ...swarm.hosts.map(rowsOf));
     document.title = `${this.about.title} - Shoal`;
     render(view(this, swarm), document.body);
@@ -168,13 +168,13 @@ class Page {
     const smooth = this.sparksAt + passed, late = journal.now - LATE_S, isVirtual = this.about.origin !== null;
     this.sparksAt = this.mode !== "live" ? this.moment : Math.abs(smooth - late) < 0.3 || (isVirtual && journal.now === this.seenNow) ? smooth : late;
     this.seenNow = journal.now;
-    this.sparks.draw(journal, this.sparksAt, (one) => (this.watched ? one.value.network === this.watched : this.about.run), this.selection.packet);
+    this.sparks.draw(journal, this.sparksAt, (packet) => (this.watched ? packet.value.network === this.watched : this.about.run), this.selection.packet);
   }
 }
 
 /** Returns a run's failures. A fork omits a fault, so its unmet step expectations do not count. */
 function failuresOf({ run, is_fork: isFork }) {
-  return run?.result.failures.filter((one) => one.kind !== "undecided" && !(isFork && one.kind === "step")) ?? [];
+  return run?.result.failures.filter((failure) => failure.kind !== "undecided" && !(isFork && failure.kind === "step")) ?? [];
 }
 
 function verdictOf(about) {
@@ -185,7 +185,7 @@ function verdictOf(about) {
 }
 
 function headlineOf(page, swarm) {
-  const failed = failuresOf(page.about).findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
+  const failed = failuresOf(page.about).findLast((failure) => page.about.origin + failure.at <= page.moment + 1e-3);
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
   const { verdict, undecided, lasted_s: lasted } = page.about.run?.result ?? {};
   if (verdict === "undecided" && !page.system && page.about.origin + lasted <= page.moment + 1e-3) return ["warning", `Not decided: ${undecided[0]}`];

@@ -16,7 +16,7 @@ export function logLine({ at, who, what }) {
 
 /** Renders a list keyed by name, so that elements keep the focus when others are added or removed. */
 export function byName(items, view) {
-  return repeat(items, (one) => one.name, view);
+  return repeat(items, (item) => item.name, view);
 }
 
 /** Renders a command with a Copy button. */
@@ -56,7 +56,7 @@ export function wholeBar(look, style, sign, text) {
 export function packed(bars, rowsMax) {
   const rows = [[]];
   for (const bar of bars) {
-    const row = rows.find((one) => !one.length || one.at(-1).until <= bar.from);
+    const row = rows.find((candidate) => !candidate.length || candidate.at(-1).until <= bar.from);
     if (row || rows.length === rowsMax) (row ?? rows.at(-1)).push(bar);
     else rows.push([bar]);
   }

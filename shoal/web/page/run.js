@@ -6,7 +6,7 @@ import { command, folded, logLine, prose, table } from "./parts.js";
 const STORY_BEFORE = 15, FORKS_SHOWN = 4, LINES_OPEN_MAX = 20, STEPS_OPEN_MAX = 12;
 
 function lines(title, story, isOpen = false) {
-  const line = (one) => (typeof one === "string" ? one : logLine(one));
+  const line = (entry) => (typeof entry === "string" ? entry : logLine(entry));
   return story.length ? html`<details ?open=${isOpen && story.length <= LINES_OPEN_MAX}><summary>${title}</summary><pre tabindex="0">${story.map(line).join("\n")}</pre></details>` : nothing;
 }
 
@@ -14,32 +14,32 @@ function lines(title, story, isOpen = false) {
 export function report(page) {
   const { origin, run } = page.about, { failures, steps, story, versions, replay_differs: differs } = run.result;
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); (document.getElementById("replay") ?? document.body).scrollIntoView(); }}>${at.toFixed(2)} s</button>`;
-  const failure = (one, number) => html`<h3 class="bad">✕ ${prose(one.text)}</h3>
-    <p class="controls">Go to ${(run.moments?.[number] ?? [[one.at, ""]]).map(([at, what]) => html`<span>${jump(at)} ${what}</span>`)}</p>
+  const failure = (finding, number) => html`<h3 class="bad">✕ ${prose(finding.text)}</h3>
+    <p class="controls">Go to ${(run.moments?.[number] ?? [[finding.at, ""]]).map(([at, what]) => html`<span>${jump(at)} ${what}</span>`)}</p>
     ${number ? nothing : lines("New in the logs since the first fault", run.result.new_output, true)}
-    ${lines("What happened before", story.filter((line) => line.at <= one.at + 1e-6).slice(-STORY_BEFORE), !run.system)}
-    ${lines("The last changes of the store, and failed calls", run.system && one.kind !== "invariant" ? [] : one.exchanges)} ${lines("The last packets", one.packets)}
-    ${lines("The last lines that containers printed", one.printed, !run.system)}`;
-  const isSkipped = (one) => one.said.startsWith("not done: ");
-  const outcome = (one) => (one.problem ? html`<span class="bad">✕ ${prose(one.problem)}</span>` : isSkipped(one) ? html`<span class="warning">⚠ ${prose(one.said)}</span>` : "✓");
-  const step = (one) => [jump(one.began), html`${one.what}${one.said && !isSkipped(one) ? lines("output", [one.said]) : nothing}`, outcome(one)];
+    ${lines("What happened before", story.filter((line) => line.at <= finding.at + 1e-6).slice(-STORY_BEFORE), !run.system)}
+    ${lines("The last changes of the store, and failed calls", run.system && finding.kind !== "invariant" ? [] : finding.exchanges)} ${lines("The last packets", finding.packets)}
+    ${lines("The last lines that containers printed", finding.printed, !run.system)}`;
+  const isSkipped = (played) => played.said.startsWith("not done: ");
+  const outcome = (played) => (played.problem ? html`<span class="bad">✕ ${prose(played.problem)}</span>` : isSkipped(played) ? html`<span class="warning">⚠ ${prose(played.said)}</span>` : "✓");
+  const step = (played) => [jump(played.began), html`${played.what}${played.said && !isSkipped(played) ? lines("output", [played.said]) : nothing}`, outcome(played)];
   const summary = () => html`<pre class="summary">${run.summary.join("\n")}</pre>`, allSteps = () => table(["At", "Step", "Result"], steps.map(step));
   const undecided = () => run.undecided.map((reason) => html`<p class="warning about">⚠ Not decided: ${prose(reason)}</p>`);
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2>
     ${run.system ? undecided() : html`<p class="about">${prose(run.about ?? "")}</p>`}
     ${run.system || run.summary.length > 2 * LINES_OPEN_MAX ? folded("The summary as text", summary) : summary()}<p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
     ${lines("This run does not repeat", differs ? [differs] : [], true)}
-    ${failures.filter((one) => one.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
+    ${failures.filter((finding) => finding.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
     ${steps.length > STEPS_OPEN_MAX ? folded(`${steps.length} steps`, allSteps) : steps.length ? allSteps() : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;
 }
 
 export function forks(page) {
   const { origin, run, can_act: canAct } = page.about, at = Math.max(0, page.moment - origin).toFixed(2);
   if (!run.forks.length && !page.about.is_fork) return nothing;
-  const open = run.forks.filter((one) => at < one.until).slice(0, FORKS_SHOWN);
+  const open = run.forks.filter((choice) => at < choice.until).slice(0, FORKS_SHOWN);
   const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.send(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
     ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
   return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
-    ${open.length ? html`<ul>${repeat(open, (one) => one.step, fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
+    ${open.length ? html`<ul>${repeat(open, (choice) => choice.step, fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
     ${page.about.is_fork && canAct ? html`<button @click=${() => page.send("original")}>Back to the original run</button>` : nothing}</section>`;
 }

@@ -21,8 +21,8 @@ export class Sparks {
     Object.assign(this.canvas.style, { left: `${left}px`, width: `${seen}px` });
     if (this.canvas.width !== width || this.canvas.height !== height) Object.assign(this.canvas, { width, height });
     const all = (selector) => [...board.querySelectorAll(selector)], style = getComputedStyle(board);
-    this.#columns = new Map(all(".host").map((one) => [one.dataset.host, one.offsetLeft + one.offsetWidth / 2]));
-    this.#rows = new Map(all(".lane").map((one) => [one.dataset.network, one.offsetTop + one.offsetHeight - LINE_PIXELS]));
+    this.#columns = new Map(all(".host").map((host) => [host.dataset.host, host.offsetLeft + host.offsetWidth / 2]));
+    this.#rows = new Map(all(".lane").map((lane) => [lane.dataset.network, lane.offsetTop + lane.offsetHeight - LINE_PIXELS]));
     this.top = board.querySelector(".hosts").offsetHeight;
     [this.ink, this.bad, this.paper, this.focus] = ["--ink", "--bad", "--card", "--focus"].map((name) => style.getPropertyValue(name));
     this.pen = this.canvas.getContext("2d");
@@ -46,7 +46,7 @@ export class Sparks {
       }
     }
     this.#squares(this.drawn, this.ink, 8);
-    this.#squares(this.drawn.filter((one) => one.packet === chosen), this.focus, 16);
+    this.#squares(this.drawn.filter((spark) => spark.packet === chosen), this.focus, 16);
     for (const [host, burst] of bursts) this.#burst(host, ...burst);
     if (this.drag) this.#line();
     this.isDirty = this.drawn.length || bursts.size || this.drag;
@@ -54,8 +54,8 @@ export class Sparks {
 
   /** Returns the packet that is drawn nearest to a point of the board, if one is near. */
   packetAt(x, y) {
-    const distance = (one) => Math.hypot(one.x - x, one.y - y);
-    return this.drawn.filter((one) => distance(one) < NEAR_PIXELS).sort((a, b) => distance(a) - distance(b))[0]?.packet;
+    const distance = (spark) => Math.hypot(spark.x - x, spark.y - y);
+    return this.drawn.filter((spark) => distance(spark) < NEAR_PIXELS).sort((a, b) => distance(a) - distance(b))[0]?.packet;
   }
 
   // A packet moves down from its source, along the lane, and up to its target. A lost one stays in the lane.

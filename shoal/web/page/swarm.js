@@ -31,17 +31,17 @@ export function isLoss(drop) {
 export function swarmAt(journal, moment) {
   const faults = [...journal.at("fault", moment).values()];
   const hosts = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name })).sort((a, b) => inOrder(a.name, b.name));
-  const cuts = cutsOf(hosts, faults.filter((one) => !one.networks.length && one.planes.includes("data")));
+  const cuts = cutsOf(hosts, faults.filter((fault) => !fault.networks.length && fault.planes.includes("data")));
   for (const host of hosts) {
     const own = faults.filter((fault) => fault.node === host.name);
     host.faults = own.filter((fault) => !namesContainers(fault));
     host.containers = host.containers.map((container) => ({ ...container, faults: own.filter((fault) => affects(fault, host, container)) }));
     host.unreached = [...cuts.get(host.name)].sort(inOrder);
-    const others = hosts.filter((one) => one !== host);
-    host.isCutOff = others.length > 1 && others.every((one) => cuts.get(host.name).has(one.name) && cuts.get(one.name).has(host.name));
+    const others = hosts.filter((other) => other !== host);
+    host.isCutOff = others.length > 1 && others.every((other) => cuts.get(host.name).has(other.name) && cuts.get(other.name).has(host.name));
   }
   const drops = new Map();
-  for (const { value } of journal.between("drops", moment - LOST_S, moment).filter((one) => isLoss(one.value))) {
+  for (const { value } of journal.between("drops", moment - LOST_S, moment).filter((drop) => isLoss(drop.value))) {
     const key = `${value.node} ${value.reason} ${value.network}`;
     drops.set(key, { ...value, count: value.count + (drops.get(key)?.count ?? 0) });
   }
@@ -50,7 +50,7 @@ export function swarmAt(journal, moment) {
     faults,
     drops: [...drops.values()].sort((a, b) => b.count - a.count),
     networks: networksOf(hosts, faults, journal.at("traffic", moment)),
-    services: servicesOf(hosts.filter((one) => one.state === "alive")),
+    services: servicesOf(hosts.filter((host) => host.state === "alive")),
     calls: [...journal.at("call", moment).values()],
     change: journal.at("change", moment).get("network"),
     isUnseen: journal.at("unseen", moment).size > 0,
@@ -86,7 +86,7 @@ export function isBetween(fault, first, second) {
 /** Returns a Map from each host to the set of hosts that its packets cannot reach. */
 function cutsOf(hosts, faults) {
   const cuts = new Map(hosts.map((host) => [host.name, new Set()]));
-  for (const fault of faults.filter((one) => one.cuts)) {
+  for (const fault of faults.filter((candidate) => candidate.cuts)) {
     for (const peer of fault.peers.length ? fault.peers : cuts.keys()) {
       if (peer === fault.node || !cuts.has(peer)) continue;
       if (fault.direction !== "incoming") cuts.get(fault.node).add(peer);
@@ -101,14 +101,14 @@ function networksOf(hosts, faults, traffic) {
   return [...known].map(([name, network]) => {
     const plane = name === "lan" ? "cable" : PLANES[network.driver] ?? "";
     const names = plane === "cable" ? ["lan"] : [name, String(network.vni)];
-    const its = faults.filter((one) => one.planes.includes(plane) && (!one.networks.length || one.networks.some((n) => names.includes(n))));
+    const its = faults.filter((fault) => fault.planes.includes(plane) && (!fault.networks.length || fault.networks.some((n) => names.includes(n))));
     return {
       ...network,
       ...waysOf(hosts, cutsOf(hosts, its)),
       name,
       spansHosts: plane !== "",
       rate: traffic.get(name) ?? 0,
-      impairedAt: new Set(its.filter((one) => !one.cuts).map((one) => one.node)),
+      impairedAt: new Set(its.filter((fault) => !fault.cuts).map((fault) => fault.node)),
     };
   });
 }
@@ -116,10 +116,10 @@ function networksOf(hosts, faults, traffic) {
 /** Returns where a lane is cut. `carries[n]` is whether packets pass on the left of host n. */
 function waysOf(hosts, cuts) {
   const carries = new Array(hosts.length + 1).fill(false), cutAt = new Map();
-  const living = hosts.filter((one) => one.state === "alive");
+  const living = hosts.filter((host) => host.state === "alive");
   for (const host of living) {
     const lost = cuts.get(host.name), column = hosts.indexOf(host);
-    const talks = (one) => one !== host && !(lost.has(one.name) && cuts.get(one.name).has(host.name));
+    const talks = (peer) => peer !== host && !(lost.has(peer.name) && cuts.get(peer.name).has(host.name));
     const furthest = living.findLast(talks);
     if (furthest) carries.fill(true, column + 1, hosts.indexOf(furthest) + 1);
     // Mark the smaller side of a partition, whose hosts have lost the most peers.
@@ -130,7 +130,7 @@ function waysOf(hosts, cuts) {
 
 function servicesOf(living) {
   const best = living.find((host) => host.role && host.has_store && !host.is_behind) ?? living[0];
-  const count = (hosts, name) => hosts.flatMap((host) => host.containers).filter((one) => one.service === name && one.status === "running").length;
+  const count = (hosts, name) => hosts.flatMap((host) => host.containers).filter((container) => container.service === name && container.status === "running").length;
   return Object.entries(best?.services ?? {}).map(([name, wanted]) =>
     ({ name, wanted, running: count(living, name), cutOff: count(living.filter((host) => host.isCutOff), name) }));
 }
@@ -139,7 +139,7 @@ function servicesOf(living) {
 export function faultText(parts) {
   const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
   if (namesContainers(first)) return first.text; // every host has such a fault
-  return `${listed(parts.filter((one) => one.text === first.text).map((one) => one.node).sort(inOrder))}: ${first.text}`;
+  return `${listed(parts.filter((part) => part.text === first.text).map((part) => part.node).sort(inOrder))}: ${first.text}`;
 }
 
 export function groupedBy(items, keyOf) {
@@ -154,30 +154,30 @@ export function groupedBy(items, keyOf) {
 
 /** Returns [level, message] for the most severe problem. The level is "bad", "warning" or "good". */
 export function headline({ hosts, faults, drops, services, change, isUnseen }) {
-  const are = (some, what) => `${listed(some.map((one) => one.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
+  const are = (some, what) => `${listed(some.map((member) => member.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
   let found;
   if (isUnseen) return ["warning", "Nothing was recorded at this time, because no page was looked at."];
   if (!hosts.length) return ["warning", "No host has answered yet."];
   for (const [state, words] of Object.entries(ABSENT)) {
-    if ((found = hosts.filter((one) => one.state === state)).length) return ["bad", are(found, words)];
+    if ((found = hosts.filter((host) => host.state === state)).length) return ["bad", are(found, words)];
   }
-  if ((found = hosts.filter((one) => one.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
-  if ((found = hosts.find((one) => one.unreached.length))) {
-    const side = hosts.filter((one) => one.unreached.join() === found.unreached.join()).map((one) => one.name);
-    const isMutual = hosts.every((one) => !found.unreached.includes(one.name) || side.every((name) => one.unreached.includes(name)));
+  if ((found = hosts.filter((host) => host.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
+  if ((found = hosts.find((host) => host.unreached.length))) {
+    const side = hosts.filter((host) => host.unreached.join() === found.unreached.join()).map((host) => host.name);
+    const isMutual = hosts.every((host) => !found.unreached.includes(host.name) || side.every((name) => host.unreached.includes(name)));
     return ["bad", `Nothing gets from ${listed(side)} to ${listed(found.unreached)}${isMutual ? ", or back" : ""}.`];
   }
-  if ((found = hosts.filter((one) => !one.has_store)).length) return ["bad", are(found, "cut off from the swarm's store")];
-  if ((found = hosts.flatMap((one) => one.containers).filter((one) => ["unhealthy", "restarting"].includes(one.status))).length) {
-    return ["bad", are(found.filter((one) => one.status === found[0].status), found[0].status)];
+  if ((found = hosts.filter((host) => !host.has_store)).length) return ["bad", are(found, "cut off from the swarm's store")];
+  if ((found = hosts.flatMap((host) => host.containers).filter((container) => ["unhealthy", "restarting"].includes(container.status))).length) {
+    return ["bad", are(found.filter((container) => container.status === found[0].status), found[0].status)];
   }
-  if ((found = services.find((one) => one.running < one.wanted))) {
+  if ((found = services.find((service) => service.running < service.wanted))) {
     return ["warning", `The service ${found.name} has ${found.running} of ${counted(found.wanted, "task")}.`];
   }
   if (change) return ["warning", change];
-  if (faults.length) return ["warning", `Injected fault${namesContainers(faults[0]) ? ":" : " on"} ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
-  if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
-  if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
+  if (faults.length) return ["warning", `Injected fault${namesContainers(faults[0]) ? ":" : " on"} ${faultText(faults.filter((fault) => fault.id === faults[0].id))}.`];
+  if ((found = hosts.find((host) => host.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
+  if ((found = hosts.filter((host) => host.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
   if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${WORDS[drops[0].reason]}.`];
   return ["good", "All is well, as far as the hosts can tell."];
 }

@@ -19,9 +19,9 @@ function pointText([began, latency, mark, who, what, said]) {
 }
 
 /** Renders items as a list. A long one is folded, and says if it is cut. */
-function list(title, items, text = (one) => one, isFolded = items.length > OPEN_MAX) {
+function list(title, items, text = (item) => item, isFolded = items.length > OPEN_MAX) {
   const more = items.length > LISTED_MAX ? html`<li>and ${figure(items.length - LISTED_MAX)} more: --keep and --json have all</li>` : nothing;
-  const content = () => html`<ul class="listed">${items.slice(0, LISTED_MAX).map((one, n) => html`<li>${text(one, n)}</li>`)}${more}</ul>`;
+  const content = () => html`<ul class="listed">${items.slice(0, LISTED_MAX).map((item, n) => html`<li>${text(item, n)}</li>`)}${more}</ul>`;
   return !items.length ? nothing : isFolded ? folded(title, content) : content();
 }
 
@@ -36,13 +36,13 @@ export class SystemView {
     let begin = 0, end = Math.max(result.lasted_s, 0.001);
     for (const { points } of system.plots) for (const [at] of points) [begin, end] = [Math.min(begin, at), Math.max(end, at)];
     const margin = (end - begin) / 100, part = (at) => (Math.min(end, Math.max(begin, at)) - begin + margin) / (end - begin + 2 * margin);
-    const plots = system.plots.map((one) => ({ ...one, latency: new Latency(one.points, part, one.is_minor ? MINOR_HEIGHT : HEIGHT) }));
+    const plots = system.plots.map((plot) => ({ ...plot, latency: new Latency(plot.points, part, plot.is_minor ? MINOR_HEIGHT : HEIGHT) }));
     Object.assign(this, { system, result, lanes, begin, end, part, plots });
     this.content = html`<section class="box system" aria-label="Your system">
       ${page.about.run.about ? html`<p class="about">${prose(page.about.run.about)}</p>` : nothing}
       ${list(counted(system.notes.length, "note"), system.notes, prose)} ${trafficTables(page.about.run.traffic)}
-      ${anomalies(system.anomalies)} ${this.#faults()} ${plots.filter((one) => !one.is_minor).map((one) => this.#plot(one))} ${this.#states()}
-      ${plots.filter((one) => one.is_minor).map((one) => this.#plot(one))}</section>`;
+      ${anomalies(system.anomalies)} ${this.#faults()} ${plots.filter((plot) => !plot.is_minor).map((plot) => this.#plot(plot))} ${this.#states()}
+      ${plots.filter((plot) => plot.is_minor).map((plot) => this.#plot(plot))}</section>`;
   }
 
   /** Draws the canvases whose size, colours or outcomes have changed. */
@@ -67,19 +67,19 @@ export class SystemView {
   }
 
   #axis() {
-    const rough = (this.end - this.begin) / 9, power = 10 ** Math.floor(Math.log10(rough)), step = power * [1, 2, 5, 10].find((one) => one * power >= rough), ticks = [];
+    const rough = (this.end - this.begin) / 9, power = 10 ** Math.floor(Math.log10(rough)), step = power * [1, 2, 5, 10].find((factor) => factor * power >= rough), ticks = [];
     for (let n = Math.ceil(this.begin / step); this.part(n * step) < 0.97; n += 1) ticks.push(n);
     return html`<span></span><div class="axis soft" aria-hidden="true">${ticks.map((n) =>
       html`<span class=${n % 2 ? "odd" : ""} style="left: ${100 * this.part(n * step)}%">${Number((n * step).toPrecision(6))} s</span>`)}</div>`;
   }
 
   #faults() {
-    const faults = this.system.faults.map((one, n) => ({ ...one, number: n + 1 }));
+    const faults = this.system.faults.map((fault, n) => ({ ...fault, number: n + 1 }));
     if (!faults.length) return html`<h2>Faults</h2><p class="soft">No fault was done.</p>`;
-    const row = (bars) => html`<span></span><div class="track">${bars.map((one) => this.#bar(one.from, one.until, "fault", one.number, one.text))}</div>`;
+    const row = (bars) => html`<span></span><div class="track">${bars.map((fault) => this.#bar(fault.from, fault.until, "fault", fault.number, fault.text))}</div>`;
     return html`<h2>Faults</h2>
-      ${list(counted(faults.length, "fault"), faults, (one) => html`<b class="number">${one.number}</b> ${during(one.from, one.until)}: ${one.text}${one.notes.map((note) => prose(`; ${note}`))}
-        ${list("What it did", one.details, prose, one.details.join().length > DETAILS_OPEN_MAX)}`)}
+      ${list(counted(faults.length, "fault"), faults, (fault) => html`<b class="number">${fault.number}</b> ${during(fault.from, fault.until)}: ${fault.text}${fault.notes.map((note) => prose(`; ${note}`))}
+        ${list("What it did", fault.details, prose, fault.details.join().length > DETAILS_OPEN_MAX)}`)}
       ${faults.length > LISTED_MAX ? html`<p>Only the first ${figure(LISTED_MAX)} are drawn.</p>` : nothing}
       <div class="chart">${packed(faults.slice(0, LISTED_MAX), FAULT_ROWS_MAX).map(row)}</div>`;
   }
@@ -101,8 +101,8 @@ export class SystemView {
       tip.style.cssText = `top: ${offsetY + 14}px; ${offsetX < target.clientWidth / 2 ? "left" : "right"}: ${Math.min(offsetX, target.clientWidth - offsetX)}px`;
     };
     const gap = ([from, until, isSlow]) => `${isSlow ? "a slow answer took" : `no ${noun} succeeded for`} ${lasting(until - from)}`;
-    const slow = (silences ?? []).filter((one) => one[2]), outages = (silences ?? []).filter((one) => !one[2]);
-    const reasons = [...groupedBy([...of("failed"), ...of("unknown")], (one) => `${MARKS[one[2]].words}${one[5] && `: ${one[5]}`}`)].sort((a, b) => b[1].length - a[1].length);
+    const slow = (silences ?? []).filter((silence) => silence[2]), outages = (silences ?? []).filter((silence) => !silence[2]);
+    const reasons = [...groupedBy([...of("failed"), ...of("unknown")], (call) => `${MARKS[call[2]].words}${call[5] && `: ${call[5]}`}`)].sort((a, b) => b[1].length - a[1].length);
     return html`<div class="plot ${hasAlarm ? "has-alarm" : ""}" role="group" aria-label=${title}><div class="controls"><h2>${isMinor ? title.replace("Reads", "First and final reads") : title} <span class="soft">latency, log scale</span></h2>
         ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm || (mark === "failed" && !hasAlarm) ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
       <div class="chart">
@@ -111,11 +111,11 @@ export class SystemView {
         <div class="area">${this.#bands()}<canvas role="img" aria-label="The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
           style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency} @pointermove=${point} @pointerdown=${point}
           @pointerleave=${({ target, pointerType }) => pointerType === "mouse" && (target.nextElementSibling.hidden = true)}></canvas><p class="tip" hidden></p></div>
-        ${outages.length ? this.#row(`no ${noun}`, outages.map((one) => this.#bar(one[0], one[1], "no", "∅", gap(one)))) : nothing}
-        ${slow.length ? this.#row("slow", slow.map((one) => this.#bar(one[0], one[1], "unseen", "…", gap(one)))) : nothing}
+        ${outages.length ? this.#row(`no ${noun}`, outages.map((outage) => this.#bar(outage[0], outage[1], "no", "∅", gap(outage)))) : nothing}
+        ${slow.length ? this.#row("slow", slow.map((silence) => this.#bar(silence[0], silence[1], "unseen", "…", gap(silence)))) : nothing}
         ${this.#axis()}</div>
-      <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (one) => html`<b class="bad">∅</b> ${during(...one)}: ${gap(one)}`, outages.length > 2)}
-        ${list(counted(slow.length, "slow answer"), slow, (one) => `${during(...one)}: ${gap(one)}`, true)}
+      <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (outage) => html`<b class="bad">∅</b> ${during(...outage)}: ${gap(outage)}`, outages.length > 2)}
+        ${list(counted(slow.length, "slow answer"), slow, (silence) => `${during(...silence)}: ${gap(silence)}`, true)}
         ${list(counted(of("lost").length, "lost write"), of("lost"), pointText, true)}
         ${list(`${counted(of("wrong").length, noun)} ${words("wrong")}`, of("wrong"), pointText)}
         ${list(counted(of("doubled").length, "doubled write"), of("doubled"), pointText)}
@@ -123,22 +123,22 @@ export class SystemView {
   }
 
   #states() {
-    const { rivals } = this.result, steady = this.result.services.filter((one) => !one.outages.length), quiet = new Set(steady.map((one) => `${one.name} on ${one.node}`));
+    const { rivals } = this.result, steady = this.result.services.filter((service) => !service.outages.length), quiet = new Set(steady.map((service) => `${service.name} on ${service.node}`));
     const lanes = Object.entries(this.lanes).filter(([name]) => !quiet.has(name)).sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
     const spans = (changes) => changes.map(([from, ok, text], n) => ({ from, until: changes[n + 1]?.[0] ?? this.end, ok, text: withoutIds(text) }));
     const state = ({ from, until, ok, text }) =>
       this.#bar(from, until, ...(ok === null ? ["unseen", "…"] : !ok ? ["no", "✕"] : this.system.leaders.includes(text.toLowerCase()) ? ["leads", "★"] : ["follows", ""]), text);
-    const rivalry = (name) => rivals.filter((one) => one.containers.some((container) => name === `${one.watch} in ${container}`))
-      .map((one) => html`<i class="rival" style=${this.#place(one.began, one.ended)}></i>`);
+    const rivalry = (name) => rivals.filter((overlap) => overlap.containers.some((container) => name === `${overlap.watch} in ${container}`))
+      .map((overlap) => html`<i class="rival" style=${this.#place(overlap.began, overlap.ended)}></i>`);
     const chart = (some, more) => html`<div class="chart">${some.map(([name, changes]) => this.#row(name, [spans(changes).map(state), rivalry(name)]))}${more}${this.#axis()}</div>`;
-    const both = (one) => `${listed(one.containers)} both had ${one.watch}=${one.value}`;
-    const leaders = rivals.length ? this.#row("two leaders", rivals.map((one) => this.#bar(one.began, one.ended, "no", "★★", listed(one.containers)))) : nothing;
-    const changes = lanes.flatMap(([name, its]) => spans(its).map((one) => `${name}, ${during(one.from, one.until)}: ${one.text}`)), rest = lanes.slice(LANES_OPEN_MAX);
+    const both = (overlap) => `${listed(overlap.containers)} both had ${overlap.watch}=${overlap.value}`;
+    const leaders = rivals.length ? this.#row("two leaders", rivals.map((overlap) => this.#bar(overlap.began, overlap.ended, "no", "★★", listed(overlap.containers)))) : nothing;
+    const changes = lanes.flatMap(([name, its]) => spans(its).map((span) => `${name}, ${during(span.from, span.until)}: ${span.text}`)), rest = lanes.slice(LANES_OPEN_MAX);
     if (!lanes.length && !quiet.size) return nothing;
     return html`<div class="plot" role="group" aria-label="Roles and states"><h2>Roles and states</h2>
       ${lanes.length ? chart(lanes.slice(0, LANES_OPEN_MAX), leaders) : nothing}
       ${rest.length ? folded(counted(rest.length, "more row"), () => chart(rest, nothing)) : nothing}
-      <div class="below">${list(`${counted(rivals.length, "time")} with two leaders`, rivals, (one) => html`<b class="bad">★★</b> ${during(one.began, one.ended)}: ${both(one)}`)}
+      <div class="below">${list(`${counted(rivals.length, "time")} with two leaders`, rivals, (overlap) => html`<b class="bad">★★</b> ${during(overlap.began, overlap.ended)}: ${both(overlap)}`)}
         ${list("The rows as text", changes, undefined, true)}
         ${list(`${counted(quiet.size, "container")} ran all the time`, [...quiet], undefined, true)}</div></div>`;
   }

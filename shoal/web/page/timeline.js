@@ -9,10 +9,10 @@ const SPEEDS = [4, 1, 0.25, 0.1, 0.01].map((speed) => [speed, `${speed} ×`]);
 
 /** Packs the bars for faults, absent hosts and recording gaps into as few rows as possible. */
 function faultRows(journal) {
-  const bars = [...groupedBy(journal.spans("fault"), (one) => one.value.id).values()].map((parts) => ({
-    from: Math.min(...parts.map((one) => one.from)),
-    until: Math.max(...parts.map((one) => one.until)),
-    text: faultText(parts.map((one) => one.value)),
+  const bars = [...groupedBy(journal.spans("fault"), (span) => span.value.id).values()].map((parts) => ({
+    from: Math.min(...parts.map((part) => part.from)),
+    until: Math.max(...parts.map((part) => part.until)),
+    text: faultText(parts.map((part) => part.value)),
     look: "fault",
   }));
   for (const span of journal.spans("absent")) bars.push({ ...span, text: span.value, look: "no" });
@@ -32,13 +32,13 @@ export function timeline(page) {
   const graph = (look, path) => html`<svg class=${look} viewBox="0 0 ${COLUMNS} 10" preserveAspectRatio="none" aria-hidden="true"><path d=${path}></path></svg>`;
   const lost = new Array(COLUMNS).fill(0);
   for (const { at, value } of journal.between("drops", begin, Infinity)) lost[column(at)] += isLoss(value) ? value.count : 0;
-  const most = Math.max(...lost), ticks = new Set(journal.between("event", begin, Infinity).map((one) => column(one.at)));
+  const most = Math.max(...lost), ticks = new Set(journal.between("event", begin, Infinity).map((event) => column(event.at)));
   const answers = ([name, changes]) => [name, changes.map(([at, ok, text], n) =>
     ({ from: about.origin + at, until: about.origin + (changes[n + 1]?.[0] ?? Infinity), sign: ok ? "✓" : "✕", text, look: ok ? "yes" : "no" }))];
   const lanes = about.run?.system ? [] : Object.entries(about.run?.lanes ?? {}); // else system.js has them
   const rows = [...faultRows(journal).map((bars, n) => [n ? "" : "Faults", bars]), ...lanes.map(answers)];
-  const asText = () => html`<ul class="listed">${rows.flatMap(([name, bars]) => bars.map((one) =>
-    html`<li>${name || "Faults"}, ${page.clock(Math.max(begin, one.from))} to ${page.clock(Math.min(journal.now, one.until))}: ${one.text}</li>`))}</ul>`;
+  const asText = () => html`<ul class="listed">${rows.flatMap(([name, bars]) => bars.map((span) =>
+    html`<li>${name || "Faults"}, ${page.clock(Math.max(begin, span.from))} to ${page.clock(Math.min(journal.now, span.until))}: ${span.text}</li>`))}</ul>`;
   return html`<section class="box" aria-label="Time">
     <div class="controls">
       <button @click=${() => page.toEvent(-1)}>Previous event</button>
@@ -58,6 +58,6 @@ export function timeline(page) {
       ${row("Drops", graph("lost", lost.map((count, x) => (count ? `M${x} 10v-${1 + (9 * count) / most}h1V10z` : "")).join("")))}
       ${page.span.some(Number.isFinite) ? row("Span", bar({ from: page.span[0], until: page.span[1], text: "selected", look: "unseen" })) : nothing}
     </div>
-    ${about.run ? repeat([about], (one) => one, () => folded("The bars as text", asText)) : nothing}
+    ${about.run ? repeat([about], (key) => key, () => folded("The bars as text", asText)) : nothing}
   </section>`;
 }
