@@ -85,8 +85,9 @@ def count_vote(reply):
 
 
 def replicate_all():
-    for other in node.others if role == "leader" else ():
-        replicate(other)
+    if role == "leader":
+        for other in node.others:
+            replicate(other)
 
 
 def replicate(other):

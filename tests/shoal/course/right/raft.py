@@ -136,8 +136,9 @@ def append(*requests):
 
 
 def beat():
-    for other in node.others if role == "leader" else ():
-        push(other)
+    if role == "leader":
+        for other in node.others:
+            push(other)
 
 
 def push(other):
