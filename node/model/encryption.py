@@ -32,7 +32,7 @@ class OverlayEncryptionKey(msgspec.Struct, frozen=True):
     secret: bytes
 
     def __repr__(self) -> str:
-        return f"NetworkKey(tag={self.tag})"
+        return f"OverlayEncryptionKey(tag={self.tag})"
 
 
 class KeyRing(msgspec.Struct, frozen=True):
