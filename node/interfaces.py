@@ -235,10 +235,10 @@ class RealMachinePortPublisher(Protocol):
         called to open a connection to the emulated port.
         """
 
-    def unavailable_reason(self, port: HostPort) -> str:
-        """Explain why this port cannot be opened on the real machine right now.
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
+        """Return an error that says why this port cannot be opened on the real machine right now.
 
-        Return "" if it can be opened on every address that it needs.
+        Return None if it can be opened on every address that it needs.
         """
 
     def list_open_ports(self) -> tuple[HostPort, ...]:
@@ -261,8 +261,8 @@ class NullPortPublisher:
     def close(self) -> None:
         """Do nothing: no port was opened."""
 
-    def unavailable_reason(self, port: HostPort) -> str:
-        return ""
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
+        return None
 
     def list_open_ports(self) -> tuple[HostPort, ...]:
         return ()

@@ -12,6 +12,7 @@ from __future__ import annotations
 import errno
 from collections.abc import Awaitable, Callable
 
+from ..errors import Unavailable
 from ..interfaces import (
     Clock,
     HostPort,
@@ -71,8 +72,8 @@ class FaultyPortPublisher:
             port, connect_stream if port.protocol == "tcp" else connect_datagrams
         )
 
-    def unavailable_reason(self, port: HostPort) -> str:
-        return self._inner.unavailable_reason(port)
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
+        return self._inner.unavailable_error(port)
 
     def list_open_ports(self) -> tuple[HostPort, ...]:
         return self._inner.list_open_ports()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..errors import InvalidParameter
+from ..errors import InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec
 from ..model.mount import DEVICES, SHARED_MEMORY, MountPoint
 from ..runtime.catalogue import Image
@@ -69,18 +69,18 @@ class Runtimes:
                     f"network must do so, too: leave out --runtime {wanted}"
                 )
             wanted = joined.runtime
-        reason = ""
+        first_error: NodeError | None = None
         for runtime in [self._runtime_by_name(wanted)] if wanted else list(self._runtimes.values()):
-            error = await runtime.unavailable_reason(image, mounts)
-            if runtime.name == "simulated" and not error:
+            error = await runtime.unavailable_error(image, mounts)
+            if runtime.name == "simulated" and error is None:
                 try:
                     _check_stub_program_mounts(mounts)
                 except InvalidParameter as refusal:
-                    error = str(refusal)
-            if not error:
-                return runtime, f"{NO_REAL_PROGRAMS}: {reason}" if reason else runtime.notice
-            reason = reason or error
-        raise InvalidParameter(f"cannot run the image {image.name}: {reason}")
+                    error = refusal
+            if error is None:
+                return runtime, f"{NO_REAL_PROGRAMS}: {first_error}" if first_error else runtime.notice
+            first_error = first_error or error
+        raise InvalidParameter(f"cannot run the image {image.name}: {first_error}")
 
 
 def _check_stub_program_mounts(mounts: Sequence[MountPoint]) -> None:

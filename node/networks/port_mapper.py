@@ -304,7 +304,7 @@ class PortMapper:
             HostPort("", request.protocol, request.host_address or wildcard, request.first)
             for request in requests
         ]
-        return [text for port in ports if (text := self._outside.unavailable_reason(port))]
+        return [str(error) for port in ports if (error := self._outside.unavailable_error(port))]
 
 
 def _endpoint_ids(gateways: Gateways) -> dict[Family, str]:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from ..datapath.counters import Counters
-from ..errors import Failed, InvalidParameter
+from ..errors import Failed, InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model import times
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
@@ -253,18 +253,18 @@ class SimulatedRuntime:
         self.sends_super_frames = False
         """Whether the TCP stacks of its containers send super-frames (node/stack/tcp/protocol.py)."""
 
-    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         if not image.is_simulated:
-            return (
+            return InvalidParameter(
                 f"{image.name} has real programs only{''.join(map(hint_for_removed_stub, image.entrypoint))}"
             )
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
         if sources:
-            return (
+            return InvalidParameter(
                 f"stub programs cannot see {sources[0]} of this machine; real programs can "
                 "(--runtime crun, or the images host and python)"
             )
-        return ""
+        return None
 
     def drop_unsupported_options(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
         return spec, host_config.ignored_option_warnings(spec)

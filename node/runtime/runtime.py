@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Se
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
-from ..errors import InvalidParameter
+from ..errors import InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint, VolumeRecord
 from ..stack.sandbox import Sandbox
@@ -227,9 +227,10 @@ class Runtime(Protocol):
     def notice(self) -> str:
         """A message for users about how this runtime works on this machine; "" if there is none."""
 
-    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """Explain why this runtime cannot run an image with these mounts, or return "" if it can.
+    async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
+        """Return an error if this runtime cannot run an image with these mounts, or None if it can.
 
+        After a returned error, another runtime may take the container. A raised error refuses it altogether.
         Raises InvalidParameter if a mount's source on the real machine does not exist or may not be mounted.
         """
 

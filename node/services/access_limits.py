@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ..containers.access import AccessLimitChecker, access_denied_error
-from ..errors import InvalidParameter
+from ..errors import InvalidParameter, Unavailable
 from ..images.transfers import ImageTransferManager
 from ..interfaces import (
     HostPort,
@@ -178,8 +178,8 @@ class AccessLimitedPortPublisher:
                     return RealMachinePermissions()
         return None
 
-    def unavailable_reason(self, port: HostPort) -> str:
-        return self.inner.unavailable_reason(port)
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
+        return self.inner.unavailable_error(port)
 
     def list_open_ports(self) -> tuple[HostPort, ...]:
         return self.inner.list_open_ports()

@@ -32,7 +32,7 @@ from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.launcher import StartError
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from shoal.node.edge.fast_path.rules import SLOWER
-from shoal.node.edge.keeper.disk.requests import fuse_unavailable_reason
+from shoal.node.edge.keeper.disk.requests import check_fuse_device
 from shoal.node.edge.oci.probe import (
     check_data_folder_support,
     check_real_container_support,
@@ -238,9 +238,8 @@ def _check_resource_limits() -> DoctorCheckResult:
 
 def _check_disk_faults() -> DoctorCheckResult:
     gap = "on a live cluster, real programs get no power failures and no disk faults"
-    if reason := fuse_unavailable_reason():
-        return DoctorCheckResult("warning", f"{gap}: {reason}")
     try:
+        check_fuse_device()
         make_private_directory(home())
         with tempfile.TemporaryDirectory(dir=home(), prefix="doctor-", ignore_cleanup_errors=True) as folder:
             asyncio.run(check_data_folder_support(Path(folder), IMAGES_CACHE))

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.connections import connect_node, describe_certificate_rejection
+from shoal.cluster.connections import connect_node, describe_failed_call
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
@@ -47,9 +47,7 @@ def call_nodes(entries: list[NodeEntry], question: Callable[[NodeClient], Awaita
             async with connect_node(config) as client:
                 return await question(client)
         except NodeUnreachable as error:
-            raise ClusterError(
-                f"{config.name}: {await describe_certificate_rejection(config) or error}"
-            ) from None
+            raise ClusterError(f"{config.name}: {await describe_failed_call(config, error)}") from None
         except (NodeError, OSError) as error:
             raise ClusterError(f"{config.name}: {error}") from None
 

@@ -13,7 +13,8 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
 from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
-from shoal.node.edge.tls.handshake_errors import diagnose_handshake
+from shoal.node.edge.tls.handshake_errors import check_tls_handshake
+from shoal.node.errors import Unavailable
 
 
 def connect_node(
@@ -53,13 +54,16 @@ def etcdctl_path_and_environment(cluster: Cluster) -> tuple[Path, dict[str, str]
         raise ClusterError(str(error)) from None
 
 
-async def describe_certificate_rejection(config: NodeConfig) -> str:
-    """Return why a node rejects our client certificate; "" if it does not."""
+async def describe_failed_call(config: NodeConfig, error: Exception) -> str:
+    """Describe why a call did not reach a node: a refused TLS handshake, or else the call's ``error``."""
     if (credentials := _load_client_credentials(config)) is None:
-        return ""
-    return await diagnose_handshake(
-        f"{config.underlay_address}:{config.control_port}", credentials, time.time()
-    )
+        return str(error)
+    address = f"{config.underlay_address}:{config.control_port}"
+    try:
+        await check_tls_handshake(address, credentials, time.time())
+    except Unavailable as refusal:
+        return str(refusal)
+    return str(error)
 
 
 def _load_client_credentials(config: NodeConfig) -> ReloadingTlsCredentials | None:

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from shoal.judge.verdict import Verdict
+from shoal.node.errors import NodeError
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.removed import INSTEAD, SHELL_INSTEAD
@@ -97,8 +98,10 @@ class StubOnlyRuntime(SimulatedRuntime):
         self._gaps = gaps
         self.report_gap = gaps.record_unsupported_usage
 
-    async def unavailable_reason(self, image: catalogue.Image, mounts: Sequence[MountPoint]) -> str:
-        if reason := await super().unavailable_reason(image, mounts):
+    async def unavailable_error(
+        self, image: catalogue.Image, mounts: Sequence[MountPoint]
+    ) -> NodeError | None:
+        if error := await super().unavailable_error(image, mounts):
             what = "bind mounts" if image.is_simulated else f"stub of the image {image.name[:NAME_MAX]}"
             self._gaps.record_missing_feature(f"the simulator has no {what}")
-        return reason
+        return error

@@ -78,6 +78,6 @@ def test_a_keeper_that_starts_too_late_is_refused_and_not_replaced_by_stubs(tmp_
     monkeypatch.setattr(keeper_start.shutil, "which", str)
     monkeypatch.setattr(keeper_start, "_keeper_command_line", lambda *_: [sys.executable, "-c", "input()"])
     with pytest.raises(TimedOut) as late:
-        asyncio.run(runtime.unavailable_reason(catalogue.find_built_in_image("alpine"), ()))
+        asyncio.run(runtime.unavailable_error(catalogue.find_built_in_image("alpine"), ()))
     assert error_response(late.value).status == 504
     assert told == ["the keeper"], "it is tried once, and not again with less"

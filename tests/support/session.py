@@ -28,7 +28,7 @@ from hypothesis import HealthCheck, settings
 from shoal.cluster.live.versions import read_program_version
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.keeper.disk.requests import fuse_unavailable_reason
+from shoal.node.edge.keeper.disk.requests import check_fuse_device
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 from tests.support import readme
 from tests.support.debian import cache
@@ -164,8 +164,10 @@ def namespaces() -> None:
 @pytest.fixture(scope="session")
 def fuse() -> None:
     """The device that data folders need. On some machines only root may open it."""
-    if reason := fuse_unavailable_reason():
-        pytest.skip(f"{reason}; or {NEEDS_ROOT}")
+    try:
+        check_fuse_device()
+    except OSError as error:
+        pytest.skip(f"{error}; or {NEEDS_ROOT}")
 
 
 @pytest.fixture(scope="session")

@@ -74,7 +74,7 @@ class ServiceRoutes:
         """
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
-        closed = filter(None, map(self._outside.unavailable_reason, wanted))
+        closed = [str(error) for port in wanted if (error := self._outside.unavailable_error(port))]
         return [*closed, *private, *template_warnings(spec)] or None
 
     @route("POST", "/services/{id}/update")

@@ -11,10 +11,11 @@ import grpc
 from shoal.machine import timeouts
 
 from ...chaos.control import RpcDroppedByFault
+from ...errors import Unavailable
 from ...interfaces import Clock, ConnectionRefused, ControlRpcHandler, NodeUnreachable, Telemetry
 from ...rpc.v1 import node_pb2, node_pb2_grpc
 from ..tls.credentials import ReloadingTlsCredentials
-from ..tls.handshake_errors import diagnose_handshake
+from ..tls.handshake_errors import check_tls_handshake
 from .channels import GrpcChannelPool
 
 NAME_LENGTH_MAX = 63
@@ -105,11 +106,12 @@ class GrpcControlTransport:
             return
         self._diagnosed_at = now
         if error.code() is grpc.StatusCode.PERMISSION_DENIED:
-            reason = f"{address} refuses the call: {error.details()}"
-        else:
-            reason = await diagnose_handshake(address, self._credentials, self.clock.wall())
-        if reason:
-            self._telemetry.emit("call.refused", reason=reason)
+            self._telemetry.emit("call.refused", reason=f"{address} refuses the call: {error.details()}")
+            return
+        try:
+            await check_tls_handshake(address, self._credentials, self.clock.wall())
+        except Unavailable as refusal:
+            self._telemetry.emit("call.refused", reason=str(refusal))
 
 
 class NodeService:

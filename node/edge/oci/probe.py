@@ -81,8 +81,8 @@ async def check_real_container_support(directory: Path, cache: Path) -> str:
         arguments=("true",),
     )
     try:
-        if reason := await runtime.unavailable_reason(image, ()):
-            raise Failed(reason)
+        if error := await runtime.unavailable_error(image, ()):
+            raise Failed(str(error))
         sandbox = runtime.new_sandbox(short(IDENTITY))
         await sandbox.apply_pending_changes({})
         program = ProgramSpec(

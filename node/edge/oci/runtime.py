@@ -147,16 +147,16 @@ class CrunRuntime:
         remedy = remedy and user_ids.advice_for_missing_subordinate_ids(remedy)
         return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
 
-    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:
             await self.get_or_start_keeper()
             await self.trees.for_container(image)
         except TimedOut:
             raise  # the machine can run it, so a stub program must not take its place
         except NodeError as error:
-            return str(error)
+            return error
         await self._bind_sources.check_source_paths(mounts)
-        return ""
+        return None
 
     @property
     def limits(self) -> Sequence[Limit]:

@@ -16,6 +16,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from ipaddress import ip_address
 
+from ...errors import Unavailable
 from ...interfaces import HostPort
 from ...tasks import start_task
 from .port_forwarding import Connect, TcpForwarder, UdpForwarder
@@ -65,14 +66,14 @@ class MachinePortPublisher:
         if opened in self._open:
             self._on_partly_open(opened.port.number, self._explain_bind_failures(opened.port, opened.missing))
 
-    def unavailable_reason(self, port: HostPort) -> str:
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
         missing = {}
         for place in self._addresses_to_bind(port):
             if any((address, port.protocol, port.number) in self._bound_endpoints() for address in place):
                 continue  # this host has bound it, and checks for its own conflicts
             if number := _errno_of_trial_bind(port, place):
                 missing[place] = number
-        return self._explain_bind_failures(port, missing) if missing else ""
+        return Unavailable(self._explain_bind_failures(port, missing)) if missing else None
 
     def _explain_bind_failures(self, port: HostPort, missing: Mapping[Place, int]) -> str:
         """Tell the user why a port could not be bound on this machine, and how else to reach it.

@@ -89,8 +89,7 @@ class ReloadingTlsCredentials:
         files = self._current_pem_files()
         key_pair = x509.KeyPair(files.certificate, files.key)
         try:
-            if reason := x509.certificate_rejection_reason(files.authorities, key_pair, now):
-                raise CertificateRejected(f"it {reason}")
+            x509.check_key_pair(files.authorities, key_pair, now)
             subject = x509.certificate_info(files.certificate).subject
         except x509.BadCertificate as error:
             raise CertificateRejected(str(error)) from None

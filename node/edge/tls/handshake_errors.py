@@ -22,14 +22,14 @@ NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LO
 """OpenSSL's error reasons when the peer does not speak TLS."""
 
 
-async def diagnose_handshake(
+async def check_tls_handshake(
     address: str, credentials: ReloadingTlsCredentials | None, now: float, server_name: str = ""
-) -> str:
-    """Try a TLS handshake with the server at ``address``, and explain which side refuses it and why.
+) -> None:
+    """Try a TLS handshake with the server at ``address``, and raise Unavailable if either side refuses.
 
-    Returns "" if the handshake succeeds or the server does not answer. ``address`` is "host:port". The
-    server's certificate is checked against ``server_name`` if given, and otherwise against the address.
-    ``now`` is in seconds since 1970.
+    The message says which side refuses and why. A server that does not answer is no error. ``address`` is
+    "host:port". The server's certificate is checked against ``server_name`` if given, and otherwise against
+    the address. ``now`` is in seconds since 1970.
     """
     host, _, port = address.rpartition(":")
     alert = "good-bye"
@@ -38,7 +38,7 @@ async def diagnose_handshake(
     except OSError as error:
         assert credentials is not None
         defect = _describe_certificate_defect(credentials, now, fallback=str(error))
-        return f"the files in {credentials.directory} are of no use: {defect}"
+        raise Unavailable(f"the files in {credentials.directory} are of no use: {defect}") from None
     try:
         async with asyncio.timeout(TIMEOUT_S):
             reader, writer = await asyncio.open_connection(
@@ -46,21 +46,27 @@ async def diagnose_handshake(
             )
             try:
                 if await reader.read(1):  # in TLS 1.3 a client learns only now whether it was accepted
-                    return ""
+                    return
             finally:
                 writer.close()
     except ssl.SSLCertVerificationError as error:
-        return f"the certificate that {address} shows is refused here: {error.verify_message.rstrip('.')}"
+        raise Unavailable(
+            f"the certificate that {address} shows is refused here: {error.verify_message.rstrip('.')}"
+        ) from None
     except ssl.SSLError as error:
         if error.reason in NOT_TLS:
-            return f"{address} does not speak TLS, and this side does" if credentials is not None else ""
+            if credentials is None:
+                return
+            raise Unavailable(f"{address} does not speak TLS, and this side does") from None
         alert = (error.reason or str(error)).lower().replace("_", " ")
     except (OSError, TimeoutError):
-        return ""
+        return
     if credentials is None:
-        return f"{address} wants to see a certificate, and this side has none: see the setting certificates"
+        raise Unavailable(
+            f"{address} wants to see a certificate, and this side has none: see the setting certificates"
+        )
     reason = _describe_certificate_defect(credentials, now, fallback=f'it says no more than "{alert}"')
-    return f"{address} refuses the certificate {credentials.directory / CERTIFICATE}: {reason}"
+    raise Unavailable(f"{address} refuses the certificate {credentials.directory / CERTIFICATE}: {reason}")
 
 
 def _describe_certificate_defect(credentials: ReloadingTlsCredentials, now: float, *, fallback: str) -> str:
@@ -80,8 +86,10 @@ async def check_store_tls_handshake(
     An endpoint that does not answer is no error, because it may come back later.
     """
     for endpoint in endpoints:
-        if reason := await diagnose_handshake(endpoint, credentials, now, SERVER_NAME):
-            raise Unavailable(f"the swarm's store is unavailable: {reason}")
+        try:
+            await check_tls_handshake(endpoint, credentials, now, SERVER_NAME)
+        except Unavailable as refusal:
+            raise Unavailable(f"the swarm's store is unavailable: {refusal}") from None
 
 
 def _client_context(credentials: ReloadingTlsCredentials | None) -> ssl.SSLContext:

@@ -202,23 +202,21 @@ def key_matches_certificate(key_pair: KeyPair) -> bool:
     )
 
 
-def certificate_rejection_reason(authorities: bytes, key_pair: KeyPair, now: float) -> str:
-    """Return why peers will reject this certificate, as a phrase like "has expired on ...", or "".
-
-    Raises BadCertificate if the certificate or key cannot be parsed.
-    """
+def check_key_pair(authorities: bytes, key_pair: KeyPair, now: float) -> None:
+    """Raise BadCertificate if peers will reject this certificate, or if it or its key cannot be parsed."""
     certificate, facts = _parse_certificate(key_pair.certificate), certificate_info(key_pair.certificate)
     if not key_matches_certificate(key_pair):
-        return "does not belong to the key beside it"
+        raise BadCertificate("it does not belong to the key beside it")
     if not any(
         _has_issued_certificate(authority, certificate) for authority in _parse_certificates(authorities)
     ):
-        return f'was signed by "{facts.issuer}", which is none of the authorities in ca.pem'
+        raise BadCertificate(f'it was signed by "{facts.issuer}", which is none of the authorities in ca.pem')
     if now >= facts.ends:
-        return f"has expired on {format_utc(facts.ends)}"
+        raise BadCertificate(f"it has expired on {format_utc(facts.ends)}")
     if now < facts.begins:
-        return f"is not valid before {format_utc(facts.begins)}: is the clock of this machine right?"
-    return ""
+        raise BadCertificate(
+            f"it is not valid before {format_utc(facts.begins)}: is the clock of this machine right?"
+        )
 
 
 def format_utc(moment: float) -> str:

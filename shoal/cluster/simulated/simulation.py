@@ -28,7 +28,7 @@ from shoal.cluster.simulated.exchange import (
 )
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.grpc.messages import injection
-from shoal.node.errors import Conflict, Failed
+from shoal.node.errors import Conflict, Failed, Unavailable
 from shoal.node.interfaces import HostPort, NullPortPublisher
 from shoal.node.model.address import join_address_and_port
 from shoal.node.model.choices import GeneratedValueReplayLog, RecordedRng, Values
@@ -55,7 +55,7 @@ class WarnOnlyPortPublisher(NullPortPublisher):
         self._on_warning = on_warning
         self._wildcards = {ANY_IPV4: lan_address.partition("/")[0], ANY_IPV6: lan_address6(lan_address)}
 
-    def unavailable_reason(self, port: HostPort) -> str:
+    def unavailable_error(self, port: HostPort) -> Unavailable | None:
         address = self._wildcards.get(port.address, port.address)
         url = shlex.quote(join_address_and_port(address, port.number))
         ask = f"wget -qO- {url}" if port.protocol == "tcp" else f"nc -u {address} {port.number}"
@@ -64,7 +64,7 @@ class WarnOnlyPortPublisher(NullPortPublisher):
             f"Ask from a host: docker run --rm --network host alpine {ask}"
         )
         self._on_warning(warning)
-        return warning
+        return Unavailable(warning)
 
 
 class Simulation:

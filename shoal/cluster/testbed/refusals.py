@@ -7,7 +7,7 @@ import shlex
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
 from shoal.cluster.record import require_running_cluster
-from shoal.node.edge.keeper.disk.requests import fuse_unavailable_reason
+from shoal.node.edge.keeper.disk.requests import check_fuse_device
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
@@ -31,8 +31,11 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
             EngineFeature.CLOCKS: f", except with {simulated}. {CLOCK_ADVICE}",
         }
         raise _unplayable_error(missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}"))
-    if not is_guest and data_folders.has_data_folders(scenario) and (reason := fuse_unavailable_reason()):
-        raise _unplayable_error(reason)
+    if not is_guest and data_folders.has_data_folders(scenario):
+        try:
+            check_fuse_device()
+        except OSError as error:
+            raise _unplayable_error(str(error)) from None
 
 
 def refuse_local_commands(scenario: model.Scenario) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from weakref import WeakKeyDictionary
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.errors import InvalidParameter, Unavailable
+from shoal.node.errors import InvalidParameter, NodeError, Unavailable
 from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.mount import MountPoint
@@ -64,21 +64,21 @@ class VirtualTimeRuntime(SimulatedRuntime):
         self._starts: Counter[str] = Counter()
         self._containers: WeakKeyDictionary[InMemoryFileSystem, ContainerRecord] = WeakKeyDictionary()
 
-    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """Return why a container with this image and these mounts cannot run, or "" if it can.
+    async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
+        """Return an error if a container with this image and these mounts cannot run, or None if it can.
 
         For the image "python", problems are raised rather than returned: Unavailable if this machine cannot
         create jails, and InvalidParameter if a mount's source is missing or unreadable. As a side effect,
         this method makes readable copies of any program files that only root can read.
         """
         if image.name != IMAGE:
-            return await super().unavailable_reason(image, mounts)
+            return await super().unavailable_error(image, mounts)
         require_jail_support(self._interpreter)
         _check_bind_sources(mounts)
         for mount in mounts:
             if mount.type == "bind" and is_program_folder(mount.destination, mount.read_only):
                 self._disk.copy_root_only_files(mount.source, get_or_start_fork_server(self._interpreter))
-        return ""
+        return None
 
     def container_file_system(self, container: ContainerRecord, image: Image) -> InMemoryContainerFileSystem:
         files = super().container_file_system(container, image)

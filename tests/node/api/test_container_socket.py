@@ -62,8 +62,8 @@ async def test_a_simulation_does_not_pass_the_machines_socket_for_the_hosts():
     class TakesAnyMount:
         name, notice = "simulated", ""
 
-        async def unavailable_reason(self, image, mounts):
-            return ""
+        async def unavailable_error(self, image, mounts):
+            return None
 
     mount = MountPoint(type="bind", source="/run/docker.sock", destination="/x", host_path="/run/docker.sock")
     with pytest.raises(InvalidParameter, match="only real programs"):

@@ -38,16 +38,15 @@ _LOG_VERSION = 1
 _MS_NOATIME = 1024
 
 
-def fuse_unavailable_reason() -> str:
-    """Return why /dev/fuse, which data folders need, cannot be opened, with a fix; "" if it can."""
+def check_fuse_device() -> None:
+    """Raise OSError if /dev/fuse, which data folders need, cannot be opened. The message has a fix."""
     try:
         os.close(os.open(DEVICE, os.O_RDWR))
     except OSError as error:
         remedy = "sudo modprobe fuse; in a container, add --device /dev/fuse"
         if error.errno == errno.EACCES:
             remedy = f"sudo chmod 666 {DEVICE}, as most distributions have it"
-        return f"`data` needs {DEVICE}, which cannot be opened ({error.strerror}): {remedy}"
-    return ""
+        raise OSError(f"`data` needs {DEVICE}, which cannot be opened ({error.strerror}): {remedy}") from None
 
 
 class DiskRequestHandlers:
@@ -65,8 +64,7 @@ class DiskRequestHandlers:
 
         If the volume has had a power failure, the resulting data loss is applied before it is mounted.
         """
-        if reason := fuse_unavailable_reason():
-            raise OSError(reason)
+        check_fuse_device()
         self._relay = self._relay or _start_sync_relay(Path(volume).parent)
         self._programs.run_in_child(lambda: _start_fuse_server(Path(volume), self._relay), reply)
 

@@ -132,8 +132,8 @@ async def test_the_second_host_is_told_where_its_port_is_and_has_localhost_after
     address = some_address()
     first, second = host(), host(address)
     held = first.open_real_port(published(port), connect)
-    assert first.unavailable_reason(published(port)) == "", "it is its own"
-    assert second.unavailable_reason(published(port)) == (
+    assert first.unavailable_error(published(port)) is None, "it is its own"
+    assert str(second.unavailable_error(published(port))) == (
         f"localhost:{port} belongs to another host or program: use {address}:{port}"
     )
     waiting = second.open_real_port(published(port), connect)
@@ -150,7 +150,7 @@ async def test_the_second_host_is_told_where_its_port_is_and_has_localhost_after
 async def test_a_program_that_has_all_of_a_port_leaves_it_to_the_simulation() -> None:
     with socket.create_server(("", 0)) as program:
         port = program.getsockname()[1]
-        assert host().unavailable_reason(published(port)) == (
+        assert str(host().unavailable_error(published(port))) == (
             f"port {port} is open to emulated hosts and containers alone: "
             "another program of your machine has it"
         )
@@ -182,7 +182,7 @@ def without_root() -> Iterator[None]:
 
 async def test_a_port_below_1024_needs_root_and_says_so() -> None:
     with without_root():
-        assert host().unavailable_reason(published(97)) == (
+        assert str(host().unavailable_error(published(97))) == (
             "port 97 is open to emulated hosts and containers alone: "
             "on your own machine, ports below 1024 need root"
         )

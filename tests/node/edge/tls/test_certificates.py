@@ -25,9 +25,9 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.edge.tls.authorization import AuthorizationInterceptor
 from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
-from shoal.node.edge.tls.handshake_errors import diagnose_handshake
+from shoal.node.edge.tls.handshake_errors import check_tls_handshake
 from shoal.node.edge.tls.x509 import DAY_S, CertificateSubject
-from shoal.node.errors import Failed
+from shoal.node.errors import Failed, Unavailable
 from shoal.node.interfaces import NodeUnreachable
 from tests.contract.test_control import Answers
 from tests.support.addresses import free_port, some_address
@@ -141,7 +141,8 @@ async def test_a_node_cannot_pose_as_a_host_by_its_name(authority: Path, name: s
     caller = node(authority, "node-2")
     async with served(node(authority, name, "10.0.0.9"), "127.0.0.1") as server:
         expected = SERVER_NAME if name != "127.0.0.1" else name
-        assert "is refused here" in await diagnose_handshake(server.address, caller, time.time(), expected)
+        with pytest.raises(Unavailable, match="is refused here"):
+            await check_tls_handshake(server.address, caller, time.time(), expected)
         options = [("grpc.ssl_target_name_override", expected)]
         async with grpc.aio.secure_channel(
             server.address, caller.grpc_channel_credentials(), options
@@ -187,9 +188,9 @@ async def test_new_files_count_without_a_restart(authority: Path) -> None:
 async def test_nobody_else_is_blamed_for_spoilt_files(authority: Path) -> None:
     credentials = node(authority, "node-1")
     (credentials.directory / "cert.pem").write_text("-")
-    said = await diagnose_handshake(
-        "127.0.0.1:1", ReloadingTlsCredentials(credentials.directory), time.time()
-    )
+    with pytest.raises(Unavailable) as refused:
+        await check_tls_handshake("127.0.0.1:1", ReloadingTlsCredentials(credentials.directory), time.time())
+    said = str(refused.value)
     assert said == f"the files in {credentials.directory} are of no use: this is no certificate in PEM form"
 
 
@@ -226,7 +227,8 @@ async def test_the_store_is_reached_with_new_certificates_and_watches_go_on(
         with pytest.raises(StoreUnavailable):
             await store.get("/a")
         now = time.time()
-        assert "it has expired on" in await diagnose_handshake(member.client_endpoint, mine, now, SERVER_NAME)
+        with pytest.raises(Unavailable, match="it has expired on"):
+            await check_tls_handshake(member.client_endpoint, mine, now, SERVER_NAME)
         node(authority, "node-1")
         assert await store.get("/a") is not None
     finally:

@@ -80,10 +80,12 @@ def test_why_a_certificate_is_no_good() -> None:
     )
 
     def trouble(key_pair: x509.KeyPair, now: float = NOW) -> str:
-        return x509.certificate_rejection_reason(AUTHORITY.certificate, key_pair, now)
+        with pytest.raises(x509.BadCertificate) as rejected:
+            x509.check_key_pair(AUTHORITY.certificate, key_pair, now)
+        return str(rejected.value)
 
-    assert trouble(good) == ""
-    assert trouble(good, NOW + 91 * DAY_S) == "has expired on 2027-04-15 08:00 UTC"
+    x509.check_key_pair(AUTHORITY.certificate, good, NOW)
+    assert trouble(good, NOW + 91 * DAY_S) == "it has expired on 2027-04-15 08:00 UTC"
     assert "is the clock of this machine right?" in trouble(good, NOW - DAY_S)
     assert "does not belong to the key" in trouble(x509.KeyPair(good.certificate, x509.new_private_key()))
     assert 'was signed by "somebody"' in trouble(x509.issue_key_pair(alien, SUBJECT, NOW))
