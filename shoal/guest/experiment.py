@@ -25,6 +25,7 @@ from shoal.guest.messages import Played, Said
 from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_from_guest_result, result_of
 from shoal.guest.preparation import PreparedGuestFiles
+from shoal.guest.processor import advice_for_differing_replay
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.judge.verdict import Verdict
@@ -235,8 +236,10 @@ class Experiment:
         elif again.guest.id == result.guest.id:
             return structs.replace(result, run_log=(), guest=structs.replace(result.guest, has_repeated=True))
         else:
-            differs = first_difference(result.run_log, again.run_log) or (
-                "The same seed gave another fingerprint when it was played again, so it may not repeat."
+            advice = advice_for_differing_replay()
+            differs = first_difference(result.run_log, again.run_log, advice) or (
+                "The same seed gave another fingerprint when it was played again, so it may not repeat: "
+                f"{advice}."
             )
         return structs.replace(result, run_log=(), replay_differs=differs)
 

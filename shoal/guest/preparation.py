@@ -29,6 +29,7 @@ from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE, find_or_build_kernel
 from shoal.guest.machine import MEMORY, BootConfig, GuestExitedEarly
 from shoal.guest.messages import Deploy, Play
+from shoal.guest.processor import processor_identity
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import probe_interpreter
 from shoal.scenario.compose.portable import folder_independent_config, project_prefixed_name_pattern
@@ -128,7 +129,7 @@ class PreparedGuestFiles:
                 "kernel", "the guest kernel", sha256_of_values(self.boot.kernel.executable_path.read_bytes())
             ),
             *(RunInputHash("shoal", name, archive.digest) for name, archive in tools.items()),
-            RunInputHash("machine", "the processor", sha256_of_values(_processor_identity())),
+            RunInputHash("machine", "the processor", sha256_of_values(processor_identity())),
             RunInputHash("machine", MEMORY, str(self.boot.memory_mb)),
         ]
 
@@ -238,9 +239,3 @@ def _hash_compose_sections(model: Mapping[str, Any]) -> Iterator[RunInputHash]:
             yield RunInputHash(
                 "project", f'"{name}" in the Compose file or its variables', sha256_of_values(section)
             )
-
-
-def _processor_identity() -> list[str]:
-    """Return the parts of /proc/cpuinfo that give the CPU model and whether `cpuid` can be trapped."""
-    text = Path("/proc/cpuinfo").read_text().partition("\n\n")[0]
-    return re.findall(r"^(?:vendor_id|cpu family|model|stepping)\s*:.*|\bcpuid_fault\b", text, re.MULTILINE)

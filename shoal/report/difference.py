@@ -11,23 +11,38 @@ LENGTH_MAX = 200
 """How many characters of a line are shown."""
 LEAD = 40
 """How many characters are shown before the first one that differs."""
+SIMULATOR_ADVICE = "see docs/simulation.md"
 
 
-def first_difference(first: Sequence[Line], second: Sequence[Line]) -> str:
-    """Return a message that names the first line in which two runs differ, or "" if they are the same."""
-    for line, other in zip_longest(first, second):
-        if line != other:
-            same = next(
-                (n for n, (a, b) in enumerate(zip_longest(_line_text(line), _line_text(other))) if a != b), 0
-            )
-            start = same - LEAD if same > LENGTH_MAX - LEAD else 0
-            return (
-                "The same seed gave another run when it was played again. The first difference:\n"
-                f"  first run:  {_format_excerpt(line, start)}\n"
-                f"  second run: {_format_excerpt(other, start)}\n"
-                "Something does not follow the seed, so the failure may not repeat: see docs/simulation.md."
-            )
-    return ""
+def first_difference(first: Sequence[Line], second: Sequence[Line], advice: str = SIMULATOR_ADVICE) -> str:
+    """Return a message that names the first line in which two runs differ, or "" if they are the same.
+
+    The message ends with ``advice``, which tells the user where to look for the cause.
+    """
+    differing = [(line, other) for line, other in zip_longest(first, second) if line != other]
+    if not differing:
+        return ""
+    line, other = next((pair for pair in differing if not _is_same_deployment_line(*pair)), differing[0])
+    characters = zip_longest(_line_text(line), _line_text(other))
+    column = next((index for index, (left, right) in enumerate(characters) if left != right), 0)
+    start = column - LEAD if column > LENGTH_MAX - LEAD else 0
+    return (
+        "The same seed gave another run when it was played again. The first difference:\n"
+        f"  first run:  {_format_excerpt(line, start)}\n"
+        f"  second run: {_format_excerpt(other, start)}\n"
+        f"Something does not follow the seed, so the failure may not repeat: {advice}."
+    )
+
+
+def _is_same_deployment_line(line: Line | None, other: Line | None) -> bool:
+    """Return whether both lines were printed before the scenario began, and differ only in their times.
+
+    Such times count back from the start of the scenario. A difference late in the deployment therefore shifts
+    all earlier lines, although the runs were still equal when those lines were printed.
+    """
+    if line is None or other is None:
+        return False
+    return line.at < 0 and other.at < 0 and (line.who, line.what) == (other.who, other.what)
 
 
 def _line_text(line: Line | None) -> str:

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from shoal.guest.kernel.build import find_or_build_kernel
+from shoal.guest.processor import can_hide_random_instructions
 from shoal.guest.progress import Progress
 from tests.e2e.gallery_images import PATRONI, images, mongodb, saved
 from tests.node.images.terminal import Terminal
@@ -53,7 +54,7 @@ def play(laptop, engine, request):
     if engine == "sim":
         find_or_build_kernel(Progress(), downloads=True)
 
-    def run(file, variables="", *, fails):
+    def run(file, variables="", *, fails, uses_rdrand=False):
         command = f"{variables} shoal {engine} gallery/{file} --name default --seed {request.param} --json"
         code = laptop(f"{command} >result.json 2>progress.txt && echo 0 || echo $?")
         progress = (laptop.folder / "progress.txt").read_text()
@@ -65,7 +66,10 @@ def play(laptop, engine, request):
         assert not [step for step in result["steps"] if step["problem"]]
         assert not result["undecided"]
         assert not result["broken"]
-        assert engine == "play" or result["guest"]["has_repeated"] == fails, result["replay_differs"]
+        if engine == "sim" and uses_rdrand and not can_hide_random_instructions():
+            assert "this processor lacks cpuid_fault" in result["replay_differs"]
+        elif engine == "sim":
+            assert result["guest"]["has_repeated"] == fails, result["replay_differs"]
         assert [workload["passed"] for workload in result["workloads"]] == [not fails]
         return result
 
@@ -213,7 +217,7 @@ def with_mongodb(laptop):
 
 @pytest.mark.further
 def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, play):
-    result = play("mongodb/primary-cut-off.yaml", fails=True)
+    result = play("mongodb/primary-cut-off.yaml", fails=True, uses_rdrand=True)  # in std::random_device
     assert {write["client"] for write in lost(result)} == {
         step_of(result, "partition")["aimed"]["role=primary"]
     }

@@ -69,6 +69,14 @@ def test_the_difference_is_shown_also_late_in_a_long_line_and_at_the_end():
     assert "second run: (it has ended)" in first_difference([left_line, left_line], [left_line])
 
 
+def test_a_longer_deployment_does_not_make_its_earlier_lines_differ():
+    def deployment(took_s, choice):
+        return [Line(at=-took_s, who="db", what="starting"), Line(at=-0.5, who="db", what=choice)]
+
+    assert "db  heads\n" in first_difference(deployment(2.0, "heads"), deployment(2.1, "tails"))
+    assert "-2.100000 s" in first_difference(deployment(2.0, "heads"), deployment(2.1, "heads"))
+
+
 def test_what_a_seed_plays_does_not_depend_on_the_description_of_a_step(monkeypatch):
     scenario = parse(f"title: It\nnodes: 2\n{PAIR}{CUT}")
     (before,) = play(scenario, 5).result.steps
