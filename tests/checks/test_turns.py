@@ -1,4 +1,4 @@
-"""With --turn, each test function runs at least one case, and each `further` case has its turn."""
+"""In CI, each test function runs at least one case, and each `further` case has its turn."""
 
 import random
 import subprocess

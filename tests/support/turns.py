@@ -1,4 +1,4 @@
-"""Lets the `further` cases take turns, so that each commit runs some of them: `pytest --turn COMMIT`."""
+"""Lets the `further` cases take turns in CI, where each commit runs some of them: `pytest --turn COMMIT`."""
 
 from __future__ import annotations
 
