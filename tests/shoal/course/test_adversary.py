@@ -161,6 +161,7 @@ def parts_of_mutants():
 
 @pytest.mark.further
 @pytest.mark.parametrize(("folder", "part"), list(parts_of_mutants()))
+@pytest.mark.timeout(900)
 def test_the_notes_name_each_mutant_that_keeps_its_points(folder, part):
     notes = (folder / "notes.md").read_text()
     assert [name for name, run in grades(folder.name, part=part) if bool(run) == (f"* {name}" in notes)] == []

@@ -48,6 +48,7 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
 
 @pytest.mark.parametrize("name", sampled([*NAMES[8:13], *NAMES[14:18]], "15-rpc", others="further"))
 @pytest.mark.long
+@pytest.mark.timeout(900)  # grades every wrong answer of a lab, which takes minutes of CPU time
 def test_each_program_gets_its_grade(name: str) -> None:
     """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
     assert verify(find(name), 0) == []

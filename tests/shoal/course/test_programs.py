@@ -92,6 +92,7 @@ def test_a_raft_in_another_style_gets_full_points(styles: str) -> None:
 @pytest.mark.parametrize(
     ("lab", "file"), [("12", "five_a_second.js"), pytest.param("14", "raft.js", marks=pytest.mark.further)]
 )
+@pytest.mark.timeout(900)
 def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node_js: str) -> None:
     assert lost_by(lab, "main.js", (RIGHT / file).read_text()) == ""
 
