@@ -95,7 +95,7 @@ BUGS = {
         "durable.py",
         "os.fsync(",
         "os.fstat(",
-        Setup(("register.py",), "read:x,write:x", (cut, fail), begin_s=0.5),
+        Setup(("register.py",), "read:x,write:x", (cut, fail), begin_s=0.5, may_crash=True),
         damaged,
     ),
 }

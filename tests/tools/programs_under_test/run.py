@@ -32,6 +32,8 @@ class Setup:
     """How long the members have before the clients come."""
     work_s: float = 12.0
     """How long clients ask, and faults come."""
+    may_crash: bool = False
+    """Whether members may crash and stay down. Otherwise the automatic checks raise AssertionError."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +67,8 @@ def play(setup: Setup, seed: int, programs: Path = PROGRAMS) -> Run:
     members = [Member(f"m{number}", f"node-{number}") for number in range(1, setup.members + 1)]
     names = [member.name for member in members]
     options = {"image": "python", "files": programs, "network": "app"}
-    with shoal.simulated(nodes=setup.members + 1, seed=seed) as swarm:
+    exempt = names if setup.may_crash else []
+    with shoal.simulated(nodes=setup.members + 1, seed=seed, may_crash=exempt, may_stay_down=exempt) as swarm:
         swarm.create_network("app", subnet=f"{ADDRESSES}.0/24")
         for number, member in enumerate(members, 11):
             command = *setup.program, member.name, *(name for name in names if name != member.name)
