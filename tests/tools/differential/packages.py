@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import re
 import shutil
 import subprocess
@@ -52,6 +53,13 @@ def is_imitated(version: str) -> bool:
 def find(say: Say) -> Tree:
     """The engine that judges: from the cache, else from Debian, else the installed one. Raises NoEngine."""
     cache = debian.cache() / "engines"
+    cache.mkdir(parents=True, exist_ok=True)
+    with (cache / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # `make compose-test` may be filling the same cache
+        return _find_or_fetch(cache, say)
+
+
+def _find_or_fetch(cache: Path, say: Say) -> Tree:
     kept = sorted((path for path in cache.glob("*/*") if (path / "ready").exists()), key=_order)
     if kept and is_imitated(kept[-1].name):
         return _tree(kept[-1])
