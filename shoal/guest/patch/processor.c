@@ -52,13 +52,13 @@ static void ask_processor(u32 leaf, u32 part, u32 r[4])
 static const u32 *cpuid(u32 leaf, u32 part)
 {
 	static struct { u32 is_known, leaf, part, r[4]; } answers[251];
-	typeof(&answers[0]) one = &answers[(leaf * 31 + part) % ARRAY_SIZE(answers)];
+	typeof(&answers[0]) answer = &answers[(leaf * 31 + part) % ARRAY_SIZE(answers)];
 
-	if (!one->is_known || one->leaf != leaf || one->part != part) {
-		*one = (typeof(*one)){ true, leaf, part };
-		ask_processor(leaf, part, one->r);
+	if (!answer->is_known || answer->leaf != leaf || answer->part != part) {
+		*answer = (typeof(*answer)){ true, leaf, part };
+		ask_processor(leaf, part, answer->r);
 	}
-	return one->r;
+	return answer->r;
 }
 
 static bool emulate(struct uml_pt_regs *regs)
