@@ -9,9 +9,9 @@
  * The handler runs in the stub, where only its own page of code and the stub's data exist. So it must call no
  * function, and use no variable of the kernel.
  */
-#include <linux/futex.h>
 #include <linux/mman.h>
 #include <linux/socket.h>
+#include <uapi/linux/futex.h>
 #include <stub-data.h>
 #include "seeded.h"
 
