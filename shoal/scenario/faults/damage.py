@@ -30,7 +30,9 @@ for bit in bits:
 if cut:
     os.ftruncate(file, max(0, size - cut))
 os.fsync(file)
-places = ", ".join(str(bit // 8) for bit in bits[:5]) + ", ..." * (len(bits) > 5)
+places = ", ".join(str(bit // 8) for bit in bits[:5])
+if len(bits) > 5:
+    places += ", ..."
 result = f"changed at offset {places}" if flips else f"{max(0, size - cut):,} are left"
 print(f"{path} had {size:,} bytes; {result}")
 """
