@@ -10,8 +10,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import msgspec
+
 from tests.promises.engine_api import call, start, until
-from tests.promises.surface import shoal, under
+from tests.promises.surface import keys, shoal, under
 
 KEYED_BY_DATA = ("addresses", "answers", "fields", "figures", "grades", "nodes")
 """Objects whose keys are names of the user's things, or sentences."""
@@ -20,6 +22,7 @@ FAULTS = (
     *("backends", "flows", "names", "ports", "watch", "store away"),
     *("bandwidth 10mbit", "corrupt 1%", "delay 1ms", "duplicate 1%", "loss 1%", "mtu 1400", "reorder 1%"),
     *("skew --offset 1s", "slow 1ms", "store slow 1ms", "partition node-1 node-2"),
+    "lose-reply POST --container probe --to web",
 )
 SMALL = """
 title: It passes
@@ -48,6 +51,14 @@ timeline:
   - {at: 1s, do: partition, groups: [[node-1], [node-2]], planes: [data], for: 2s}
   - {at: 8s, do: partition, groups: [[node-1], [node-2]], planes: [data], for: 5s}
   - {at: 9s, do: expect, from: probe, to: web, reachable: true}
+"""
+LOST_UPDATE = """
+{:process 0, :type :invoke, :f :txn, :value [[:r 1 nil] [:append 1 1]]}
+{:process 1, :type :invoke, :f :txn, :value [[:r 1 nil] [:append 1 2]]}
+{:process 0, :type :ok, :f :txn, :value [[:r 1 []] [:append 1 1]]}
+{:process 1, :type :ok, :f :txn, :value [[:r 1 []] [:append 1 2]]}
+{:process 0, :type :invoke, :f :txn, :value [[:r 1 nil]]}
+{:process 0, :type :ok, :f :txn, :value [[:r 1 [1 2]]]}
 """
 
 
@@ -99,7 +110,22 @@ def fill():
     call(hosts[0], "POST", "/services/create", {"Name": "api", "TaskTemplate": task})
 
 
+def fields_of_try():
+    """Yield the fields of `shoal try --json`. A real run takes minutes, and leaves many lists empty."""
+    # baseline.py chooses the checkout only after it has imported this module.
+    from shoal.report.experiment_formats import as_json
+    from shoal.scenario.results.experiments import TryCommandResult
+
+    yield from fields(json.loads(json.dumps(as_json(TryCommandResult(title="shop")))))
+    for path in keys(msgspec.json.schema(TryCommandResult)):
+        if not path[-1].startswith(("required", "= ")):
+            yield path
+
+
 def simulated(promised):
+    yield from under(("try",), fields_of_try())
+    Path("history.edn").write_text(LOST_UPDATE)
+    yield from output("judge", "history.edn --model list-append")
     for command in ("scenario list-invariants", "scenario list-steps", "incident list"):
         yield from output(command)
     Path("small.yaml").write_text(SMALL)
@@ -123,7 +149,7 @@ def simulated(promised):
         yield from output("drops")
         yield from output("chaos list")
         for fault in FAULTS:
-            command = re.match(r"(store )?\w+", fault)[0]
+            command = re.match(r"(store )?[\w-]+", fault)[0]
             yield from output(f"chaos {command}", fault.removeprefix(command))
         yield from output("chaos heal")
         yield from lines("logs")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
@@ -11,10 +12,12 @@ from shoal.cluster.simulated.replay import replay
 from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
 
+RELEASES = sorted(
+    file.name.removeprefix("histories-").removesuffix(".json.xz")
+    for file in Path(__file__).with_name("data").glob("histories-*.json.xz")
+)
 HISTORIES = {
-    f"{name} of {release}": history
-    for release in ("0.3.0", "8940870e")
-    for name, history in stored(release).items()
+    f"{name} of {release}": history for release in RELEASES for name, history in stored(release).items()
 }
 
 
