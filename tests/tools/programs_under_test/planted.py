@@ -10,7 +10,7 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tests.tools.programs_under_test.faults import crash, cut, fail, freeze, lose, skew, slow
@@ -35,8 +35,9 @@ class Bug:
 
     def play(self, seed: int, *, is_planted: bool = True) -> Run:
         """Play a seed, with the bug or without it."""
+        setup = self.setup if is_planted else replace(self.setup, may_crash=False)
         with _programs(self if is_planted else None) as programs:
-            return play(self.setup, seed, programs)
+            return play(setup, seed, programs)
 
     def find(self) -> int:
         """Return the first seed that shows the bug; 0 if none of SEEDS_MAX does."""
