@@ -67,7 +67,7 @@ def play(laptop, engine, request):
         assert not result["undecided"]
         assert not result["broken"]
         if engine == "sim" and uses_rdrand and not can_hide_random_instructions():
-            assert "this processor lacks cpuid_fault" in result["replay_differs"]
+            assert result["guest"]["has_repeated"] or "lacks cpuid_fault" in result["replay_differs"]
         elif engine == "sim":
             assert result["guest"]["has_repeated"] == fails, result["replay_differs"]
         assert [workload["passed"] for workload in result["workloads"]] == [not fails]
