@@ -1,8 +1,9 @@
 """Remembers which container sent a packet, while the host or a balancer rewrites its addresses (NAT).
 
-The host and the balancers are called routers here. A router may queue a packet, for ARP or reassembly, and
-docker-proxy sends packets of its own. So the sender is stored per incoming flow, and the router's NAT tables
-map each outgoing flow back to its incoming flow.
+The host and the balancers are called routers here. A single packet cannot be followed through a router: the
+router may queue the packet for ARP or reassembly, and the host's docker-proxy sends new packets in its place.
+So the sender is stored per incoming flow, and the router's NAT tables map each outgoing flow back to its
+incoming flow.
 """
 
 from __future__ import annotations

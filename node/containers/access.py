@@ -127,7 +127,7 @@ class AccessLimitChecker:
         return mount
 
     def check_task_within_access_limit(self, spec: ContainerSpec, files: ImageBaseAndLayers) -> None:
-        """Raise Forbidden if a task's container would exceed its access limit when created on this host.
+        """Raise Forbidden if a task's container would get more access to this machine than its creator has.
 
         This is an early check. The host that later runs the task repeats it.
         """

@@ -8,7 +8,8 @@
 +-------------------------------+-------------------------------+
 | hop-by-hop options ...        | fragment header ...           | payload ...
 
-Hop-by-hop options are carried but not interpreted. Any other extension header counts as the protocol.
+Hop-by-hop options are carried but not interpreted. Parsing stops at any extension header that the diagram
+does not show, and that header's number is reported as the payload's protocol.
 """
 
 from __future__ import annotations

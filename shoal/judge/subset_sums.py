@@ -31,7 +31,7 @@ def table_size_in_bits(amounts: Sequence[int]) -> int:
 def subset_with_sum(amounts: Sequence[int], total: int) -> list[int] | None:
     """Return the indexes of a subset of ``amounts`` that sums to ``total``, preferring low indexes.
 
-    Return None if there is no such subset, or if the table would exceed BITS_MAX.
+    Return None if there is no such subset, or if the table of all reachable sums would exceed BITS_MAX.
     """
     least = sum(amount for amount in amounts if amount < 0)
     if not least <= total <= sum(amounts) - least or table_size_in_bits(amounts) > BITS_MAX:

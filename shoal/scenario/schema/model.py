@@ -142,7 +142,7 @@ class DamageStep(Step, tag="damage", frozen=True, kw_only=True):
     container: str
     """The container that owns the file. It may be stopped, but its host must be running."""
     file: str
-    """The file's absolute path. It may contain the wildcards `*` and `?`. Shoal then ignores empty files, and
+    """The file's absolute path. If it contains the wildcard `*` or `?`, Shoal ignores empty files, and
     picks the matching file that was modified most recently."""
     flip: int = 0
     """The number of bits to flip. The seed determines their positions."""

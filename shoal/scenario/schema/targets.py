@@ -22,7 +22,10 @@ def has_several_targets(step: model.AnyStep) -> bool:
 
 
 def target_problems(step: model.LifecycleStep) -> Iterator[str]:
-    """Yield an error message unless a step names its targets with exactly one key, and each only once."""
+    """Yield an error message if a step's targets are invalid.
+
+    A step needs exactly one of the keys node, nodes, container and containers, and may name no target twice.
+    """
     names = () if isinstance(step.nodes, str) else step.nodes or step.containers
     if sum(map(bool, (step.node, step.container, step.nodes, step.containers))) != 1:
         yield "this step needs either a node or a container, or for several of them nodes or containers"
