@@ -172,7 +172,7 @@ class HostController(Protocol):
         """
 
     async def inspect_disks(self, node: str) -> None:
-        """Inspect a node's data folders ahead of its kill, pause or restart.
+        """Record which data folders a node has, and check their FUSE servers, before a fault stops the node.
 
         The inspection is slow, so doing it first lets the fault itself take effect at once.
         """
