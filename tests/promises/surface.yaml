@@ -112,6 +112,20 @@ declared:
       list:
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
+      lose-reply:
+        '#1': [required, value]
+        --container: [repeats, value]
+        --direction: [= both, choice both, choice incoming, choice outgoing, value]
+        --for: [= 30s, value]
+        --json: [flag]
+        --name: [$SHOAL_CLUSTER, = default, value]
+        --network: [repeats, value]
+        --on: [repeats, value]
+        --peer: [repeats, value]
+        --plane: [choice containers, repeats, value]
+        --port: [repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
+        --to: [repeats, value]
       loss:
         '#1': [required, value]
         --burst: [= 1.0, value]
@@ -140,7 +154,7 @@ declared:
         '#1': [repeats, value]
         --container: [repeats, value]
         --flap: [= 0.0, value]
-        --flows: [= all, choice all, choice established, choice new, value]
+        --flows: [= all, choice all, choice established, choice new, choice payload, value]
         --for: [= 30s, value]
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
@@ -267,6 +281,14 @@ declared:
         --seeds: [value]
       show:
         '#1': [required, value]
+    judge:
+      '#1': [required, value]
+      --initial: [value]
+      --isolation: [choice read-committed, choice read-uncommitted, choice repeatable-read, choice serializable, choice snapshot-isolation, choice strict-serializable,
+        choice strong-session-serializable, choice strong-session-snapshot-isolation, choice strong-snapshot-isolation, value]
+      --json: [flag]
+      --model: [choice cas-register, choice counter, choice list-append, choice lock, choice log, choice mutex, choice queue, choice register, choice rw-register,
+        choice set, choice total-queue, value]
     kill:
       '#1': [required, value]
       --for: [value]
@@ -283,11 +305,19 @@ declared:
         --json: [flag]
       new:
         '#1': [required, value]
+        --kind: [choice commands, choice program, value]
         --like: ['= ', value]
       replay:
         '#1': [value]
         --json: [flag]
+        --nemesis: [value]
+        --nemesis-interval: [value]
+        --no-shrink: [flag]
+        --rate: [value]
         --seed: [value]
+        --shrink: [flag]
+        --time-limit: [value]
+        --try: [= 1, value]
         --until: [value]
       run:
         '#1': [value]
@@ -300,7 +330,7 @@ declared:
         --as: [value]
         --course: ['= ', value]
         --json: [flag]
-        --language: [= python, choice javascript, choice python, value]
+        --language: [= python, choice go, choice java, choice javascript, choice python, choice rust, value]
         --live: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
       verify:
@@ -323,12 +353,16 @@ declared:
         '#1': [repeats, value]
         --availability: [value]
         --bin: [required, value]
+        --budget: [value]
         --clock: [choice real, choice virtual, value]
         --concurrency: [= 1n, value]
         --consistency-models: [= strict-serializable, value]
         --in-containers: [flag]
         --jail: [flag]
         --json: [flag]
+        --junit: [value]
+        --keep: [value]
+        --keep-going: [flag]
         --key-count: [value]
         --latency: [= 0, value]
         --latency-dist: [= constant, choice constant, choice exponential, choice uniform, value]
@@ -344,8 +378,10 @@ declared:
         --node-count: [value]
         --nodes: [value]
         --rate: [= 5, value]
+        --report: [value]
         --seed: [= 0, value]
         --seeds: [value]
+        --shrink: [flag]
         --test-count: [value]
         --time-limit: [= 60, value]
         --topology: [= grid, choice grid, choice line, choice total, choice tree, choice tree2, choice tree3, choice tree4, value]
@@ -376,13 +412,17 @@ declared:
       --name: [$SHOAL_CLUSTER, = default, value]
     play:
       '#1': [required, value]
+      --allow-local: [flag]
+      --budget: [value]
       --json: [flag]
       --junit: [value]
       --keep: [value]
+      --keep-going: [flag]
       --name: [value]
       --python: [value]
       --report: [value]
       --seed: [= 0, value]
+      --seeds: [value]
     ps:
       --all: [flag]
       --json: [flag]
@@ -412,18 +452,24 @@ declared:
         --json: [flag]
     sim:
       '#1': [required, value]
+      --budget: [value]
       --debug: [flag]
+      --guest: [flag]
       --insecure: [flag]
       --json: [flag]
       --junit: [value]
       --keep: [value]
+      --keep-going: [flag]
+      --name: [value]
       --on: ['= ', value]
       --python: [value]
       --reconvergence: [flag]
+      --replay: [value]
       --report: [value]
       --seed: [= 0, value]
       --seeds: [value]
       --shrink: [flag]
+      --stop-at: [value]
       --trace: [value]
       --without: [repeats, value]
     status:
@@ -439,6 +485,18 @@ declared:
       '#2': [required, value]
       --json: [flag]
       --name: [$SHOAL_CLUSTER, = default, value]
+    try:
+      '#1': [repeats, value]
+      --budget: [= 1h, value]
+      --fail-on: [= broken, choice broken, choice fails, choice hangs, value]
+      --in: ['= ', value]
+      --json: [flag]
+      --junit: [value]
+      --python: [value]
+      --report: [value]
+      --scenarios: [= shoal-try, value]
+      --service: [repeats, value]
+      --settle: [= 30s, value]
     up:
       --block: [value]
       --broker: [value]
@@ -484,6 +542,9 @@ declared:
         .: [is array, required]
         '[]':
           .: [is object]
+          after:
+            .: [is array]
+            '[]': [is string]
           conditions:
             .: [is array, required]
             '[]':
@@ -503,6 +564,7 @@ declared:
                 .: [is object]
               contains: [= "", is string]
               fact: [= "", is string]
+              hint: [= "", is string]
               inspect: *id004
               invariants:
                 .: [is array]
@@ -510,7 +572,7 @@ declared:
               is: [is boolean, is integer, is null, is string]
               is_not: [is boolean, is integer, is null, is string]
               run: [= "", is string]
-              steps: &id016
+              steps: &id017
                 .: [is array]
                 '[]':
                   .: [is object]
@@ -544,7 +606,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do bandwidth: &id023
+                  do bandwidth: &id025
                     at: [is string, required]
                     bits_per_second: [is number, required]
                     containers:
@@ -602,6 +664,19 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
+                  do command:
+                    at: [is string, required]
+                    command:
+                      .: [is array, required]
+                      '[]': [is string]
+                    container: [is string, required]
+                    for: [is string]
+                    id: [= "", is string]
+                    optional: [= false, is boolean]
+                    timeout: [is null, is string]
+                    undo:
+                      .: [is array]
+                      '[]': [is string]
                   do connect: &id007
                     at: [is string, required]
                     container: [is string, required]
@@ -636,13 +711,14 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do create-network: &id024
+                  do create-network: &id026
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                    network: &id014
+                    network: &id015
                       .: [is object]
+                      alias: [= "", is string]
                       driver: [= "overlay", is string]
                       enable_ipv4: [= true, is boolean]
                       enable_ipv6: [= false, is boolean]
@@ -650,6 +726,9 @@ declared:
                       gateway6: [= "", is string]
                       ingress: [= false, is boolean]
                       internal: [= false, is boolean]
+                      ipam_options:
+                        '*': [is string]
+                        .: [is object]
                       'on':
                         .: [is array]
                         '[]': [is string]
@@ -701,7 +780,7 @@ declared:
                         .: [is array]
                         '[]': [is string]
                       replicas: [is integer, is null]
-                      restart_policy: &id015
+                      restart_policy: &id016
                         .: [is null, is object]
                         condition: [= "any", choice any, choice none, choice on-failure]
                         delay: [is string]
@@ -721,6 +800,13 @@ declared:
                       stop_grace_period: [is string]
                       update_config: *id006
                       user: [= "", is string]
+                  do damage: &id029
+                    at: [is string, required]
+                    container: [is string, required]
+                    file: [is string, required]
+                    flip: [= 0, is integer]
+                    id: [= "", is string]
+                    truncate: [= 0, is integer]
                   do delay:
                     at: [is string, required]
                     containers:
@@ -763,20 +849,27 @@ declared:
                   do duplicate: *id008
                   do exec:
                     at: [is string, required]
+                    background: [= false, is boolean]
+                    blocks: [= false, is boolean]
                     code: [= 0, is integer]
                     command:
                       .: [is array, required]
                       '[]': [is string]
-                    container: [is string, required]
+                    container: [= "", is string]
+                    folder: [= "", is string]
                     id: [= "", is string]
+                    local: [= false, is boolean]
+                    may_fail: [= false, is boolean]
                     prints: [= "", is string]
                     prints_exactly: [is null, is string]
+                    timeout: [is null, is string]
                     within: [is string]
                   do expect:
                     addresses:
                       .: [is array, is null]
                       '[]': [is string]
                     at: [is string, required]
+                    body: [is null, is string]
                     converged: [= false, is boolean]
                     drops:
                       .: [is array]
@@ -784,6 +877,7 @@ declared:
                     fetches: [= "", is string]
                     from: [= "", is string]
                     id: [= "", is string]
+                    method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
                     no_drops:
                       .: [is array]
                       '[]': [is string]
@@ -794,6 +888,9 @@ declared:
                     resolves: [= "", is string]
                     running: [is integer, is null]
                     service: [= "", is string]
+                    status:
+                      .: [is array, is integer, is null]
+                      '[]': [is integer]
                     task_error: [= "", is string]
                     throughput: [= 0.0, is number]
                     to: [= "", is string]
@@ -809,11 +906,56 @@ declared:
                   do kill:
                     at: [is string, required]
                     container: [= "", is string]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    disk: [= "strict", choice ext4, choice strict]
                     for: [is string]
                     id: [= "", is string]
+                    new_address: [= false, is boolean]
                     node: [= "", is string]
+                    nodes:
+                      .: [choice all, choice majority, choice minority, choice one, is array]
+                      '[]': [is string]
                     optional: [= false, is boolean]
-                  do loss: &id027
+                    pick: [choice all, choice majority, choice minority, choice one, is null]
+                    point:
+                      .: [is null, is object]
+                      call: [choice create, choice remove, choice rename, choice sync, choice truncate, is null]
+                      file: [= "", is string]
+                      nth: [is integer, is null]
+                      when: [choice after, choice before, is null]
+                      within: [is string]
+                    power: [= false, is boolean]
+                  do lose-reply: &id030
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    direction: [= "both", choice both, choice incoming, choice outgoing]
+                    for: [is string, required]
+                    id: [= "", is string]
+                    networks:
+                      .: [is array]
+                      '[]': [is string]
+                    'on':
+                      .: [is array]
+                      '[]': [is string]
+                    peers:
+                      .: [is array]
+                      '[]': [is string]
+                    planes: *id005
+                    ports:
+                      .: [is array]
+                      '[]': [is integer]
+                    protocols:
+                      .: [is array]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    request: [is string, required]
+                    to:
+                      .: [is array]
+                      '[]': [is string]
+                  do loss: &id031
                     at: [is string, required]
                     burst: [= 1.0, is number]
                     containers:
@@ -842,7 +984,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do mtu: &id028
+                  do mtu: &id032
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -878,7 +1020,7 @@ declared:
                       '[]': [is string]
                     direction: [= "both", choice both, choice incoming, choice outgoing]
                     flap: [is string]
-                    flows: [= "all", choice all, choice established, choice new]
+                    flows: [= "all", choice all, choice established, choice new, choice payload]
                     for: [is string, required]
                     groups:
                       .: [is array]
@@ -904,17 +1046,25 @@ declared:
                     protocols:
                       .: [is array]
                       '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    shape: [choice bridge, choice ring, is null]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do pause: &id029
+                  do pause: &id033
                     at: [is string, required]
                     container: [= "", is string]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
                     for: [is string, required]
                     id: [= "", is string]
                     node: [= "", is string]
+                    nodes:
+                      .: [choice all, choice majority, choice minority, choice one, is array]
+                      '[]': [is string]
                     optional: [= false, is boolean]
-                  do port-dead: &id030
+                    pick: [choice all, choice majority, choice minority, choice one, is null]
+                  do port-dead: &id034
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -947,13 +1097,13 @@ declared:
                     container: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
-                  do remove-network: &id031
+                  do remove-network: &id035
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
                     'on': [is string, required]
-                  do remove-node: &id032
+                  do remove-node: &id036
                     at: [is string, required]
                     fails: [= "", is string]
                     force: [= false, is boolean]
@@ -995,15 +1145,22 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do restart: &id033
+                  do restart: &id037
                     at: [is string, required]
                     container: [= "", is string]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
                     id: [= "", is string]
                     loses_files: [= false, is boolean]
                     node: [= "", is string]
+                    nodes:
+                      .: [choice all, choice majority, choice minority, choice one, is array]
+                      '[]': [is string]
                     optional: [= false, is boolean]
+                    pick: [choice all, choice majority, choice minority, choice one, is null]
                   do rollback: *id010
-                  do run: &id034
+                  do run: &id038
                     at: [is string, required]
                     container:
                       .: [is object, required]
@@ -1039,7 +1196,7 @@ declared:
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                  do scale: &id035
+                  do scale: &id039
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
@@ -1074,17 +1231,24 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do start: &id036
+                  do start: &id040
                     at: [is string, required]
                     container: [= "", is string]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
                     id: [= "", is string]
                     node: [= "", is string]
+                    nodes:
+                      .: [choice all, choice majority, choice minority, choice one, is array]
+                      '[]': [is string]
                     optional: [= false, is boolean]
+                    pick: [choice all, choice majority, choice minority, choice one, is null]
                   do stop:
                     at: [is string, required]
                     container: [is string, required]
                     id: [= "", is string]
-                  do store-member-lost: &id037
+                  do store-member-lost: &id041
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1114,7 +1278,7 @@ declared:
                       '[]': [is string]
                   do store-slow: *id011
                   do store-unavailable: *id009
-                  do update-node: &id038
+                  do update-node: &id042
                     at: [is string, required]
                     availability: [choice active, choice drain, choice pause, is null]
                     fails: [= "", is string]
@@ -1150,51 +1314,80 @@ declared:
                       '[]': [is string]
                     count: [is integer, is null]
                     id: [= "", is string]
+                    optional: [= false, is boolean]
                     until: [is string, required]
                     within: [is string]
                   do watch-stalled: *id009
-              traffic: &id017
+              traffic: &id018
                 .: [is array]
                 '[]':
                   .: [is object]
                   acquire: &id013
-                    .: [is array, is null, is object]
+                    .: [is array, is null, is object, is string]
                     '[]': [is string]
                     command:
-                      .: [is array, required]
+                      .: [is array, is string, required]
                       '[]': [is string]
                     failed: [= "", is string]
                     ok: [= "", is string]
                     values: [= "", is string]
                   add: *id013
+                  append: *id013
+                  appends: [is integer, is null]
+                  begin: *id013
+                  body: [is null, is string]
                   cas: *id013
+                  client:
+                    .: [is array, is null, is object]
+                    '[]': [is string]
+                    command:
+                      .: [is array, required]
+                      '[]': [is string]
+                    echo: [= "", is string]
                   clients: [is integer, is null]
+                  commit: *id013
                   dequeue: *id013
                   enqueue: *id013
                   every: [is null, is string]
                   from:
                     .: [is array, is string, required]
                     '[]': [is string]
+                  isolation: [choice read-committed, choice read-uncommitted, choice repeatable-read, choice serializable, choice snapshot-isolation, choice strict-serializable,
+                    choice strong-session-serializable, choice strong-session-snapshot-isolation, choice strong-snapshot-isolation, is null]
+                  keys: [is integer, is null]
                   kind: [= "ping", choice fetch, choice ping, choice resolve]
-                  may_lose: [is integer, is null]
-                  model: [= "", 'choice ', choice cas-register, choice counter, choice lock, choice queue, choice register, choice set]
+                  latency:
+                    '*': [is string]
+                    .: [is object]
+                  may_differ: [is boolean, is null]
+                  may_lose: [is integer, is null, is string]
+                  may_stay_broken: [= false, is boolean]
+                  method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
+                  model: &id014 [= "", 'choice ', choice cas-register, choice counter, choice list-append, choice lock, choice log, choice queue, choice register,
+                    choice set, choice total-queue]
+                  pause: [is null, is string]
                   read: *id013
                   reads: [is null, is number]
+                  recovery: [is null, is string]
                   release: *id013
+                  rollback: *id013
                   settle: [is null, is string]
+                  status:
+                    .: [is array, is integer, is null]
+                    '[]': [is integer]
                   timeout: [is null, is string]
                   to: [= "", is string]
                   write: *id013
-              why: [is string, required]
+              why: [= "", is string]
               without:
                 .: [is array, is null]
-                '[]': [choice aborted read, choice backwards, choice broken program, choice contradicting lists, choice contradiction, choice doubled append, choice
-                    doubled id, choice doubled message, choice doubled value, choice doubled write, choice failed write that happened, choice flood, choice impossible
-                    answer, choice impossible sum, choice intermediate read, choice invented value, choice item dequeued twice, choice lost append, choice lost item,
-                  choice lost message, choice lost value, choice lost write, choice malformed answer, choice missing value, choice no answer, choice not available,
-                  choice not strict-serializable, choice own write ignored, choice printed, choice printed too often, choice printed too seldom, choice refused value,
-                  choice removed element, choice skipped message, choice stale value, choice two holders, choice two messages, choice two senders, choice unexpected
-                    answer, choice value from nowhere, choice wrong echo, choice wrong order, choice wrong sum]
+                '[]': [choice aborted read, choice anomaly, choice backwards, choice broken program, choice broken rule, choice contradicting lists, choice contradiction,
+                  choice doubled append, choice doubled id, choice doubled message, choice doubled value, choice doubled write, choice failed write that happened,
+                  choice flood, choice impossible answer, choice impossible sum, choice intermediate read, choice invented value, choice item dequeued twice, choice
+                    lost append, choice lost item, choice lost message, choice lost value, choice lost write, choice malformed answer, choice missing value, choice
+                    no answer, choice not available, choice not strict-serializable, choice own write ignored, choice printed, choice printed too often, choice printed
+                    too seldom, choice refused value, choice removed element, choice skipped message, choice stale value, choice two holders, choice two messages,
+                  choice two senders, choice unexpected answer, choice value from nowhere, choice wrong echo, choice wrong order, choice wrong sum]
           name: [is string, required]
           needs:
             .: [is array]
@@ -1207,22 +1400,38 @@ declared:
           .: [is array]
           '[]':
             .: [is object]
+            command:
+              .: [is array]
+              '[]': [is string]
             containers:
               .: [is array]
               '[]': [is string]
-            do: &id018
-              .: [is array, required]
-              '[]': [choice clock-skew, choice delay, choice duplicate, choice full-disk, choice kill, choice lose-files, choice loss, choice one-way, choice partition,
-                choice pause, choice reorder, choice restart, choice slow-disk]
-            every: [is array, required]
-            for: [is array, required]
+            do: &id019
+              .: [is array]
+              '[]': [choice auto, choice bridge, choice clock-skew, choice command, choice delay, choice duplicate, choice full-disk, choice kill, choice lose-files,
+                choice loss, choice one-way, choice partition, choice pause, choice reorder, choice restart, choice ring, choice slow-disk]
+            every: [is array]
+            for: [is array]
             from: [is string]
             nodes:
               .: [is array]
               '[]': [is string]
-            until: [is string, required]
-        compose: [= "", is string]
-        containers: &id019
+            pick:
+              .: [is array, is null]
+              '[]': [choice all, choice majority, choice minority, choice one]
+            runs_in: [= "", is string]
+            undo:
+              .: [is array]
+              '[]': [is string]
+            until: [is null, is string]
+            without: &id020
+              .: [is array]
+              '[]': [choice bridge, choice command, choice crash-point, choice delay, choice kill, choice loss, choice one-way, choice partition, choice pause, choice
+                  power-failure, choice restart, choice slow-disk]
+        compose:
+          .: [= "", is array, is string]
+          '[]': [is string]
+        containers: &id021
           '*':
             .: [is object]
             address: [= "", is string]
@@ -1263,7 +1472,7 @@ declared:
         invariants:
           .: [is array]
           '[]': [is string]
-        judge: &id020
+        judge: &id022
           .: [is array]
           '[]':
             .: [is object]
@@ -1273,11 +1482,20 @@ declared:
               .: [is array]
               '[]': [is string]
             counted: [= "containers", choice containers, choice lines]
-            model: [= "", 'choice ', choice cas-register, choice counter, choice lock, choice queue, choice register, choice set]
+            model: *id014
             printed: [= "", is string]
         lasts: [is string]
-        networks: &id021
-          '*': *id014
+        may_crash:
+          .: [= false, is array, is boolean]
+          '[]': [is string]
+        may_exit:
+          .: [= true, is array, is boolean]
+          '[]': [is string]
+        may_stay_down:
+          .: [= false, is array, is boolean]
+          '[]': [is string]
+        networks: &id023
+          '*': *id015
           .: [is object]
         nodes: [= 3, is integer]
         place:
@@ -1315,7 +1533,7 @@ declared:
               .: [is array]
               '[]': [is string]
             replicas: [is integer, is null]
-            restart_policy: *id015
+            restart_policy: *id016
             rollback_config: *id006
             secrets:
               '*': [is string]
@@ -1327,9 +1545,26 @@ declared:
         settings:
           '*': [is string]
           .: [is object]
-        timeline: *id016
+        settle: [is null, is string]
+        setup:
+          .: [is array]
+          '[]':
+            .: [is object]
+            command:
+              .: [is array, required]
+              '[]': [is string]
+            containers:
+              .: [is array, required]
+              '[]': [is string]
+            within: [is string]
+        timeline: *id017
         title: [is string, required]
-        traffic: *id017
+        traffic: *id018
+        variables:
+          '*':
+            .: [is array]
+            '[]': [is integer, is string]
+          .: [is object]
         watch:
           '*':
             .: [is object]
@@ -1340,7 +1575,10 @@ declared:
               .: [is array, required]
               '[]': [is string]
             every: [is string]
+            never_falls: [= false, is boolean]
             pattern: [= "", is string]
+            same_at_end: [= false, is boolean]
+            timeout: [is string]
           .: [is object]
       facts:
         '*': [is string]
@@ -1348,19 +1586,36 @@ declared:
       hints:
         .: [is array]
         '[]': [is string]
+      promises:
+        '*': [is string]
+        .: [is object]
+      readable:
+        .: [is array]
+        '[]': [is string]
       runs:
         '*':
           .: [is object]
+          clients: [= 0, is integer]
+          last_requests: [= "", is string]
           latency: [is string]
           nemesis:
             .: [is array]
-            '[]': [choice crash, choice duplicate, choice loss, choice one-way, choice partition, choice pause]
+            '[]': [choice clock-skew, choice crash, choice crash-point, choice duplicate, choice hold, choice late-copy, choice latency, choice loss, choice lull,
+              choice one-way, choice partition, choice partition-point, choice pause, choice pause-point, choice retry]
           nemesis_interval: [is string]
           nodes: [= 3, is integer]
+          observe:
+            .: [is array]
+            '[]': [is string]
           one_sender:
             '*': [is string]
             .: [is object]
           rate: [= 5.0, is number]
+          recovery: [is string]
+          requests: [= "", is string]
+          rule:
+            .: [= "", is array, is string]
+            '[]': [is string]
           script:
             .: [is array]
             '[]':
@@ -1371,11 +1626,13 @@ declared:
                 at: [is string]
                 background: [= false, is boolean]
                 body: [is object, required]
+                client: [= "", is string]
                 every: [is string]
                 fails: [= false, is boolean]
                 final: [= false, is boolean]
                 for: [is string]
                 from: [= "", is string]
+                hint: [= "", is string]
                 nodes:
                   .: [is array]
                   '[]': [is string]
@@ -1395,6 +1652,7 @@ declared:
                 at: [is string]
                 body: [is object, required]
                 every: [is string]
+                hint: [= "", is string]
                 name: [is string, required]
                 nodes:
                   .: [is array]
@@ -1406,6 +1664,12 @@ declared:
                 silent: [= "", is string]
                 why: [= "", is string]
                 within: [is string, required]
+              do halt:
+                at: [is string]
+                nodes:
+                  .: [is array]
+                  '[]': [is string]
+                skip: [= 0, is integer]
               do heal:
                 at: [is string]
               do kill:
@@ -1445,8 +1709,16 @@ declared:
                 at: [is string]
                 for: [is string, required]
           services: [= false, is boolean]
+          sizes:
+            .: [is array]
+            '[]':
+              .: [is object]
+              clients: [is integer, is null]
+              nodes: [is integer, is null]
+              rate: [is null, is number]
           time_limit: [is string]
           topology: [= "grid", choice grid, choice line, choice total, choice tree2, choice tree3, choice tree4]
+          tries: [= 1, is integer]
           workload: [= "echo", is string]
         .: [is object]
       silent: [= "", is string]
@@ -1463,19 +1735,32 @@ declared:
         .: [is array]
         '[]':
           .: [is object]
+          command:
+            .: [is array]
+            '[]': [is string]
           containers:
             .: [is array]
             '[]': [is string]
-          do: *id018
-          every: [is array, required]
-          for: [is array, required]
+          do: *id019
+          every: [is array]
+          for: [is array]
           from: [= "0s", is string]
           nodes:
             .: [is array]
             '[]': [is string]
-          until: [is string, required]
-      compose: [= "", is string]
-      containers: *id019
+          pick:
+            .: [is array, is null]
+            '[]': [choice all, choice majority, choice minority, choice one]
+          runs_in: [= "", is string]
+          undo:
+            .: [is array]
+            '[]': [is string]
+          until: [is null, is string]
+          without: *id020
+      compose:
+        .: [= "", is array, is string]
+        '[]': [is string]
+      containers: *id021
       data:
         '*':
           .: [is array, is string]
@@ -1485,9 +1770,18 @@ declared:
       invariants:
         .: [is array]
         '[]': [is string]
-      judge: *id020
+      judge: *id022
       lasts: [= "0s", is string]
-      networks: *id021
+      may_crash:
+        .: [= false, is array, is boolean]
+        '[]': [is string]
+      may_exit:
+        .: [= true, is array, is boolean]
+        '[]': [is string]
+      may_stay_down:
+        .: [= false, is array, is boolean]
+        '[]': [is string]
+      networks: *id023
       nodes: [= 3, is integer]
       place:
         '*':
@@ -1512,7 +1806,7 @@ declared:
             '*': [is string]
             .: [is object]
           files: [= "", is string]
-          healthcheck: &id025
+          healthcheck: &id027
             .: [is null, is object]
             interval: [= "30s", is string]
             retries: [= 3, is integer]
@@ -1530,13 +1824,13 @@ declared:
             .: [is array]
             '[]': [is string]
           replicas: [is integer, is null]
-          restart_policy: &id026
+          restart_policy: &id028
             .: [is null, is object]
             condition: [= "any", choice any, choice none, choice on-failure]
             delay: [= "5s", is string]
             max_attempts: [= 0, is integer]
             window: [= "0s", is string]
-          rollback_config: &id022
+          rollback_config: &id024
             .: [is null, is object]
             delay: [= "0s", is string]
             failure_action: [= "pause", choice continue, choice pause, choice rollback]
@@ -1548,18 +1842,30 @@ declared:
             '*': [is string]
             .: [is object]
           stop_grace_period: [= "10s", is string]
-          update_config: *id022
+          update_config: *id024
           user: [= "", is string]
         .: [is object]
       settings:
         '*': [is string]
         .: [is object]
+      settle: [is null, is string]
+      setup:
+        .: [is array]
+        '[]':
+          .: [is object]
+          command:
+            .: [is array, required]
+            '[]': [is string]
+          containers:
+            .: [is array, required]
+            '[]': [is string]
+          within: [= "30s", is string]
       timeline:
         .: [is array]
         '[]':
           .: [is object]
           do backends-kept: *id009
-          do bandwidth: *id023
+          do bandwidth: *id025
           do clock-skew:
             at: [is string, required]
             containers:
@@ -1589,9 +1895,22 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
+          do command:
+            at: [is string, required]
+            command:
+              .: [is array, required]
+              '[]': [is string]
+            container: [is string, required]
+            for: [= "0s", is string]
+            id: [= "", is string]
+            optional: [= false, is boolean]
+            timeout: [is null, is string]
+            undo:
+              .: [is array]
+              '[]': [is string]
           do connect: *id007
           do corrupt: *id008
-          do create-network: *id024
+          do create-network: *id026
           do create-service:
             at: [is string, required]
             fails: [= "", is string]
@@ -1614,7 +1933,7 @@ declared:
                 '*': [is string]
                 .: [is object]
               files: [= "", is string]
-              healthcheck: *id025
+              healthcheck: *id027
               image: [= "alpine", is string]
               max_replicas_per_node: [= 0, is integer]
               mode: [= "replicated", choice global, choice replicated]
@@ -1626,14 +1945,15 @@ declared:
                 .: [is array]
                 '[]': [is string]
               replicas: [is integer, is null]
-              restart_policy: *id026
-              rollback_config: *id022
+              restart_policy: *id028
+              rollback_config: *id024
               secrets:
                 '*': [is string]
                 .: [is object]
               stop_grace_period: [= "10s", is string]
-              update_config: *id022
+              update_config: *id024
               user: [= "", is string]
+          do damage: *id029
           do delay:
             at: [is string, required]
             containers:
@@ -1676,20 +1996,27 @@ declared:
           do duplicate: *id008
           do exec:
             at: [is string, required]
+            background: [= false, is boolean]
+            blocks: [= false, is boolean]
             code: [= 0, is integer]
             command:
               .: [is array, required]
               '[]': [is string]
-            container: [is string, required]
+            container: [= "", is string]
+            folder: [= "", is string]
             id: [= "", is string]
+            local: [= false, is boolean]
+            may_fail: [= false, is boolean]
             prints: [= "", is string]
             prints_exactly: [is null, is string]
+            timeout: [is null, is string]
             within: [= "0s", is string]
           do expect:
             addresses:
               .: [is array, is null]
               '[]': [is string]
             at: [is string, required]
+            body: [is null, is string]
             converged: [= false, is boolean]
             drops:
               .: [is array]
@@ -1697,6 +2024,7 @@ declared:
             fetches: [= "", is string]
             from: [= "", is string]
             id: [= "", is string]
+            method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
             no_drops:
               .: [is array]
               '[]': [is string]
@@ -1707,6 +2035,9 @@ declared:
             resolves: [= "", is string]
             running: [is integer, is null]
             service: [= "", is string]
+            status:
+              .: [is array, is integer, is null]
+              '[]': [is integer]
             task_error: [= "", is string]
             throughput: [= 0.0, is number]
             to: [= "", is string]
@@ -1722,12 +2053,30 @@ declared:
           do kill:
             at: [is string, required]
             container: [= "", is string]
+            containers:
+              .: [is array]
+              '[]': [is string]
+            disk: [= "strict", choice ext4, choice strict]
             for: [= "0s", is string]
             id: [= "", is string]
+            new_address: [= false, is boolean]
             node: [= "", is string]
+            nodes:
+              .: [choice all, choice majority, choice minority, choice one, is array]
+              '[]': [is string]
             optional: [= false, is boolean]
-          do loss: *id027
-          do mtu: *id028
+            pick: [choice all, choice majority, choice minority, choice one, is null]
+            point:
+              .: [is null, is object]
+              call: [choice create, choice remove, choice rename, choice sync, choice truncate, is null]
+              file: [= "", is string]
+              nth: [is integer, is null]
+              when: [choice after, choice before, is null]
+              within: [= "10s", is string]
+            power: [= false, is boolean]
+          do lose-reply: *id030
+          do loss: *id031
+          do mtu: *id032
           do name-server-silent: *id009
           do partition:
             at: [is string, required]
@@ -1736,7 +2085,7 @@ declared:
               '[]': [is string]
             direction: [= "both", choice both, choice incoming, choice outgoing]
             flap: [= "0s", is string]
-            flows: [= "all", choice all, choice established, choice new]
+            flows: [= "all", choice all, choice established, choice new, choice payload]
             for: [is string, required]
             groups:
               .: [is array]
@@ -1762,18 +2111,19 @@ declared:
             protocols:
               .: [is array]
               '[]': [choice esp, choice icmp, choice tcp, choice udp]
+            shape: [choice bridge, choice ring, is null]
             to:
               .: [is array]
               '[]': [is string]
-          do pause: *id029
-          do port-dead: *id030
+          do pause: *id033
+          do port-dead: *id034
           do remove:
             at: [is string, required]
             container: [is string, required]
             fails: [= "", is string]
             id: [= "", is string]
-          do remove-network: *id031
-          do remove-node: *id032
+          do remove-network: *id035
+          do remove-node: *id036
           do remove-service: *id010
           do reorder:
             at: [is string, required]
@@ -1804,20 +2154,20 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do restart: *id033
+          do restart: *id037
           do rollback: *id010
-          do run: *id034
-          do scale: *id035
+          do run: *id038
+          do scale: *id039
           do slow-node: *id011
-          do start: *id036
+          do start: *id040
           do stop:
             at: [is string, required]
             container: [is string, required]
             id: [= "", is string]
-          do store-member-lost: *id037
+          do store-member-lost: *id041
           do store-slow: *id011
           do store-unavailable: *id009
-          do update-node: *id038
+          do update-node: *id042
           do update-service:
             at: [is string, required]
             command:
@@ -1831,7 +2181,7 @@ declared:
               .: [is object]
             fails: [= "", is string]
             force: [= false, is boolean]
-            healthcheck: *id025
+            healthcheck: *id027
             id: [= "", is string]
             image: [= "", is string]
             'on': [= "", is string]
@@ -1843,11 +2193,17 @@ declared:
               '[]': [is string]
             count: [is integer, is null]
             id: [= "", is string]
+            optional: [= false, is boolean]
             until: [is string, required]
             within: [= "1m", is string]
           do watch-stalled: *id009
       title: [is string, required]
-      traffic: *id017
+      traffic: *id018
+      variables:
+        '*':
+          .: [is array]
+          '[]': [is integer, is string]
+        .: [is object]
       watch:
         '*':
           .: [is object]
@@ -1858,13 +2214,16 @@ declared:
             .: [is array, required]
             '[]': [is string]
           every: [= "1s", is string]
+          never_falls: [= false, is boolean]
           pattern: [= "", is string]
+          same_at_end: [= false, is boolean]
+          timeout: [= "5s", is string]
         .: [is object]
     telemetry:
       .: [is object]
       action: [is string, required]
       at: [is null, is string, required]
-      calls: &id039
+      calls: &id043
         .: [is array]
         '[]':
           .: [is object]
@@ -1924,7 +2283,7 @@ declared:
       sequence: [is integer, required]
       started: [is string, required]
       status: [choice offline, choice online, required]
-      store: *id039
+      store: *id043
       store_connected: [= false, is boolean]
       tasks:
         '*':
@@ -1949,13 +2308,13 @@ declared:
     incident list: [address-exhaustion, blocked-data-port, blocked-esp, dead-backend, duplicate-addresses, frozen-host, ghost-endpoints, ingress-overlap, keys-out-of-step,
       label-without-effect, manager-not-demoted, mtu-black-hole, stale-dns, stale-forwarding, stale-udp-flow, update-without-health-check]
     lab list: [01-pieces, 02-bridge, 03-ports, 04-names, 05-overlay, 06-services, 07-macvlan, 08-broken, 09-ids, 10-broadcast, 11-counter, 12-membership, 13-log,
-      14-raft]
+      14-raft, 15-rpc, 16-causal, 17-quorum, 18-commit, 19-routing, 20-ipv6]
     pytest11: [shoal]
     scenario list-invariants: [apart, balanced, cuts, frames, given-once, held, leaks, led, linear, members, names, replicas, secrets, tables, views]
-    scenario list-steps: [backends-kept, bandwidth, clock-skew, connect, corrupt, create-network, create-service, delay, disconnect, disk, duplicate, exec, expect,
-      flows-kept, heal, kill, loss, mtu, name-server-silent, partition, pause, port-dead, remove, remove-network, remove-node, remove-service, reorder, restart, rollback,
-      run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable, update-node, update-service, wait, watch-stalled]
-  pytest_plugin: [--live, --seeds, '@pytest.mark.swarm', swarm, swarm_seed]
+    scenario list-steps: [backends-kept, bandwidth, clock-skew, command, connect, corrupt, create-network, create-service, damage, delay, disconnect, disk, duplicate,
+      exec, expect, flows-kept, heal, kill, lose-reply, loss, mtu, name-server-silent, partition, pause, port-dead, remove, remove-network, remove-node, remove-service,
+      reorder, restart, rollback, run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable, update-node, update-service, wait, watch-stalled]
+  pytest_plugin: [--live, --seeds, --shoal-live, --shoal-seeds, '@pytest.mark.swarm', swarm, swarm_seed]
   python:
     shoal:
       .: [Refused, Undecided]
@@ -1996,11 +2355,12 @@ declared:
         .: [at, container, text]
       Outcome:
         ():
+          apart: ['#5', = None]
           code: ['#1', required]
           is_late: ['#4', = False]
           is_unsent: ['#3', = False]
           text: ['#2', required]
-        .: [code, is_late, is_unsent, text]
+        .: [apart, code, is_late, is_unsent, streams, text]
       Swarm:
         .: [containers, faults, finish, heal, hosts, is_simulated, logs, now, random, seed, story, verdict]
         compose:
@@ -2081,28 +2441,44 @@ declared:
             model: ['#1', required]
       live:
         ():
+          .: ['**']
           name: ['#1', = '']
           nodes: ['#2', = 3]
           recovery: [= None]
           seed: ['#3', = 0]
       play:
         ():
+          guest: [= False]
           live: [= False]
           scenario: ['#1', required]
           seed: ['#2', = 0]
         ->:
-          .: [as_json, is object, verdict]
-          answers: &id045
+          .: [as_json, is object, risks, verdict]
+          allowed:
+            .: [is array]
+            '[]': [is string]
+          answers: &id051
             .: [is array]
             '[]':
               .: [is object]
               at: [is number]
               container: [is string]
+              is_slow: [is boolean]
               ok: [is boolean]
               said: [is string]
               until: [is number]
               watch: [is string]
-          broken: &id040
+          assertions:
+            .: [is array]
+            '[]':
+              .: [is object]
+              is_broken: [is boolean]
+              is_reached: [is boolean]
+              kind: [is string]
+              location: [is string]
+              message: [is string]
+              must_be_reached: [is boolean]
+          broken: &id044
             .: [is array]
             '[]':
               .: [is object]
@@ -2115,7 +2491,9 @@ declared:
                   at: [is number]
                   what: [is string]
                   who: [is string]
+              judged_as: [is string]
               kind: [is string]
+              labelled: [is string]
               name: [is string]
               packets:
                 .: [is array]
@@ -2134,10 +2512,11 @@ declared:
               sentence: [is string]
               subject: [is string]
               text: [is string]
+          engine_reason: [is string]
           errors:
             .: [is array]
             '[]': [is string]
-          failures: *id040
+          failures: *id044
           faults:
             .: [is array]
             '[]':
@@ -2152,15 +2531,32 @@ declared:
               is_drawn: [is boolean]
               is_lower_bound: [is boolean]
               is_over: [is boolean]
+              kind: [is string]
               matched: [is integer]
+              met_working_system: [is boolean, is null]
               notes:
                 .: [is array]
                 '[]': [is string]
               step: [is integer]
               swarm_hits: [is integer]
-              unit: [choice DNS message, choice call, choice clock reading, choice container, choice disk call, choice node, choice packet, choice store member]
+              unit: [choice DNS message, choice call, choice clock reading, choice container, choice disk call, choice file, choice node, choice packet, choice store
+                  member]
               unreached: [is string]
               what: [is string]
+          guest:
+            .: [is null, is object]
+            calls: [is integer]
+            date: [is integer]
+            fingerprint: [is string]
+            first_forced: [is string]
+            forced: [is integer]
+            has_repeated: [is boolean]
+            id: [is string]
+            inputs:
+              '*': [is string]
+              .: [is object]
+            mode: [is string]
+            output: [is string]
           headline: [is string]
           lasted_s: [is number]
           messages:
@@ -2174,6 +2570,16 @@ declared:
               times: [is integer]
               what: [is string]
           moments: [is integer]
+          new_output:
+            .: [is array]
+            '[]':
+              .: [is object]
+              at: [is number]
+              what: [is string]
+              who: [is string]
+          notes:
+            .: [is array]
+            '[]': [is string]
           passed: [is boolean]
           printed:
             .: [is array]
@@ -2252,11 +2658,13 @@ declared:
               ended: [is number]
               is_skipped: [is boolean]
               kind: [is string]
+              late_s: [is number]
               number: [is integer]
               problem: [is string]
               said: [is string]
               subject: [is string]
               what: [is string]
+              why_late: [is string]
           story:
             .: [is array]
             '[]':
@@ -2264,7 +2672,44 @@ declared:
               at: [is number]
               what: [is string]
               who: [is string]
+          stubs:
+            .: [is array]
+            '[]': [is string]
           title: [is string]
+          traffic:
+            .: [is array]
+            '[]':
+              .: [is object]
+              faults:
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  after: &id045
+                    .: [is null, is object]
+                    error_rate: [is number]
+                    failed: [is integer]
+                    p50_s: [is number]
+                    p95_s: [is number]
+                    p99_s: [is number]
+                    requests: [is integer]
+                  at: [is number]
+                  before: *id045
+                  during: *id045
+                  step: [is integer]
+                  what: [is string]
+              name: [is string]
+              total:
+                .: [is object]
+                error_rate: [is number]
+                failed: [is integer]
+                p50_s: [is number]
+                p95_s: [is number]
+                p99_s: [is number]
+                requests: [is integer]
+              traffic: [is integer]
+          troubles:
+            .: [is array]
+            '[]': [is string]
           undecided:
             .: [is array]
             '[]': [is string]
@@ -2273,8 +2718,45 @@ declared:
             .: [is array]
             '[]':
               .: [is object]
+              allows:
+                .: [is array]
+                '[]': [is string]
+              anomalies:
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  is_forbidden: [is boolean]
+                  links:
+                    .: [is array]
+                    '[]': [is array]
+                  name: [is string]
+                  sentence: [is string]
+                  transactions:
+                    .: [is array]
+                    '[]': [is array]
+              basis:
+                .: [is null, is object]
+                containers:
+                  .: [is array]
+                  '[]': [is string]
+                down:
+                  .: [is array]
+                  '[]': [is string]
+                every_s: [is number]
+                has_final_reads: [is boolean]
+                has_leftovers: [is boolean]
+                is_excused: [is boolean]
+                isolation: [is string]
+                may_differ: [is boolean]
+                not_recovered:
+                  .: [is array]
+                  '[]': [is array]
+                settle_s: [is number]
+                stopped: [is string]
+                unsettled: [is string]
               began: [is number]
               confirmed: [is integer]
+              doubled: [is integer]
               ended: [is number]
               lost: [is integer, is null]
               model: [is string]
@@ -2285,7 +2767,7 @@ declared:
               operations:
                 .: [is array]
                 '[]':
-                  .: [argument, is object, result]
+                  .: [argument, is object, key, result]
                   began: [is number]
                   client: [is string]
                   container: [is string]
@@ -2295,15 +2777,25 @@ declared:
                   is_unreadable: [is boolean]
                   kind: [choice read, choice write]
                   outcome: [choice failed, choice ok, choice unknown]
-                  phase: [choice final, choice first, choice run]
+                  phase: [choice final, choice first, choice marker, choice run]
                   said: [is string]
+                  values: [is array, is null]
               outages:
                 .: [is array]
                 '[]':
                   .: [is object]
                   began: [is number]
                   ended: [is number]
+                  is_slow: [is boolean]
                   kind: [choice read, choice write]
+              risks:
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  after: [is integer]
+                  before: [is integer]
+                  during: [is integer]
+                  step: [is integer]
               sentence: [is string]
               verdict:
                 .: [is object]
@@ -2319,14 +2811,16 @@ declared:
                         at: [is number]
                         what: [is string]
                         who: [is string]
-                    kind: [choice aborted read, choice backwards, choice broken program, choice check, choice contradicting lists, choice contradiction, choice crash,
-                      choice doubled append, choice doubled id, choice doubled message, choice doubled value, choice doubled write, choice failed write that happened,
-                      choice flood, choice impossible answer, choice impossible sum, choice intermediate read, choice invariant, choice invented value, choice item
-                        dequeued twice, choice judge, choice lost append, choice lost item, choice lost message, choice lost value, choice lost write, choice malformed
-                        answer, choice missing value, choice no answer, choice not available, choice not strict-serializable, choice own write ignored, choice printed,
-                      choice printed too often, choice printed too seldom, choice recovery, choice refused value, choice removed element, choice skipped message,
-                      choice stale value, choice step, choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected
-                        answer, choice value from nowhere, choice wrong echo, choice wrong order, choice wrong sum]
+                    judged_as: [is string]
+                    kind: [choice aborted read, choice anomaly, choice assertion, choice backwards, choice broken program, choice broken rule, choice check, choice
+                        contradicting lists, choice contradiction, choice crash, choice doubled append, choice doubled id, choice doubled message, choice doubled
+                        value, choice doubled write, choice exit, choice failed write that happened, choice flood, choice impossible answer, choice impossible sum,
+                      choice intermediate read, choice invariant, choice invented value, choice item dequeued twice, choice judge, choice lost append, choice lost
+                        item, choice lost message, choice lost value, choice lost write, choice malformed answer, choice missing value, choice no answer, choice not
+                        available, choice not strict-serializable, choice own write ignored, choice printed, choice printed too often, choice printed too seldom,
+                      choice recovery, choice refused value, choice removed element, choice replicas differ, choice skipped message, choice stale value, choice step,
+                      choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected answer, choice value from nowhere,
+                      choice watch, choice wrong echo, choice wrong order, choice wrong sum]
                     operations:
                       .: [is array]
                       '[]':
@@ -2337,6 +2831,7 @@ declared:
                         function: [is string]
                         key: [is object]
                         outcome: [choice failed, choice ok, choice unknown]
+                        phase: [choice final, choice first, choice marker, choice run]
                         server: [is string]
                     packets:
                       .: [is array]
@@ -2360,13 +2855,14 @@ declared:
           world: [is string]
       simulated:
         ():
+          .: ['**']
           formed: [= True]
           nodes: ['#1', = 3]
           recovery: [= None]
           seed: ['#2', = 0]
           settings: ['#3', = None]
     shoal.judge:
-      .: [BadLine, HistoryFull, IMPOSSIBLE]
+      .: [BadLine, HistoryFull, IMPOSSIBLE, Undecided]
       Call:
         ():
           history: ['#1', required]
@@ -2376,7 +2872,7 @@ declared:
           ():
             result: ['#1', = None]
             server: ['#2', = '']
-      CasRegister: &id042
+      CasRegister: &id047
         ():
           initial: ['#1', = None]
         .: [initial, knows_clients, reads]
@@ -2414,13 +2910,14 @@ declared:
         ():
           at: ['#3', required]
           exchanges: ['#7', = ()]
+          judged_as: ['#9', = '']
           kind: ['#1', required]
           operations: ['#4', = ()]
           packets: ['#6', = ()]
           printed: ['#8', = ()]
           sentence: ['#2', required]
           subject: ['#5', = '']
-        .: [at, checker, exchanges, kind, name, operations, packets, printed, sentence, subject, text]
+        .: [at, checker, exchanges, judged_as, kind, labelled, name, operations, packets, printed, sentence, subject, text]
       History:
         ():
           clock: ['#1', required]
@@ -2446,7 +2943,20 @@ declared:
             function: ['#2', required]
             key: ['#3', = '']
             server: [= '']
-      Lock: &id041
+      Isolation:
+        ():
+          allowed: ['#2', required]
+          anomalies: ['#1', required]
+        .: [allowed, anomalies, strongest]
+        breaking:
+          ():
+            level: ['#1', required]
+        shown:
+          (): ['*']
+        verdict:
+          ():
+            level: ['#1', required]
+      Lock: &id046
         .: [initial, knows_clients, reads]
         relevant:
           ():
@@ -2459,7 +2969,7 @@ declared:
         unknown:
           ():
             operation: ['#1', required]
-      Model: *id041
+      Model: *id046
       Operation:
         ():
           argument: ['#4', = None]
@@ -2469,9 +2979,10 @@ declared:
           function: ['#2', required]
           key: ['#3', = '']
           outcome: ['#8']
+          phase: ['#10', = 'run']
           result: ['#5', = None]
           server: ['#9', = '']
-        .: [argument, begin, client, end, function, key, outcome, result, server, unanswered]
+        .: [argument, begin, client, end, function, key, outcome, phase, result, server, unanswered]
         returned:
           ():
             value: ['#1', required]
@@ -2479,9 +2990,9 @@ declared:
         FAILED: [= 'failed']
         OK: [= 'ok']
         UNKNOWN: [= 'unknown']
-      Queue: *id041
-      Register: *id042
-      Set: *id041
+      Queue: *id046
+      Register: *id047
+      Set: *id046
       Verdict:
         ():
           findings: ['#1', = ()]
@@ -2499,6 +3010,16 @@ declared:
           lines: ['#1', required]
           number: ['#3', = 1]
           pattern: ['#2', required]
+      judge:
+        ():
+          ending: ['#4', = None]
+          history: ['#2', required]
+          name: ['#1', required]
+          terms: ['#3', = None]
+      judge_isolation:
+        ():
+          has_lists: [= True]
+          operations: ['#1', required]
       judge_lists:
         ():
           operations: ['#1', required]
@@ -2507,6 +3028,7 @@ declared:
           operations: ['#1', required]
       linearizable:
         ():
+          every_key: [= False]
           model: ['#2', required]
           must_read: [= False]
           operations: ['#1', required]
@@ -2566,6 +3088,7 @@ declared:
             send:
               ():
                 data: ['#1', required]
+                source: ['#4', = '']
                 to: ['#2', = None]
                 ttl: ['#3', = 64]
         signals:
@@ -2628,21 +3151,22 @@ declared:
       node.rpc.v1.DropsResponse: [drops = 1]
       node.rpc.v1.Duplicate: [rate = 1]
       node.rpc.v1.EspKey: [destination = 2, key = 4, source = 1, spi = 3]
-      node.rpc.v1.Fault: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, fault_id = 1, hits = 4, loss = 11, mtu_limit = 17, partition
-          = 10, remaining_s = 2, reorder = 13, scope = 3, stalled_watch = 18]
+      node.rpc.v1.Fault: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, fault_id = 1, hits = 4, loss = 11, lost_reply = 20, mtu_limit
+          = 17, partition = 10, remaining_s = 2, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.FaultChange: [at = 2, fault = 1, is_over = 3]
       node.rpc.v1.FaultCount: [fault_id = 1, hits = 2, is_over = 4, matched = 3, number = 5, own_hits = 6, own_matched = 7]
       node.rpc.v1.ForwardingRow: [age_s = 4, mac = 1, port = 2, vtep = 3]
       node.rpc.v1.HealRequest: [all = 2, fault_ids = 1]
-      node.rpc.v1.HealResponse: [fault_ids = 1]
-      node.rpc.v1.InjectRequest: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, duration_s = 2, fault_id = 1, loss = 11, mtu_limit =
-          17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
+      node.rpc.v1.HealResponse: [fault_ids = 1, is_pending = 2]
+      node.rpc.v1.InjectRequest: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, duration_s = 2, fault_id = 1, loss = 11, lost_reply =
+          20, mtu_limit = 17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.InjectResponse: [fault_id = 1, warning = 2]
       node.rpc.v1.InspectionService: [Capture, CheckerState, Drops, Overview, Status, Tables]
       node.rpc.v1.ListRequest: [with_counts = 1]
       node.rpc.v1.ListResponse: [counts = 2, faults = 1]
       node.rpc.v1.LogService: [SetLevel, SyncOutput]
       node.rpc.v1.Loss: [burst = 2, rate = 1]
+      node.rpc.v1.LostReply: [request = 1]
       node.rpc.v1.MemberStatus: [answered_ago_s = 6, control_address = 4, failures = 7, lan_address = 2, name = 1, round_trip_s = 5, underlay_address = 3]
       node.rpc.v1.MtuLimit: [mtu = 1]
       node.rpc.v1.NameRow: [addresses = 2, name = 1]
@@ -2747,7 +3271,7 @@ declared:
       SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S,
       SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED, SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE,
       SHOAL_NODE_STORE_STARTER, SHOAL_NODE_UNDERLAY_ADDRESS]
-  variables: [SHOAL_CLUSTER, SHOAL_HOME, SHOAL_WEB_PORTS]
+  variables: [SHOAL_CLUSTER, SHOAL_GUEST_MEMORY_MB, SHOAL_GUEST_SECONDS, SHOAL_HOME, SHOAL_KERNEL_SOURCE, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_TIMEOUT_FACTOR, SHOAL_WEB_PORTS]
 doctor:
   doctor:
     .: [is array]
@@ -2760,18 +3284,19 @@ labs:
   grade:
     .: [is object]
     grades:
-      '*': &id044
+      '*': &id049
         .: [is object]
         answers:
           '*': [is string]
           .: [is object]
         digest: [is string]
         lab: [is string]
-        marks: &id043
+        marks: &id048
           .: [is array]
           '[]':
             .: [is object]
             condition: [is number]
+            hint: [is string]
             name: [is string]
             points_max: [is number]
             replay: [is string]
@@ -2798,7 +3323,7 @@ labs:
     digest: [is string]
     format_version: [is number]
     lab: [is string]
-    marks: *id043
+    marks: *id048
     notes: [is array]
     passed: [is boolean]
     points: [is number]
@@ -2808,8 +3333,8 @@ labs:
     student: [is string]
     undecided: [is array]
     verdict: [is string]
-  grades.csv: [Color, Echo, folder, of, platform_id, points, student]
-  lab check: *id044
+  grades.csv: [Color, Echo, folder, of, platform_id, points, student, undecided]
+  lab check: *id049
   lab hint:
     .: [is object]
     hint: [is string]
@@ -2826,15 +3351,19 @@ labs:
       title: [is string]
   lab replay:
     .: [is object]
-    events:
+    again: [is string]
+    events: &id050
       .: [is array]
       '[]':
         .: [is object]
         arrived: [is boolean]
         at: [is number]
+        is_marked: [is boolean]
+        others: [is array]
         source: [is string]
         target: [is string]
         text: [is string]
+    excerpt: *id050
     mistakes:
       .: [is array]
       '[]':
@@ -2969,9 +3498,12 @@ live:
     shoal_view_revision: [gauge]
     shoal_view_revisions_behind: [gauge]
   play:
-    .: [is object]
+    .: [guest, is object]
+    allowed: [is array]
     answers: [is array]
+    assertions: [is array]
     broken: [is array]
+    engine_reason: [is string]
     errors: [is array]
     failures: [is array]
     faults: [is array]
@@ -2979,6 +3511,8 @@ live:
     lasted_s: [is number]
     messages: [is array]
     moments: [is number]
+    new_output: [is array]
+    notes: [is array]
     passed: [is boolean]
     printed: [is array]
     recoveries: [is array]
@@ -2989,7 +3523,10 @@ live:
     services: [is array]
     steps: [is array]
     story: [is array]
+    stubs: [is array]
     title: [is string]
+    traffic: [is array]
+    troubles: [is array]
     undecided: [is array]
     verdict: [is string]
     versions: [is string]
@@ -2998,7 +3535,7 @@ live:
   status:
     .: [is object]
     name: [is string]
-    nodes: &id049
+    nodes: &id056
       .: [is array]
       '[]':
         .: [is object]
@@ -3025,7 +3562,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id050
+    services: &id057
       .: [is array]
       '[]':
         .: [is object]
@@ -3143,6 +3680,14 @@ simulated:
         .: [is array]
         '[]': [is string]
       what: [is string]
+  chaos lose-reply:
+    .: [is object]
+    id: [is string]
+    nodes:
+      .: [is array]
+      '[]': [is string]
+    warnings: [is array]
+    what: [is string]
   chaos loss:
     .: [is object]
     id: [is string]
@@ -3249,11 +3794,14 @@ simulated:
       title: [is string]
       url: [is string]
   incident run:
-    .: [is object]
+    .: [guest, is object]
+    allowed: [is array]
     answers: [is array]
     as_expected: [is boolean]
     as_told: [is boolean]
+    assertions: [is array]
     broken: [is array]
+    engine_reason: [is string]
     errors: [is array]
     failures:
       .: [is array]
@@ -3272,10 +3820,10 @@ simulated:
         packets: [is array]
         printed: [is array]
         text: [is string]
-    faults: &id046
+    faults: &id052
       .: [is array]
       '[]':
-        .: [is object]
+        .: [is object, met_working_system]
         at: [is number]
         dropped_before: [is number]
         ended: [is number]
@@ -3286,6 +3834,7 @@ simulated:
         is_drawn: [is boolean]
         is_lower_bound: [is boolean]
         is_over: [is boolean]
+        kind: [is string]
         matched: [is number]
         notes: [is array]
         step: [is number]
@@ -3300,9 +3849,11 @@ simulated:
     mended: [is boolean]
     messages: [is array]
     moments: [is number]
+    new_output: [is array]
+    notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: &id047
+    recoveries: &id053
       .: [is array]
       '[]':
         .: [is object]
@@ -3319,7 +3870,7 @@ simulated:
     samples: [is array]
     seed: [is number]
     services: [is array]
-    steps: &id048
+    steps: &id054
       .: [is array]
       '[]':
         .: [is object]
@@ -3328,11 +3879,13 @@ simulated:
         ended: [is number]
         is_skipped: [is boolean]
         kind: [is string]
+        late_s: [is number]
         number: [is number]
         problem: [is string]
         said: [is string]
         subject: [is string]
         what: [is string]
+        why_late: [is string]
     story:
       .: [is array]
       '[]':
@@ -3340,12 +3893,69 @@ simulated:
         at: [is number]
         what: [is string]
         who: [is string]
+    stubs:
+      .: [is array]
+      '[]': [is string]
     title: [is string]
+    traffic: [is array]
+    troubles: [is array]
     undecided: [is array]
     verdict: [is string]
     versions: [is string]
     workloads: [is array]
     world: [is string]
+  judge:
+    .: [is object]
+    failures:
+      .: [is array]
+      '[]':
+        .: [is object]
+        at: [is number]
+        name: [is string]
+        text: [is string]
+    passed: [is boolean]
+    undecided: [is array]
+    verdict: [is string]
+    workloads:
+      .: [is array]
+      '[]':
+        .: [basis, is object, lost]
+        allows:
+          .: [is array]
+          '[]': [is string]
+        anomalies:
+          .: [is array]
+          '[]':
+            .: [is object]
+            is_forbidden: [is boolean]
+            links:
+              .: [is array]
+              '[]':
+                .: [is array]
+                '[]': [is string]
+            name: [is string]
+            sentence: [is string]
+            transactions:
+              .: [is array]
+              '[]':
+                .: [is array]
+                '[]':
+                  .: [is array, is string]
+                  '[]': [is string]
+        began: [is number]
+        confirmed: [is number]
+        doubled: [is number]
+        ended: [is number]
+        model: [is string]
+        name: [is string]
+        notes: [is array]
+        operations: [is array]
+        outages: [is array]
+        passed: [is boolean]
+        risks: [is array]
+        sentence: [is string]
+        undecided: [is array]
+        verdict: [is string]
   logs:
     .: [is object]
     event: [is string]
@@ -3400,9 +4010,12 @@ simulated:
         '[]': [is string]
       sentence: [is string]
   sim:
-    .: [is object]
-    answers: *id045
+    .: [guest, is object]
+    allowed: [is array]
+    answers: *id051
+    assertions: [is array]
     broken: [is array]
+    engine_reason: [is string]
     errors: [is array]
     failures:
       .: [is array]
@@ -3433,14 +4046,22 @@ simulated:
             what: [is string]
             who: [is string]
         text: [is string]
-    faults: *id046
+    faults: *id052
     headline: [is string]
     lasted_s: [is number]
     messages: [is array]
     moments: [is number]
+    new_output:
+      .: [is array]
+      '[]':
+        .: [is object]
+        at: [is number]
+        what: [is string]
+        who: [is string]
+    notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: *id047
+    recoveries: *id053
     replay_differs: [is string]
     rivals: [is array]
     samples:
@@ -3455,7 +4076,7 @@ simulated:
         traffic: [is number]
     seed: [is number]
     services: [is array]
-    steps: *id048
+    steps: *id054
     story:
       .: [is array]
       '[]':
@@ -3463,7 +4084,35 @@ simulated:
         at: [is number]
         what: [is string]
         who: [is string]
+    stubs:
+      .: [is array]
+      '[]': [is string]
     title: [is string]
+    traffic:
+      .: [is array]
+      '[]':
+        .: [is object]
+        faults:
+          .: [is array]
+          '[]':
+            .: [is object]
+            after: &id055
+              .: [is object]
+              error_rate: [is number]
+              failed: [is number]
+              p50_s: [is number]
+              p95_s: [is number]
+              p99_s: [is number]
+              requests: [is number]
+            at: [is number]
+            before: *id055
+            during: *id055
+            step: [is number]
+            what: [is string]
+        name: [is string]
+        total: *id055
+        traffic: [is number]
+    troubles: [is array]
     undecided: [is array]
     verdict: [is string]
     versions: [is string]
@@ -3487,9 +4136,9 @@ simulated:
   status:
     .: [is object]
     name: [is string]
-    nodes: *id049
+    nodes: *id056
     open: [is array]
-    services: *id050
+    services: *id057
   tables:
     .: [is array]
     '[]':
@@ -3548,6 +4197,83 @@ simulated:
       stage: [is string]
       verdict: [is string]
       vlan: [is number]
+  try:
+    .: [is object]
+    command:
+      .: [is array]
+      '[]': [is string]
+    graph:
+      .: [is object]
+      links:
+        .: [is array]
+        '[]':
+          .: [is object]
+          callee: [is string]
+          caller: [is string]
+          connections: [is integer]
+          is_kept_open: [is boolean]
+          is_used: [is boolean]
+          ports:
+            .: [is array]
+            '[]': [is integer]
+          udp_ports:
+            .: [is array]
+            '[]': [is integer]
+          writes:
+            .: [is array]
+            '[]': [is string]
+      services:
+        '*':
+          .: [is array]
+          '[]': [is string]
+        .: [is object]
+    lasted_s: [is number]
+    left_out:
+      .: [is array]
+      '[]': [is string]
+    notes:
+      .: [is array]
+      '[]': [is string]
+    output: [is string]
+    passed: [is boolean]
+    rows:
+      .: [is array]
+      '[]':
+        .: [is object]
+        again: [is string]
+        caller: [is string]
+        effect: [choice crashes, choice fails meanwhile, choice hangs meanwhile, choice stays broken, choice unaffected, choice undecided]
+        exits:
+          '*': [is string]
+          .: [is object]
+        failed_tests:
+          .: [is array]
+          '[]': [is string]
+        fault: [is string]
+        is_bad: [is boolean]
+        new_lines:
+          .: [is array]
+          '[]':
+            .: [is object]
+            at: [is number]
+            what: [is string]
+            who: [is string]
+        output: [is string]
+        own_s: [is number]
+        reasons:
+          .: [is array]
+          '[]': [is string]
+        recovered_s: [is null, is number]
+        scenario: [is string]
+        service: [is string]
+        silent_callers:
+          .: [is array]
+          '[]': [is string]
+        took_s: [is number]
+    stopped: [is string]
+    title: [is string]
+    undecided: [is array]
+    verdict: [is string]
   wait:
     .: [is object]
     now_s: [is number]
