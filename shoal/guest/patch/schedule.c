@@ -125,10 +125,30 @@ void seeded_hide_entry(void)
 	is_hidden = true;
 }
 
+/*
+ * In older kernels, a thread's loop in userspace() reads the pid of its stub before it calls interrupt_end(). If a
+ * snapshot has replaced the stub while the thread slept there, this starts the loop again, and does not return.
+ */
+static void follow_replaced_stub(int old_pid)
+{
+#ifdef CACHES_STUB_PID
+	void start_loop(struct uml_pt_regs *regs, ulong *scratch) asm("userspace"); /* some kernels ignore scratch */
+	static ulong scratch_fp_registers[PAGE_SIZE / sizeof(ulong)];
+	struct uml_pt_regs *regs = &current->thread.regs.regs;
+
+	if (current->mm->context.id.pid != old_pid) {
+		PT_SYSCALL_NR(regs->gp) = -1; /* as at the end of each pass, or the host would restart the call */
+		start_loop(regs, scratch_fp_registers);
+	}
+#endif
+}
+
 /* Runs before each entry into user space. A preemption is the one step that depends on the host. */
 void __real_interrupt_end(void);
 void __wrap_interrupt_end(void)
 {
+	int stub_pid = current->mm->context.id.pid;
+
 	if (is_hidden) {
 		WRITE_ONCE(entries, entries + 1); /* the time for mapping pages again is no spin */
 		return;
@@ -145,6 +165,7 @@ void __wrap_interrupt_end(void)
 		usleep_range(LATER_SPIN_MS * 1000, LATER_SPIN_MS * 1000);
 	}
 	__real_interrupt_end();
+	follow_replaced_stub(stub_pid);
 	seeded_open_page();
 	WRITE_ONCE(entries, entries + 1);
 	WRITE_ONCE(running, depth() ? current->mm->context.id.pid : 0);

@@ -161,6 +161,9 @@ void seeded_branch(void)
 		if (__real_init_new_context(current, spaces[i]))
 			panic("the host starts no process for an address space");
 	}
+#ifdef CACHES_STUB_PID
+	__switch_mm(&current->mm->context.id);
+#endif
 	seeded_reseed(order.seed, order.stall_us);
 	local_bh_enable();
 }
