@@ -5,7 +5,7 @@
 #   dev.lock       the same versions, and what checks and tests need beside them
 #   docs.lock      the same again, and what builds the documentation site
 #
-# Run by hand, on the oldest Python we support, since the oldest needs the most packages: `make lock` when
+# Run by hand, on the oldest Python we support (3.11.2, in Debian 12), since it needs the most packages: `make lock` when
 # pyproject.toml asks for something new, `make lock ARGS=--upgrade` for newer versions of everything.
 # A lock must not depend on the machine it was made on: what pip is told here about indexes is left out.
 set -eu
