@@ -66,6 +66,7 @@ def pack_system_archives(progress: Progress) -> dict[str, CachedArchive]:
     versions = [f"{package.name} {package.version}" for package in packages]
     sizes = {name: path.stat().st_size for name, path in tools.items()}
     key = cache_key(sys.version, versions, sizes, Path(__file__).read_bytes())
+    code_key = cache_key(key, code_digest.code_digest(), metadata.version("shoal"))
 
     def stage_python_and_tools(root: Path) -> None:
         progress.log("Packing Python and Shoal's packages for the guest, once.")
@@ -75,9 +76,7 @@ def pack_system_archives(progress: Progress) -> dict[str, CachedArchive]:
         "Shoal's Python, packages or tools (etcd, crun, ip, nft)": pack_staged_folder(
             f"runtime-{key}", stage_python_and_tools
         ),
-        "Shoal's code": pack_staged_folder(
-            f"shoal-{cache_key(key, code_digest.code_digest())}", _copy_shoal_package
-        ),
+        "Shoal's code": pack_staged_folder(f"shoal-{code_key}", _copy_shoal_package),
     }
 
 
