@@ -8,7 +8,7 @@ MAKEFLAGS += --no-print-directory
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
 SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
-LEFT_OUT := long or exhaustive
+LEFT_OUT := long
 IGNORED := --ignore tests/checks
 # LEFT_OUT narrows the choice by markers, and $1 by paths. Many tests wait for something, so two cores can run three.
 # Tests in real time run last, and alone, also if others have failed.
@@ -95,7 +95,7 @@ check: dev ## check formatting, types, imports, generated code, pages and wordin
 	@echo "mypy --strict";     $(PYTHON_HERE) -m mypy --no-error-summary
 	@echo "import-linter";     .venv/bin/lint-imports --no-logo
 	@echo "generated code";    $(PYTHON_HERE) proto/generate.py --check
-	@echo "tests/checks";      $(PYTEST) --quiet $(SIDE_BY_SIDE) 2 -m "not exhaustive" tests/checks
+	@echo "tests/checks";      $(PYTEST) --quiet $(SIDE_BY_SIDE) 2 -m "not long" tests/checks
 
 lint-fix: dev ## format the code, and correct simple mistakes
 	@$(PYTHON_HERE) -m ruff check --fix .

@@ -12,7 +12,7 @@ from shoal.cluster.live.etcd import EtcdProcess
 from shoal.simulator.kernel.fork_server import end_fork_servers
 from tests.support.real_etcd import some_member
 
-pytest_plugins = ["tests.support.session", "tests.support.turns"]
+pytest_plugins = ["tests.support.session"]
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -109,7 +109,7 @@ WAYS: dict[str, Callable[[Path], str | Path]] = {
 }
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("way", WAYS)
 def test_every_way_installs_everything(way: str, tmp_path: Path) -> None:
     assert differences(WAYS[way](tmp_path), tmp_path / "site") == []
@@ -137,7 +137,7 @@ def links_in(folder: Path) -> dict[Path, Path]:
     return {link.relative_to(folder): link.readlink() for link in links}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("way", ["core.symlinks=false", "links left out"])
 def test_an_editable_install_makes_the_links(way: str, tmp_path: Path) -> None:
     source = Path(WAYS[way](tmp_path))
@@ -149,7 +149,7 @@ def test_an_editable_install_makes_the_links(way: str, tmp_path: Path) -> None:
         assert git("-C", source, "status", "--porcelain", "--untracked-files=no") == ""
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_make_and_its_script_run_in_a_clone_with_autocrlf(tmp_path: Path) -> None:
     source = clone(tmp_path, "core.autocrlf=true")
     assert "w/crlf" not in git("-C", source, "ls-files", "--eol")

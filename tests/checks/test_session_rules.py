@@ -119,9 +119,3 @@ def test_with_the_readmes_packages_only_what_needs_more_may_skip(tmp_path: Path)
 def test_what_is_missing_is_named_with_its_package(tmp_path: Path) -> None:
     outcome = run(tmp_path, "def test_it(tshark):\n    pass\n", PATH="/nowhere")
     assert "the command tshark is missing: install the package tshark" in outcome.stdout
-
-
-def test_what_has_passed_is_left_out_and_what_has_skipped_is_not(tmp_path: Path) -> None:
-    tests, options = f"{SKIPS}\ndef test_fine():\n    pass\n", f"--passed-list={tmp_path}/passed"
-    assert "1 passed, 1 skipped" in run(tmp_path, tests, PYTEST_ADDOPTS=options).stdout
-    assert "1 skipped, 1 deselected" in run(tmp_path, tests, PYTEST_ADDOPTS=options).stdout

@@ -44,7 +44,7 @@ def test_in_the_simulator(jails) -> None:
     assert not disagreements("simulator", [*SAMPLE, *FOUND])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.parametrize("path", ["switchboard", "fast-path"])
 def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.MonkeyPatch, path: str) -> None:

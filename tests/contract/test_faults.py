@@ -381,7 +381,7 @@ def test_on_simulated_programs(jails, simulated: Bench, case: str) -> None:
     keeps(simulated, case)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.alone
 @pytest.mark.parametrize("case", CONTRACTS)
 def test_on_real_programs(live: Bench, case: str) -> None:

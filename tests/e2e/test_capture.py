@@ -46,7 +46,7 @@ def read(tshark: str, path: Path, *options: str) -> list[list[str]]:
     return [line.split("|") for line in done.stdout.splitlines()]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
     cluster: Cluster, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:

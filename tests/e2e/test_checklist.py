@@ -85,7 +85,7 @@ def test_line_4_names_on_a_users_network_only(docker_at: Docker, alone: Path) ->
     docker_at(alone, "network", "rm", "named")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_line_5_two_bridges_are_apart_but_for_published_ports(docker_at: Docker, alone: Path) -> None:
     for name in ("left", "right"):
         docker_at(alone, "network", "create", name)

@@ -17,7 +17,7 @@ from shoal.cluster.testbed.play import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "crash-points"
 
 SAVES_ONCE = """
@@ -72,10 +72,10 @@ def found_after(swarm: shoal.Swarm, name: str, point: dict, program: str = SAVES
     ("when", "call", "found"),
     [
         ("after", "create", "new.17="),
-        pytest.param("before", "truncate", "new.17=abc", marks=pytest.mark.further),
+        ("before", "truncate", "new.17=abc"),
         ("before", "rename", "new.17=a"),
         ("after", "rename", "state=a"),
-        pytest.param("after", "remove", "", marks=pytest.mark.further),
+        ("after", "remove", ""),
     ],
 )
 def test_a_program_is_killed_exactly_at_its_call(

@@ -23,7 +23,7 @@ timeline: [{at: 1s, do: kill, node: node-2}]
 """
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_crash_in_a_live_node_fails_the_scenario(lab_home, tmp_path, monkeypatch):
     (tmp_path / "sitecustomize.py").write_text(PLANT)
     monkeypatch.syspath_prepend(tmp_path)  # nodes inherit the path

@@ -55,12 +55,12 @@ def demo(home: Path, *hidden: str) -> str:
     return " ".join(done.stdout.split())
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_demo_sends_nothing(tmp_path_factory: pytest.TempPathFactory, namespaces: None) -> None:
     assert "it is the Python that runs this tour" in demo(tmp_path_factory.mktemp("h"))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize(("program", "package"), [("nginx", "nginx"), ("busybox", "busybox-static")])
 def test_it_names_a_missing_package_and_downloads_nothing(
     program: str, package: str, tmp_path_factory: pytest.TempPathFactory, namespaces: None

@@ -100,7 +100,6 @@ def grows(stage: str) -> None:
     wait_until(lambda: frames(stage) > before + TRANSFER_FRAMES, why=f"the transfer is not {stage}")
 
 
-@pytest.mark.exhaustive
 def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     pair: Cluster, docker_at: Docker, tmp_path: Path
 ) -> None:
@@ -150,7 +149,6 @@ timeline:
 """
 
 
-@pytest.mark.exhaustive
 @pytest.mark.alone
 def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
@@ -176,7 +174,6 @@ def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, 
     assert "packets on the fast path, to which no fault applies, are not shown" in done.stdout
 
 
-@pytest.mark.exhaustive
 def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: Docker) -> None:
     first_socket, second_socket = (node.config.socket_path for node in pair.nodes)
     assert docker_at(first_socket, "rm", "-f", "dt-from").code == 0
@@ -187,7 +184,6 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
     grows("direct")
 
 
-@pytest.mark.exhaustive
 def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
     fast_path = require_running_cluster(NAME).fast_path_process
@@ -201,7 +197,6 @@ def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path
     grows("direct")
 
 
-@pytest.mark.exhaustive
 def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
     fast_path = require_running_cluster(NAME).fast_path_process
@@ -219,7 +214,6 @@ def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: 
     grows("direct")
 
 
-@pytest.mark.exhaustive
 def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(
     pair: Cluster, docker_at: Docker
 ) -> None:

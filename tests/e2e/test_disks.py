@@ -23,7 +23,7 @@ from shoal.node.edge.keeper.disk import status
 from shoal.scenario.files.load import load
 from tests.support import full_disk
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "disks"
 
 HEAD = """

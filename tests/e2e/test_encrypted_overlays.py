@@ -14,7 +14,7 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end
 from tests.support.waiting import TIMEOUT_S, wait_until
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.long
 
 DECRYPT = ("-o", "esp.enable_encryption_decode:TRUE", "-o", "esp.enable_authentication_check:TRUE")
 

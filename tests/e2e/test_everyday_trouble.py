@@ -30,7 +30,7 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
 @pytest.mark.parametrize(
     ("then", "last"), [("rm $fill", "not decided: the disk of /"), (":", "the disk of /")]
 )
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_disk_that_fills_up_during_a_run_fails_no_program(
     then: str, last: str, tmp_path: Path, namespaces: None
 ) -> None:

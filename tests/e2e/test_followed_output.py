@@ -63,7 +63,7 @@ def test_the_judge_hears_removed_containers_and_tasks_but_no_strangers(cluster, 
         engine("node-1").request_json("DELETE", f"/containers/{stranger}", force=1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.alone
 def test_the_judge_hears_a_long_log_of_a_dead_host(own, real):
     scenario = parse("""
@@ -83,7 +83,7 @@ def test_the_judge_hears_a_long_log_of_a_dead_host(own, real):
     assert not verdict.undecided
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("is_frozen", [False, True])
 def test_all_that_a_killed_program_has_done_is_in_its_log(own, real, tmp_path, is_frozen):
     (tmp_path / "sender.py").write_text(SENDER)
@@ -103,7 +103,7 @@ def test_all_that_a_killed_program_has_done_is_in_its_log(own, real, tmp_path, i
         assert set(texts(receiver)) <= set(sent)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_host_that_comes_back_loses_and_doubles_no_line(own):
     with shoal.live(own.name) as swarm:
         app = swarm.run("app", "sh", "-c", "echo up; sleep 99", on="node-2", restart="always")
@@ -115,7 +115,7 @@ def test_a_host_that_comes_back_loses_and_doubles_no_line(own):
         swarm.wait_until(lambda: texts(app) == ["up"] * 3)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_host_that_somebody_else_kills_leaves_a_gap(own):
     with shoal.live(own.name) as swarm:
         safe = swarm.run("safe", "sh", "-c", "echo up; sleep 99")
@@ -131,7 +131,7 @@ def test_a_host_that_somebody_else_kills_leaves_a_gap(own):
         assert texts(safe) == ["up"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_journal_that_is_gone_is_named_and_one_without_a_follower_goes(own):
     folder = own.nodes[1].config.directory / JOURNALS
     with shoal.live(own.name) as swarm:
@@ -145,7 +145,7 @@ def test_a_journal_that_is_gone_is_named_and_one_without_a_follower_goes(own):
             assert swarm.logs == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.alone
 def test_warnings_of_compose_reach_a_script(own, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")

@@ -19,9 +19,8 @@ from shoal.guest.processor import can_hide_random_instructions
 from shoal.guest.progress import Progress
 from tests.e2e.gallery_images import PATRONI, images, mongodb, saved
 from tests.node.images.terminal import Terminal
-from tests.support.choice import sampled
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 GALLERY = Path(__file__).parents[2] / "examples/gallery"
 LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")
@@ -43,7 +42,7 @@ def laptop(needs_root, docker_cli, crun):
             terminal("shoal down")
 
 
-@pytest.fixture(params=["play", pytest.param("sim", marks=pytest.mark.further)])
+@pytest.fixture(params=["play", "sim"])
 def engine(request):
     return request.param
 
@@ -99,7 +98,7 @@ def leaders(result, role):
     return [*dict.fromkeys(answer["container"] for answer in result["answers"] if answer["said"] == role)]
 
 
-@pytest.mark.parametrize("system", sampled(["redis", "postgres"], "redis", others="further"))
+@pytest.mark.parametrize("system", ["redis", "postgres"])
 def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
     result = play(f"{system}/power-failure.yaml", fails=True)
     before = [write for write in confirmed(result) if write["began"] < step_of(result, "kill")["ended"]]
@@ -116,7 +115,7 @@ def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
     ("system", "setting"),
     [
         ("redis", "APPENDFSYNC=always"),
-        pytest.param("postgres", "SYNCHRONOUS_COMMIT=on", marks=pytest.mark.further),
+        ("postgres", "SYNCHRONOUS_COMMIT=on"),
     ],
 )
 def test_a_power_failure_loses_no_synced_write(fuse, play, system, setting):
@@ -138,7 +137,6 @@ def reads_while_cut_off(result):
     ]
 
 
-@pytest.mark.parametrize("engine", ["play", "sim"])  # so that CI plays one project in the guest
 def test_a_member_of_etcd_that_is_cut_off_gives_stale_serializable_reads(play):
     result = play("etcd/serializable.yaml", fails=True)
     writes = confirmed(result)
@@ -163,19 +161,16 @@ def test_sentinel_loses_what_a_master_confirmed_while_it_was_cut_off(play):
     assert old in result["rivals"][0]["containers"]
 
 
-@pytest.mark.further
 def test_sentinel_loses_nothing_without_a_fault(play):
     assert leaders(play("sentinel/no-fault.yaml", fails=False), "master") == ["redis1"]
 
 
-@pytest.mark.further
 def test_asynchronous_patroni_loses_the_last_commits_of_its_old_leader(play):
     result = play("patroni/leader-cut-off.yaml", fails=True)
     assert leaders(result, "primary") == ["pg1", "pg2"]
     assert {write["client"] for write in lost(result)} == {"pg1"}
 
 
-@pytest.mark.further
 def test_synchronous_patroni_fails_over_and_loses_nothing(play):
     result = play("patroni/leader-cut-off.yaml", "SYNCHRONOUS_MODE=on", fails=False)
     assert leaders(result, "primary") == ["pg1", "pg2"]
@@ -215,7 +210,6 @@ def with_mongodb(laptop):
     laptop("for n in 1 2 3; do on node-$n load -i mongodb.tar; done")
 
 
-@pytest.mark.further
 def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, play):
     result = play("mongodb/primary-cut-off.yaml", fails=True, uses_rdrand=True)  # in std::random_device
     assert {write["client"] for write in lost(result)} == {
@@ -223,7 +217,6 @@ def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, pl
     }
 
 
-@pytest.mark.further
 def test_mongodb_loses_nothing_that_a_majority_has_confirmed(with_mongodb, play):
     result = play("mongodb/primary-cut-off.yaml", "W=majority", fails=False)
     assert len({write["client"] for write in confirmed(result)}) == 2

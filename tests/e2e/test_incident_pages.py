@@ -11,7 +11,6 @@ import pytest
 
 from shoal.scenario.incidents.incident import IncidentExplanation, WalkthroughCommand, incident, names
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
-from tests.support.choice import sampled
 from tests.support.waiting import TIMEOUT_S
 
 BIN = Path(__file__).parents[2] / ".venv" / "bin"
@@ -19,7 +18,7 @@ FIRST_BLOCK = 200
 """Of addresses; the pages have one each from here on. Clusters with a name have smaller ones."""
 PAGES = {name: incident(name).page for name in names()}
 
-pytestmark = [pytest.mark.alone, pytest.mark.exhaustive]
+pytestmark = [pytest.mark.alone, pytest.mark.long]
 
 SEEN = {
     "address-exhaustion": ("no available IPv4 addresses", '"10.0.9.6/29"', "/10.0.9.6", "1 packets received"),
@@ -180,8 +179,6 @@ def walks(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str) -> It
         yield coming
 
 
-@pytest.mark.parametrize(
-    "name", sampled(PAGES, "blocked-data-port", "frozen-host", "stale-dns", others="further")
-)
+@pytest.mark.parametrize("name", PAGES)
 def test_an_incident_can_be_made_diagnosed_and_fixed(name: str, walks: Said) -> None:
     check_order(walks[name].result(), SEEN[name])

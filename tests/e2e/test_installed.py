@@ -76,13 +76,13 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Installed:
 
 
 @pytest.mark.parametrize(("kind", "arguments"), [("simulated", "nodes=2, seed=1"), ("live", "nodes=2")])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_script_has_a_node_module_of_its_own(installed: Installed, kind: str, arguments: str) -> None:
     (installed.folder / "script.py").write_text(SCRIPT.format(kind=kind, arguments=arguments))
     assert installed.run("python", "script.py") == "my own ('node-1', 'node-2') True\n"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_command_works_beside_a_node_module(installed: Installed) -> None:
     installed.run("python", "-m", "shoal", "up", "-d", "--nodes", "2", "--name", "homework")
     try:
@@ -91,19 +91,19 @@ def test_the_command_works_beside_a_node_module(installed: Installed) -> None:
         installed.run("shoal", "down", "--name", "homework")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_tour_works(installed: Installed) -> None:
     assert "checks passed" in installed.run("shoal", "demo")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_types_ship(installed: Installed) -> None:
     """Type checkers read the annotations of a package only if it has this file (PEP 561)."""
     found = installed.run("python", "-c", "import shoal; print(*shoal.__path__)")
     assert (Path(found.strip()) / "py.typed").exists()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_labs_come_without_their_solutions(installed: Installed) -> None:
     installed.run("shoal", "lab", "start", "9", "--as", "Ada")
     assert (installed.folder / "lab-09-ids" / "node.py").is_file()
@@ -114,7 +114,7 @@ def test_labs_come_without_their_solutions(installed: Installed) -> None:
     assert installed.run("python", "-c", look) == "template template-program\n"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_copy_of_a_lab_is_said_to_lack_its_solution(installed: Installed) -> None:
     said = installed.run("shoal", "lab", "new", "copy", "--like", "10", stream="stderr")
     assert "no solution" in said
@@ -123,7 +123,7 @@ def test_the_copy_of_a_lab_is_said_to_lack_its_solution(installed: Installed) ->
     assert "a lab that works" in installed.run("shoal", "lab", "new", "plain", stream="stderr")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_its_autograder_has_the_locked_versions(installed: Installed) -> None:
     installed.run("shoal", "grade", "9", "--autograder", "grader.zip")
     with zipfile.ZipFile(installed.folder / "grader.zip") as archive:

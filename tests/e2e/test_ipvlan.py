@@ -48,7 +48,7 @@ def test_containers_share_a_mac_and_reach_each_other_in_both_families(flat: None
         assert (done := real("node-1", "exec", "ipv-ann", "ping", "-c", "1", target)).code == 0, done
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_tables_traces_and_captures_find_a_container_by_its_address(
     flat: None, docker: Docker, cluster: Cluster, tshark: str, tmp_path: Path
 ) -> None:

@@ -22,13 +22,12 @@ from shoal.scenario.incidents.incident import incident, names
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from tests.e2e.side_by_side import Environment, side_by_side
-from tests.support.choice import sampled
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 PLAY_S = 150.0
 """Start, story, recovery and end, on a machine that does other things too."""
 
-pytestmark = [pytest.mark.alone, pytest.mark.exhaustive, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.alone, pytest.mark.long, pytest.mark.timeout(400)]
 
 
 @dataclass(frozen=True)
@@ -67,7 +66,6 @@ def plays() -> Iterator[Play]:
 
 
 LONGEST_FIRST = sorted(plays(), key=lambda play: (-play.lasts_s, play.name))
-IN_CI = ("clock-skew", "drain", "frozen-host", "lossy-link", "slow-store", "blocked-esp, as it was")
 
 
 def played(play: Play, environment: Environment) -> dict[str, Any]:
@@ -86,7 +84,7 @@ def results(request: pytest.FixtureRequest, lab_home: Path) -> Iterator[dict[Pla
         yield coming
 
 
-@pytest.mark.parametrize("play", sampled(LONGEST_FIRST, *IN_CI, others="further"), ids=str)
+@pytest.mark.parametrize("play", LONGEST_FIRST, ids=str)
 def test_it_plays_live_as_it_says(play: Play, results: dict[Play, Future[dict[str, Any]]]) -> None:
     result = results[play].result()
     story = "\n".join(f"{line['at']:9.3f} {line['who']:9} {line['what']}" for line in result["story"])

@@ -244,7 +244,6 @@ def test_a_node_that_joined_by_token_is_a_worker_and_stays_one(containers: Room,
     wait_until(lambda: states(docker_at, first).get("node-3") == "Ready", why="node-3 did not come back")
 
 
-@pytest.mark.exhaustive
 def test_a_bad_token_opens_nothing(swarm: Room, docker_at: Docker) -> None:
     first, second, _ = swarm.machines
     good = token(docker_at, first, "worker")
@@ -260,7 +259,6 @@ def test_a_bad_token_opens_nothing(swarm: Room, docker_at: Docker) -> None:
     assert refused(second, **joining(good)).endswith(wrong)
 
 
-@pytest.mark.exhaustive
 def test_a_node_without_a_valid_certificate_does_not_start(room: Room) -> None:
     machine = room.machines[1]
     certificates, elsewhere = certificates_of(machine), machine.directory / "elsewhere"

@@ -34,7 +34,7 @@ def stays(machine: Machine, command: str) -> Program:
     return machine.start("sh", "-c", f"exec {command}")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_two_laptops_from_nothing_to_a_ping(room: Room) -> None:
     anna, ben = room.machines
     blocks = COMMANDS.findall(PAGE.read_text())

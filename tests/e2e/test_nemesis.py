@@ -11,7 +11,7 @@ from tests.tools.nemesis.worlds import live, simulated
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_simulated_swarm_survives_the_stress_test() -> None:
     history = simulated(1, 4, StressPlan(10.0))
     assert history.found == []
@@ -24,7 +24,7 @@ def test_the_stress_test_finds_a_planted_bug() -> None:
         assert any("leaks: " in found for found in simulated(1, 4, StressPlan(6.0, users=3)).found)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 async def test_a_live_cluster_survives_the_stress_test(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -20,7 +20,7 @@ from tests.support import debian
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[2]
 
@@ -46,12 +46,10 @@ def passes(*arguments):
     assert " passed" in done.stdout.splitlines()[-1], done.stdout
 
 
-@pytest.mark.parametrize(
-    ("suite", "version"), [("bullseye", (0, 17)), pytest.param("trixie", (1, 21), marks=pytest.mark.further)]
-)
+@pytest.mark.parametrize(("suite", "version"), [("bullseye", (0, 17)), ("trixie", (1, 21))])
 def test_containers_run_with_the_crun_of(suite, version, first_on_path, docker_cli, namespaces):
     first_on_path(suite, "crun", "crun", version)
-    passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py", "-m", "not (long or exhaustive)")
+    passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py", "-m", "not long")
 
 
 def test_javascript_runs_with_node_js_12(first_on_path):
@@ -59,24 +57,19 @@ def test_javascript_runs_with_node_js_12(first_on_path):
     passes(
         "tests/shoal/maelstrom",
         "tests/shoal/course/test_labs.py",
-        "-m",
-        "not exhaustive",
         "-k",
         "javascript or node_js or never_lets",
     )
 
 
 @pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])
-@pytest.mark.further
 def test_the_store_works_with_the_etcd_of(suite, version, first_on_path):
     first_on_path(suite, "etcd-server", "etcd", version)
     contract = ("tests/contract/test_store.py", "tests/contract/test_store_watch.py")
     passes("tests/kvstore", "tests/shoal/cluster/test_etcd_http.py", *contract, "-k", "etcd")
 
 
-@pytest.mark.parametrize(
-    ("suite", "version"), [("bookworm", (3, 4)), pytest.param("trixie", (3, 5), marks=pytest.mark.further)]
-)
+@pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])
 def test_a_cluster_bears_the_loss_of_a_member_with_the_etcd_of(
     suite, version, first_on_path, docker_at, tmp_path, monkeypatch
 ):

@@ -9,7 +9,7 @@ import pytest
 import shoal
 from tests.node.images.terminal import Terminal
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("crun")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("crun")]
 
 PROJECT = "{name: app, services: {web: {image: 'nginx:built-in', deploy: {replicas: 2}}}}"
 SCENARIO = """\

@@ -25,7 +25,6 @@ from shoal.cluster.processes import port_bind_error
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from tests.checks.markdown import text_at
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
-from tests.support.choice import sampled
 from tests.support.session import NEEDS_ROOT, need_command
 
 ROOT = Path(__file__).parents[2]
@@ -207,7 +206,7 @@ Said = dict[str, Future[str]]
 def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str) -> Iterator[Said]:
     """What was said on each page, as it comes in."""
     others = any(
-        item.module is request.module and item.get_closest_marker("exhaustive")
+        item.module is request.module and item.callspec.params["page"] != TOUR
         for item in request.session.items
     )
     if others and (
@@ -222,6 +221,6 @@ def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl:
         yield coming
 
 
-@pytest.mark.parametrize("page", sampled(SEEN, TOUR))
+@pytest.mark.parametrize("page", SEEN)
 def test_it_works_as_it_says(page: str, pages: Said) -> None:
     check_order(pages[page].result(), SEEN[page])

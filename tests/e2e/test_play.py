@@ -108,7 +108,7 @@ def test_what_fails_is_told_with_its_packets_and_the_cluster_is_as_it_was(cluste
 
 
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_whoever_ends_a_play_finds_the_cluster_as_it_was(
     ending: signal.Signals, cluster: Cluster, tmp_path: Path
 ) -> None:

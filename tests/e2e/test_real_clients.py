@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("lab_home", "crun", "namespaces")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "crun", "namespaces")]
 
 SHOAL = (sys.executable, "-m", "shoal")
 BEAT = "import time\\nopen('/data/f', 'w').write('x')\\nwhile 1: print('at', time.time()); time.sleep(0.005)"

@@ -65,7 +65,7 @@ def test_limits_and_settings_reach_the_program(real: Docker, further_ids: None) 
     assert names == "db\ndb.example.com\n"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_init_is_process_1_and_passes_signals_on(real: Docker) -> None:
     need_command("catatonit", "catatonit")
     real("node-1", "run", "-d", "--init", "--name", "e2e-init", "host", "sleep", "1000")

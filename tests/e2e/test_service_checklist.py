@@ -133,7 +133,6 @@ def test_lines_5_and_6_an_update_replaces_one_task_after_the_other(docker: Docke
         assert names == ["five.1", r" \_ five.1", r" \_ five.1", "five.2", r" \_ five.2", r" \_ five.2"]
 
 
-@pytest.mark.exhaustive
 def test_line_7_an_update_that_fails_pauses_or_rolls_back(docker: Docker) -> None:
     with service(docker, "seven", "--replicas", "2", *WATCHED, *SLEEP):
         failed = docker("service", "update", "--args", "false", "seven")
@@ -189,7 +188,6 @@ def test_line_11_tasks_leave_a_drained_node_and_do_not_return(docker: Docker) ->
             assert run_elsewhere(docker, "eleven")
 
 
-@pytest.mark.exhaustive
 def test_line_12_tasks_of_a_dead_node_run_elsewhere(docker: Docker) -> None:
     with service(docker, "twelve", "--replicas", "3", *SLEEP):
         node_processes.kill(require_running_cluster(NAME).node_by_name("node-3"))
@@ -201,7 +199,6 @@ def test_line_12_tasks_of_a_dead_node_run_elsewhere(docker: Docker) -> None:
         assert run_elsewhere(docker, "twelve")
 
 
-@pytest.mark.exhaustive
 def test_line_13_a_node_that_is_cut_off_keeps_its_tasks_until_it_is_back(docker: Docker) -> None:
     with service(docker, "thirteen", "--replicas", "3", *SLEEP):
         own = ("ps", "-q", "--filter", "name=thirteen")
@@ -308,7 +305,6 @@ def test_line_19_a_job_ends(docker: Docker) -> None:
     told(docker, "service", "rm", "nineteen")
 
 
-@pytest.mark.exhaustive
 def test_line_22_the_next_leader_finishes_an_update(docker: Docker) -> None:
     leader = ("node", "ls", "--filter", "role=manager", "--format", "{{.Hostname}} {{.ManagerStatus}}")
     (first,) = [line.split()[0] for line in told(docker, *leader) if "Leader" in line]

@@ -54,7 +54,7 @@ def test_a_secret_is_in_the_container_and_nowhere_else(shown: Docker, lab_home: 
     assert on_disk.stdout == ""
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_task_whose_container_is_removed_is_replaced(shown: Docker) -> None:
     before = containers(shown)
     assert shown("node-2", "rm", "-f", before).code == 0

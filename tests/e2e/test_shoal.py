@@ -88,7 +88,7 @@ def test_closing_the_terminal_stops_the_cluster_in_it(shoal) -> None:  # type: i
     assert not cluster_directory_path("two").exists()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_of_two_clusters_one_ends_wholly_though_its_supervisor_was_killed(  # type: ignore[no-untyped-def]
     shoal, standing: str
 ) -> None:

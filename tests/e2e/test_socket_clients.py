@@ -24,7 +24,7 @@ from shoal.cluster.lifecycle import start, stop
 from tests.support.debian import cache
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(400)]
 
 TRAEFIK, TESTCONTAINERS = "traefik=3.7.1", "testcontainers==4.15.0"
 STACK = """

@@ -11,7 +11,7 @@ from shoal.cluster.testbed.play import play
 from shoal.scenario.files.load import load, parse
 from tests.support.spread_project import write_spread_project
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("crun", "namespaces", "docker_cli", "lab_home")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("crun", "namespaces", "docker_cli", "lab_home")]
 NAME = "spread"
 
 

@@ -18,7 +18,7 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.long
 
 NAME = "frames"
 RECEIVE = """

@@ -61,7 +61,6 @@ def traffic_goes_on(swarm: Broken) -> bool:
         return False
 
 
-@pytest.mark.exhaustive
 def test_a_majority_of_the_store_is_lost_and_a_node_starts_without_it(broken: Broken) -> None:
     for member in ("2", "3"):
         send_supervisor_command(broken.cluster, command="lose-store-member", member=member, duration_s="3600")
@@ -79,7 +78,6 @@ def test_a_majority_of_the_store_is_lost_and_a_node_starts_without_it(broken: Br
     assert traffic_goes_on(broken)
 
 
-@pytest.mark.exhaustive
 def test_a_member_of_the_store_that_answers_nobody_is_done_without(broken: Broken) -> None:
     for node, member in zip(ALL, broken.cluster.etcd, strict=True):
         assert member is not None
@@ -126,7 +124,6 @@ def test_without_its_supervisor_a_cluster_works_on_and_goes_without_a_trace(brok
     assert not cluster.directory.exists()
 
 
-@pytest.mark.exhaustive
 def test_the_clock_of_the_machine_jumps_by_an_hour_and_back(
     lab_home: Path, tmp_path: Path, faketime: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.alone, pytest.mark.usefixtures("crun")]
+pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
 
 ATTEMPTS = 4
 """A run that a busy machine leaves undecided is repeated."""
@@ -115,7 +115,7 @@ def test_a_bad_row_is_found_and_played_again(user):
     ("take", "finish", "effect"),
     [
         ("lpop jobs", "rpush done job", "stays broken"),
-        pytest.param("lindex jobs 0", "lmove jobs done left right", "unaffected", marks=pytest.mark.further),
+        ("lindex jobs 0", "lmove jobs done left right", "unaffected"),
     ],
 )
 def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
@@ -143,7 +143,6 @@ def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
     assert (rows["kill"]["silent_callers"], rows["new address"]["silent_callers"]) == ([], ["proxy"])
 
 
-@pytest.mark.further
 @pytest.mark.parametrize("words", [(), ("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])
 def test_probes_and_tests_in_a_service(user, words):
     assert user.rows_until("web: freeze", *words)["freeze"]["effect"] == "hangs meanwhile"
@@ -151,7 +150,7 @@ def test_probes_and_tests_in_a_service(user, words):
 
 @pytest.mark.parametrize(
     ("line", "reason"),
-    [("mkdir once", "are flaky"), pytest.param("false", "fail without a fault", marks=pytest.mark.further)],
+    [("mkdir once", "are flaky"), ("false", "fail without a fault")],
 )
 def test_tests_that_fail_by_themselves_stop_it(user, line, reason):
     code, output = user.run("try", "--settle", "1s", "--", "sh", "-c", line)

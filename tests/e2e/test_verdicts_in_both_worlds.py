@@ -68,16 +68,16 @@ PROGRAMS = {
 }
 
 
-def case(name, word, *, is_exhaustive=True):
+def case(name, word, *, is_long=True):
     """A case that must fail runs alone: beside other tests, the busy machine would excuse its finding."""
     marks = [pytest.mark.alone] if word == "failed" else []
-    if is_exhaustive:
-        marks.append(pytest.mark.exhaustive)
+    if is_long:
+        marks.append(pytest.mark.long)
     return pytest.param(name, marks=marks)
 
 
 @pytest.mark.parametrize(
-    "name", [case(name, WAYS[name].word, is_exhaustive=name != "rule on a dead host") for name in LIVE]
+    "name", [case(name, WAYS[name].word, is_long=name != "rule on a dead host") for name in LIVE]
 )
 def test_each_way(name, own, tmp_path):
     way, xml, page = WAYS[name], tmp_path / "run.xml", tmp_path / "run.html"

@@ -18,7 +18,7 @@ services:
 NAMES = ["redis", "redis-2", "redis-3"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="needs the package redis-server")
 def test_a_demoted_master_loses_what_it_confirmed_meanwhile(lab_home, tmp_path):
     (tmp_path / "compose.yaml").write_text(PROJECT)

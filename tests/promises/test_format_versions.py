@@ -127,7 +127,7 @@ def test_a_newer_cluster_is_left_alone(place):
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_recordings_that_cannot_be_played_are_refused(place):
     home = place.path / "home/old"
     with place.cluster("lab start 1 --as Ada"):

@@ -107,7 +107,7 @@ def check_swarm(place, first, second):
         assert request(second, "POST", f"/exec/{reading}/start", {"Tty": True})[1] == b"sesameonward"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_record_that_cannot_be_read_keeps_its_files(place):
     place.unpack(SECOND)
     key = "/shoal/v1/containers/" + place.json("shown.json")["node-1"]["container /done"]["Id"]
@@ -189,7 +189,7 @@ def test_layers_and_the_files_of_real_containers_open(place, layers):
     assert f"image {pulled.id}" in place.json("shown.json")["node-2"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli):
     place.unpack(SECOND)
     before = place.json("grades/ada/grade.json")

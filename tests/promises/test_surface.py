@@ -13,7 +13,6 @@ import pytest
 import shoal.judge
 from tests.promises.baseline import BASELINE, broken, read, write
 from tests.promises.surface import TAUGHT
-from tests.support.choice import sampled
 
 ROOT = Path(__file__).parents[2]
 
@@ -29,7 +28,7 @@ def changes(checkout, part, folder):
 @pytest.mark.parametrize(
     "part",
     # The doctor fetches the programs of images that this machine lacks.
-    sampled(["declared", "simulated", "live", "labs", "doctor"], "declared"),
+    ["declared", "simulated", "live", "labs", "doctor"],
 )
 @pytest.mark.long
 def test_nothing_of_the_last_release_is_gone(part, tmp_path):
@@ -75,7 +74,7 @@ def test_what_counts_as_a_break(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_planted_breaks_are_found_and_moved_modules_are_not(tmp_path):
     copy = tmp_path / "copy"
     for name in ("shoal", "docs"):

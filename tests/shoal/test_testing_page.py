@@ -45,7 +45,7 @@ def section(title: str) -> str:
     return re.split(r"^##+ ", PAGE.partition(f"# {title}\n")[2], maxsplit=1, flags=re.MULTILINE)[0]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_first_ten_minutes(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)  # programs are no root users
     for name, text in FILE.findall(section("Ten minutes with your first server")):
@@ -71,7 +71,7 @@ def test_the_first_ten_minutes(tmp_path: Path) -> None:
         ("A queue", "jobs", "Extra items in the right set"),
     ],
 )
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_an_example_fails_until_it_is_changed(tmp_path: Path, title: str, example: str, found: str) -> None:
     folder = tmp_path / example
     shutil.copytree(ROOT / "examples" / example, folder)

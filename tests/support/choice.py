@@ -7,12 +7,9 @@ from collections.abc import Iterable
 import pytest
 
 
-def sampled(cases: Iterable[object], *always: str, others: str = "exhaustive") -> list[object]:
-    """Return the cases for parametrize. All but those with these names get the marker ``others``."""
+def sampled(cases: Iterable[object], *always: str) -> list[object]:
+    """Return the cases for parametrize. All but those with these names get the marker `long`."""
     names = [(getattr(case, "stem", str(case)), case) for case in cases]
     unknown = set(always) - {name for name, _ in names}
     assert not unknown, f"there are no such cases: {unknown}"
-    return [
-        pytest.param(case, marks=() if name in always else getattr(pytest.mark, others))
-        for name, case in names
-    ]
+    return [pytest.param(case, marks=() if name in always else pytest.mark.long) for name, case in names]

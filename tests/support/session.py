@@ -44,7 +44,7 @@ MACHINE_FAULT = "this machine's kernel answers no pings"
 small buffer for the ICMP of all namespaces, and packets stuck in anybody's slow queue fill it."""
 
 NEEDS_ROOT = "run it as root"
-"""An ordinary user skips such a test, also in CI, where root runs it afterwards."""
+"""An ordinary user skips such a test, whatever SHOAL_NO_SKIPS says."""
 
 DOCKER_VERSION = 28
 OLD_DOCKER = f"install docker-ce-cli {DOCKER_VERSION} or newer"
@@ -209,14 +209,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             )
         )
     _skip_for_old_docker(items)
-    _leave_out_passed(config, items)
     for item in items:
-        if item.get_closest_marker("further"):
-            item.add_marker(pytest.mark.exhaustive)
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
-        if item.path.name in LONGEST and item.get_closest_marker("exhaustive"):
+        if item.path.name in LONGEST and item.get_closest_marker("long"):
             group += item.name.partition("[")[0]  # or one process would still work when the others are done
         item.add_marker(pytest.mark.xdist_group("cluster" if uses_cluster else group))
         for fixture, marker in (("docker_cli", "docker_cli"), ("tshark", "tshark"), ("needs_root", "root")):
@@ -237,25 +234,6 @@ def _skip_for_old_docker(items: list[pytest.Item]) -> None:
     for item in items:
         if item.nodeid.partition("@")[0] in listed:
             item.add_marker(pytest.mark.skip(reason=reason))
-
-
-def _leave_out_passed(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the tests that --passed-list names."""
-    if (file := config.getoption("passed_list")) and file.exists():
-        passed = set(file.read_text().splitlines())
-        config.hook.pytest_deselected(items=[item for item in items if _name(item.nodeid) in passed])
-        items[:] = [item for item in items if _name(item.nodeid) not in passed]
-
-
-def _name(nodeid: str) -> str:
-    """The id of a test, without the group that xdist appends."""
-    return nodeid if nodeid.endswith("]") else nodeid.rpartition("@")[0] or nodeid
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    """CI uses it, so that root does not repeat what an ordinary user has passed."""
-    text = "leave out the tests in this file, and add those that pass"
-    parser.addoption("--passed-list", type=Path, metavar="FILE", help=text)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -338,12 +316,7 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Name what was left behind, and note what has passed."""
-    if file := config.getoption("passed_list"):
-        with file.open("a") as listed:
-            listed.writelines(
-                f"{_name(report.nodeid)}\n" for report in terminalreporter.stats.get("passed", ())
-            )
+    """Name what was left behind."""
     left = config.stash.get(LEFT_BEHIND, {})
     if left:
         terminalreporter.section("FAILED: processes left behind (ended now)", red=True)

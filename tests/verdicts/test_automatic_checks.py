@@ -10,7 +10,6 @@ from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.simulator.play import play
-from tests.support.choice import sampled
 from tests.verdicts.as_script import options_of, perform
 
 SERVE = "nginx -g 'daemon off;'"
@@ -256,11 +255,9 @@ def test_a_script(name):
     assert (found, said in sentence) == (word, True), sentence
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.usefixtures("crun")
-@pytest.mark.parametrize(
-    "name", sampled(CASES, "a crash loop", "an exit by design", "a page is gone", others="further")
-)
+@pytest.mark.parametrize("name", CASES)
 def test_a_live_cluster(name, tmp_path, monkeypatch):
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
     text, word, _ = CASES[name]
@@ -270,7 +267,7 @@ def test_a_live_cluster(name, tmp_path, monkeypatch):
     )
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.usefixtures("crun", "docker_cli")
 @pytest.mark.parametrize(("later", "word"), [("rm /tmp/ok", "failed"), ("true", "passed")])
 def test_a_healthy_service_must_be_healthy_again(later, word, tmp_path, monkeypatch):

@@ -48,7 +48,7 @@ def test_a_scenario(name, tmp_path, monkeypatch):
     )
 
 
-@pytest.mark.parametrize("name", sampled(["all is checked", "model", "idle fault"], "idle fault"))
+@pytest.mark.parametrize("name", ["all is checked", "model", "idle fault"])
 @pytest.mark.long
 def test_many_seeds(name, tmp_path):
     way, xml, page = WAYS[name], tmp_path / "many.xml", tmp_path / "many.html"

@@ -119,7 +119,7 @@ def test_a_busy_machine_explains_what_is_late_but_no_lost_write(monkeypatch):
     assert checked(LOSES).word == "failed"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.usefixtures("crun")
 @pytest.mark.parametrize(("mistake", "word"), [("refuses", "passed"), ("forgets", "failed")])
 def test_a_sample_runs_live(mistake, word, tmp_path, monkeypatch):

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.slow
 TRUTH = OF_ALL | OF_ONE_REPLICA
 CASES = [f"{model}: {behaviour}" for model in MODELS for behaviour in TRUTH if can_behave(model, behaviour)]
 USUAL = [case for case in CASES if case.endswith(("loses replies", "invents", "has a hole", "reverses"))]
-SEEDS = [0, *(pytest.param(seed, marks=[pytest.mark.exhaustive, pytest.mark.further]) for seed in (1, 2, 3))]
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2, 3))]
 IN_MAELSTROM = {
     "register": "lin-kv",
     "cas-register": "lin-kv",

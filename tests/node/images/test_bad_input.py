@@ -69,7 +69,7 @@ def test_a_bad_layer_is_refused(sh: Terminal, layer: bytes, words: str) -> None:
     assert words in refused(sh, FaultyRegistry(image([layer])))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_million_files_are_refused(sh: Terminal) -> None:
     thousand = gzip.compress(entry("device", type=tarfile.CHRTYPE)[0].tobuf() * 1000)  # none is written
     assert f"more than {FILES_MAX} files" in refused(
@@ -152,7 +152,7 @@ def test_a_pull_goes_on_where_the_connection_was_cut(sh: Terminal) -> None:
         assert "Retrying" in sh(f"docker pull {registry.address}/cut")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_next_pull_goes_on_after_a_registry_has_stalled(sh: Terminal) -> None:
     def stall(asked: Asked) -> bool:
         if asked.is_layer and not asked.first:
@@ -188,7 +188,7 @@ def test_an_archive_cannot_name_files_of_the_machine(sh: Terminal, tmp_path: Pat
         assert "the archive has no file" in sh(f"fails docker load -i {tmp_path}/a.tar")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_full_disk_ends_a_pull_or_build_and_leaves_nothing(
     sh: Terminal, folder: Path, needs_root: None
 ) -> None:

@@ -162,7 +162,7 @@ def test_failures_say_why(sh: Terminal, build: Build) -> None:
 
 
 @pytest.mark.parametrize("end", ["kill $!", "shoal kill node-2; shoal restart node-2"])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_an_interrupted_build_leaves_nothing_but_its_cache(sh: Terminal, tmp_path: Path, end: str) -> None:
     (tmp_path / "Dockerfile").write_text(
         f"FROM host\nRUN echo {tmp_path} >/a\nARG S\nRUN echo sleeps$S; sleep $S"

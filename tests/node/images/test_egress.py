@@ -102,7 +102,6 @@ def test_an_internal_network_has_an_error_message_instead(ready: Terminal) -> No
 @pytest.mark.parametrize(
     ("option", "reason"), [("--no-internet --host-port 5000", "--no-internet"), ("--simulated", "graded")]
 )
-@pytest.mark.exhaustive
 def test_a_cluster_without_the_internet_says_so(ready: Terminal, option: str, reason: str) -> None:
     said = ready(f"""
         shoal up -d --name closed --hosts 1 --no-swarm --no-broker {option} &>/dev/null

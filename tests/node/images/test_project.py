@@ -20,7 +20,7 @@ def page(laptop: Terminal) -> str:
     return laptop("curl -s -m 10 localhost:8080 || true")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_compose_up_on_one_host(laptop: Terminal) -> None:
     try:
         assert "Successfully installed" in laptop("docker compose up --build --wait", PROJECT)
@@ -34,7 +34,7 @@ def test_compose_up_on_one_host(laptop: Terminal) -> None:
         laptop("docker compose down -v -t 0", PROJECT)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
     shutil.copytree(PROJECT, project := tmp_path / "project")
     text = (
@@ -68,7 +68,7 @@ def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     )
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "compose.yaml").write_text("""
         volumes: {data: {name: precious}}
@@ -154,7 +154,7 @@ def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> No
     assert "\x1b" not in said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) -> None:
     db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
     said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")
@@ -191,7 +191,7 @@ def test_no_file_of_the_project_runs_as_a_part_of_shoal(sh: Terminal, tmp_path: 
     assert not (tmp_path / "has-run").exists()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_placement_is_obeyed_and_each_fault_says_what_it_touched(sh: Terminal, tmp_path: Path) -> None:
     deploy = "{placement: {constraints: [node.hostname!=node-1]}, restart_policy: {delay: 1s}}"
     services = f"{{w: {{image: 'alpine:built-in', command: [sleep, '99'], deploy: {deploy}}}}}"
@@ -211,7 +211,7 @@ timeline:
     assert "touched 1 container; real programs keep what they wrote and did not sync" in said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_wrong_clock_for_a_real_program_is_no_pass(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(
         "title: t\nnodes: 2\ncontainers: {db: {on: node-2, command: [sleep, '99']}}\n"

@@ -64,7 +64,7 @@ def test_platforms_and_digests(sh: Terminal, registry: str) -> None:
     assert f"manifest for {name}:2 not found: manifest unknown" in sh(f"fails docker pull {name}:2")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_an_image_can_have_127_layers(sh: Terminal, registry: str) -> None:
     name = publish(image([busybox(), *(archive(entry(f"d/{n}")) for n in range(126))]), f"{registry}/deep")
     assert sh(f"docker run -q --rm {name} sh -c 'ls /d | wc -l'") == "126"

@@ -152,14 +152,14 @@ def test_a_new_lab_with_a_program_works(tmp_path):
 
 
 def parts_of_mutants():
-    """Split the mutants of each lab into parts that are short enough for a turn in CI."""
+    """Split the mutants of each lab into parts that end within the timeout."""
     for folder in built_in_labs()[8:18]:
         count = 20 if folder.name == "14-raft" else 2
         for index in range(count):
             yield pytest.param(folder, slice(index, None, count), id=f"{folder.name}-{index}")
 
 
-@pytest.mark.further
+@pytest.mark.long
 @pytest.mark.parametrize(("folder", "part"), list(parts_of_mutants()))
 @pytest.mark.timeout(900)
 def test_the_notes_name_each_mutant_that_keeps_its_points(folder, part):

@@ -32,7 +32,7 @@ def graded(folder: Path, language: str, text: str | None = None) -> Grade:
     return grade(place.create_grading_job())
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("language", NAMES)
 def test_lab_10_gets_full_points_on_virtual_time(language: str, tmp_path: Path) -> None:
     with compiler_for(NAMES[language]):
@@ -40,14 +40,14 @@ def test_lab_10_gets_full_points_on_virtual_time(language: str, tmp_path: Path) 
     assert (found.points, found.notes) == (found.points_max, ()), found
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("language", COMPILED)
 def test_an_untouched_starter_builds_and_is_told_what_it_lacks(language: str, tmp_path: Path) -> None:
     with compiler_for(NAMES[language]):
         assert "the program has no function for topology" in graded(tmp_path, language).marks[0].seen
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("language", "text", "place"),
     [
@@ -68,7 +68,7 @@ def test_a_build_error_fails_with_the_lines_of_the_compiler(
     assert "misspelt" in first.seen
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_compiler_cannot_read_the_files_of_the_teacher(tmp_path: Path, jails: None) -> None:
     secret = tmp_path / "secret"
     secret.write_text("the solution")

@@ -62,7 +62,7 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
     assert contents(out) == contents(tmp_path / "again")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -> None:
     files, own = answer("9", "ada"), load(find("9")).placeholder_values(derive_student_seed("ada", "09-ids"))
     by_heart = f'"{own["word"]}-{own["number"]}" if isinstance(message["echo"], str) else message["echo"]'
@@ -76,7 +76,7 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(3)})
     with subprocess.Popen([*GRADE, "11", "class", "--jobs", "1"], cwd=tmp_path) as grader:
@@ -97,7 +97,7 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     [(os.killpg, signal.SIGINT), (os.kill, signal.SIGINT), (os.killpg, signal.SIGHUP)],
     ids=["all", "only the grader", "a closed terminal"],
 )
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_ctrl_c_ends_the_grader_and_gives_no_grade(
     tmp_path: Path, docker_cli: str, send: Callable[[int, int], None], number: int
 ) -> None:
@@ -122,7 +122,7 @@ def test_a_warning_about_the_browser_is_no_note_in_a_grade(tmp_path: Path, docke
     assert grade(tmp_path, "1")["grades"]["ada"]["notes"] == ["answer.sh printed: oops"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     tmp_path: Path, docker_cli: str, namespaces: None
 ) -> None:
@@ -138,7 +138,7 @@ def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     assert "1 of 1 submissions have all 4 points" in trusted.stdout, trusted.stderr
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_autograder_writes_its_results_where_gradescope_reads_them(tmp_path: Path) -> None:
     subprocess.run([*GRADE, "9", "--autograder", "grader.zip"], cwd=tmp_path, check=True)
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:

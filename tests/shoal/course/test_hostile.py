@@ -56,7 +56,7 @@ SCRIPTS = {
 @pytest.mark.parametrize(
     ("lab", "file", "attacks"), [("9", "main.py", PROGRAMS), ("1", "answer.sh", SCRIPTS)]
 )
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_each_attack_harms_only_its_own_grade(
     tmp_path: Path, docker_cli: str, lab: str, file: str, attacks: dict[str, tuple[str, str]]
 ) -> None:
@@ -78,7 +78,7 @@ def test_each_attack_harms_only_its_own_grade(
     assert b"\n=" not in (out / "grades.csv").read_bytes()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_all_processes_of_a_submission_share_one_limit_of_memory(tmp_path: Path, docker_cli: str) -> None:
     script = b"for n in $(seq 8); do dd if=/dev/zero bs=400M count=1 | /bin/sleep 99 & done; wait"
     hand_in(tmp_path, {"greedy": {"answer.sh": script}})

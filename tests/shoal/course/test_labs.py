@@ -34,19 +34,19 @@ def test_the_course_has_whole_labs_in_a_good_order() -> None:
     assert len({load(find("8")).placeholder_values(seed)["cause"] for seed in SEEDS}) == 4
 
 
-@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0", others="further"))
-@pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay", others="long"))
+@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0"))
+@pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay"))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
 
 @pytest.mark.parametrize("seed", SEEDS[2:])
-@pytest.mark.further
+@pytest.mark.long
 def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cli: str) -> None:
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize("name", sampled([*NAMES[8:13], *NAMES[14:18]], "15-rpc", others="further"))
+@pytest.mark.parametrize("name", [*NAMES[8:13], *NAMES[14:18]])
 @pytest.mark.long
 @pytest.mark.timeout(900)  # grades every wrong answer of a lab, which takes minutes of CPU time
 def test_each_program_gets_its_grade(name: str) -> None:
@@ -58,8 +58,8 @@ def test_each_program_gets_its_grade(name: str) -> None:
     ("name", "option"),
     [
         ("01-pieces", ""),
-        *(pytest.param(name, "", marks=pytest.mark.further) for name in NAMES[1:8]),
-        pytest.param("05-overlay", "--live", marks=pytest.mark.exhaustive),
+        *((name, "") for name in NAMES[1:8]),
+        ("05-overlay", "--live"),
     ],
 )
 @pytest.mark.long
@@ -88,7 +88,7 @@ def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cl
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -> None:
     with terminal(tmp_path) as type_in:
         said = type_in("shoal lab start 9 --language javascript; cd lab-09-ids; ! shoal lab check")
@@ -112,7 +112,7 @@ def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -
             assert words in said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cli: str) -> None:
     with terminal(tmp_path) as type_in:
         assert "with 1 of 1 seeds" in type_in("shoal lab new mine; shoal lab verify mine --seeds 1")

@@ -37,7 +37,7 @@ def test_each_answer_gets_its_grade(name: str, docker_cli: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "number"), LINES)
-@pytest.mark.further
+@pytest.mark.long
 def test_a_solution_without_one_line_loses_points(name: str, number: int, docker_cli: str) -> None:
     files = solution_files(find(name), 0)
     lines = files[SCRIPT].splitlines(keepends=True)
@@ -47,7 +47,7 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
     assert any(mark.state == "failed" and mark.points_max for mark in found.marks)
 
 
-@pytest.mark.parametrize("option", ["", pytest.param("--live", marks=pytest.mark.further)])
+@pytest.mark.parametrize("option", ["", "--live"])
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.long
 def test_a_student_types_the_text_and_solves_the_lab(

@@ -149,7 +149,7 @@ def test_a_run_that_ends_before_it_is_judged_is_undecided() -> None:
     assert (found.verdict.word, found.marks[0].state, found.points) == ("undecided", "not checked", 0)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_an_undecided_check_is_undecided_in_each_output(tmp_path: Path) -> None:
     lab, reason = lab_with(f"script: [{ASK}]", "at_most: {spread_s: 1}"), "has not measured spread_s"
     checked = shoal_in(tmp_path, lab, "lab", "check")

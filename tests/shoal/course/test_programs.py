@@ -33,7 +33,7 @@ def lost_by(lab: str, name: str, text: str) -> str:
 
 
 @pytest.mark.parametrize(
-    "name", sampled(MISTAKES, "votes of earlier terms count", "a client waits for an index", others="further")
+    "name", sampled(MISTAKES, "votes of earlier terms count", "a client waits for an index")
 )
 def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> None:
     """Plays only the runs that have the reason. `shoal lab verify 14` plays all, which takes minutes."""
@@ -67,12 +67,12 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
     }
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_solution_of_raft_gets_full_points() -> None:
     assert verify(RAFT, 0, only_solution=True) == []
 
 
-@pytest.mark.further
+@pytest.mark.long
 @pytest.mark.parametrize(
     "styles",
     [
@@ -88,10 +88,8 @@ def test_a_raft_in_another_style_gets_full_points(styles: str) -> None:
     assert lost_by("14", "main.py", text) == ""
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("lab", "file"), [("12", "five_a_second.js"), pytest.param("14", "raft.js", marks=pytest.mark.further)]
-)
+@pytest.mark.long
+@pytest.mark.parametrize(("lab", "file"), [("12", "five_a_second.js"), ("14", "raft.js")])
 @pytest.mark.timeout(900)
 def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node_js: str) -> None:
     assert lost_by(lab, "main.js", (RIGHT / file).read_text()) == ""

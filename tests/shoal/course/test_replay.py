@@ -86,7 +86,7 @@ def test_what_the_run_does_not_have_is_refused(words: str, error: str) -> None:
     assert error in replay(words)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_first_screen_of_the_page_has_the_lines_of_the_terminal() -> None:
     from playwright.sync_api import expect
 

@@ -17,7 +17,7 @@ from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
 from tests.tools.branches import compare
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 WITHOUT_JAIL = """
 import runpy
 from shoal.guest import modes

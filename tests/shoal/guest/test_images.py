@@ -13,7 +13,7 @@ from tests.node.images.registries import PASSWORD, USER, publish, real_registry
 from tests.shoal.course.dask_cluster import dask_cluster
 from tests.shoal.guest.scenarios import LOCK, SKEW
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 DOCKERFILE = """
 FROM {}
@@ -65,7 +65,6 @@ def test_a_private_image_is_pulled_with_the_login(sh, docker_cli):
         assert sh.sim("it.yaml")["passed"]
 
 
-@pytest.mark.further
 def test_a_seed_that_fails_on_a_worker_repeats_here(sh):
     (sh.folder / "it.yaml").write_text(LOCK + SKEW)
     with dask_cluster(sh.folder) as (address, _):

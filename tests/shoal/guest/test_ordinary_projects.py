@@ -15,7 +15,7 @@ from shoal.machine.cache import cache_folder
 from tests.shoal.guest.certificates import certificate
 from tests.support.spread_project import write_spread_project
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 
 def write_project(folder, service, *commands):
@@ -66,7 +66,6 @@ def test_what_the_guest_lacks_leaves_a_run_undecided(sh, service, command, lacki
     assert f"the guest kernel lacks {lacking}" in sh.sim("it.yaml", 3)["undecided"][0]
 
 
-@pytest.mark.further
 def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, monkeypatch):
     write_project(sh.folder, {}, "getent hosts example.com")
     assert shoal.play(sh.folder / "it.yaml").verdict.word == "failed"
@@ -80,7 +79,6 @@ def test_a_project_keeps_its_names_and_shares_its_volumes_on_three_hosts(sh):
     assert "is shared storage" in str(sh.sim(write_spread_project(sh.folder))["notes"])
 
 
-@pytest.mark.further
 @pytest.mark.parametrize("service", [{"volumes": ["./peer:/peer"]}, {"image": "own", "build": "."}])
 def test_a_name_from_the_folder_stays_if_only_a_file_has_it(sh, service):
     (folder := sh.folder / "shop").mkdir()

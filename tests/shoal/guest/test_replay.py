@@ -19,7 +19,7 @@ from shoal.scenario.files.load import load
 from tests.shoal.guest.scenarios import LANGUAGES, LOCK, RACE, SKEW, SMALL
 from tests.support import repairs
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 RUNS = int(os.environ.get("SHOAL_GUEST_RUNS", "2"))
 
 
@@ -99,7 +99,6 @@ def test_seeds_find_a_race(sh):
     assert (result["seed"] > 0, result["guest"]["has_repeated"]) == (True, True)
 
 
-@pytest.mark.further
 def test_a_race_is_shrunk_and_replays(sh):
     (sh.folder / "it.yaml").write_text(RACE)
     said = sh("fails shoal sim it.yaml --seeds 30 --shrink")
@@ -111,7 +110,6 @@ def test_a_race_is_shrunk_and_replays(sh):
         assert sh.sim(again, 1)["undecided"] == []
 
 
-@pytest.mark.further
 def test_the_repaired_program_passes_the_shrunk_scenario(sh):
     (sh.folder / "it.yaml").write_text(repairs.FORGETS)
     assert "has 4 of 6 steps" in sh("fails shoal sim it.yaml --guest --shrink")
@@ -135,7 +133,6 @@ def test_the_prompt_looks_into_the_same_run(sh):
     assert "ICMP" in sh("tshark -r it.pcapng")
 
 
-@pytest.mark.further
 def test_a_thread_that_spins_is_preempted_and_named(sh):
     (sh.folder / "it.yaml").write_text(SMALL.replace("/app/in-c", "/app/in-c, spin"))
     said = sh("shoal sim it.yaml")

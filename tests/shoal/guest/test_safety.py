@@ -20,7 +20,7 @@ from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
 from tests.tools.machines import on
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 def with_steps(*commands):
@@ -94,7 +94,7 @@ def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
     )
 
 
-@pytest.mark.parametrize("source", ["", pytest.param(DISTRIBUTION, marks=pytest.mark.further)])
+@pytest.mark.parametrize("source", ["", DISTRIBUTION])
 def test_a_run_repeats_only_with_a_kernel_from_the_same_source(sh, source):
     find_or_build_kernel(Progress(), downloads=True, source=KernelSource(source))
     (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")

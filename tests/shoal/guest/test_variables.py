@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.varied_project import write_project
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.long
 
 
 def test_a_search_reaches_the_second_value(sh):

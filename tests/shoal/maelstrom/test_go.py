@@ -24,7 +24,7 @@ def go() -> Iterator[None]:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)  # the first build takes a minute
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_go_program_runs_on_virtual_time_and_on_real_time(go: None) -> None:
     result = run("unique-ids", "go/ids.go", "crash")
     assert result.passed, result
@@ -38,7 +38,7 @@ def test_a_go_program_runs_on_virtual_time_and_on_real_time(go: None) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("helper", ["", "var count int"], ids=["alone", "helper of the other"])
 def test_a_go_program_builds_beside_another_main(helper: str, go: None, tmp_path: Path) -> None:
     for file in (PROGRAMS / "go").iterdir():

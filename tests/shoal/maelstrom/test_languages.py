@@ -27,7 +27,7 @@ from tests.support.compilers import compiler_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]  # Go's first build takes a minute
 
-COMPILED = [pytest.param(name, marks=pytest.mark.exhaustive) for name in ("main.go", "Main.java", "main.rs")]
+COMPILED = [pytest.param(name, marks=pytest.mark.long) for name in ("main.go", "Main.java", "main.rs")]
 ECHO = {
     "text": 'a "\\ \n\t é \U0001f41f',
     "more": [None, True, -1.5, 2**53 - 1, {}, [[]]],
@@ -144,8 +144,7 @@ def test_a_starter_works_in_real_time_too(probe: ProgramInvocation) -> None:
     assert (result.passed, result.clock) == (True, REAL), result
 
 
-@pytest.mark.further
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_program_that_starts_slowly_in_real_time_is_not_broken(tmp_path: Path) -> None:
     (tmp_path / "slow").write_text(f"#!/bin/sh\nsleep 11\nexec {sys.executable} {PROGRAMS / 'echo.py'}\n")
     (tmp_path / "slow").chmod(0o755)
@@ -192,7 +191,7 @@ ECHOES = {
 }
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "start", "uses"),
     [
@@ -219,7 +218,7 @@ def test_a_program_without_starter_passes_and_threads_mean_real_time(
     assert uses in result.figures.get("why real time", "")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Path) -> None:
     (tmp_path / "Main.java").write_text(ECHOES["Main.java"].replace("START", 'Integer.parseInt("x");'))
     with compiler_for("Main.java"):
@@ -228,7 +227,7 @@ def test_an_exception_in_java_is_shown_with_the_line_of_the_program(tmp_path: Pa
     assert finding.sentence.endswith("at Main.main(Main.java:11)")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize(("main", "library"), [("utf-8-sig", "utf-16"), ("utf-8", "cp1252")])
 def test_java_is_read_as_editors_save_it(tmp_path: Path, main: str, library: str) -> None:
     source = "class Main { public static void main(String[] words) { throw new Error(Author.NAME); } }"
@@ -239,7 +238,7 @@ def test_java_is_read_as_editors_save_it(tmp_path: Path, main: str, library: str
     assert "Jürgen" in finding.sentence
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("program", "source", "encoding"),
     [

@@ -91,7 +91,7 @@ def test_a_wrong_program_is_told_its_reason(
 
 
 @pytest.mark.parametrize(("workload", "program", "faults", "reason"), WRONG_IN_JAVASCRIPT)
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_wrong_program_in_javascript_is_told_its_reason(
     node_js: str, workload: str, program: str, faults: tuple[str, ...], reason: str
 ) -> None:

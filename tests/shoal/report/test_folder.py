@@ -36,8 +36,8 @@ judge: [{printed: PANIC, at_most: 0}, {model: register}]
     ("command", "more"),
     [
         (sim, []),
-        pytest.param(sim, ["--seeds", "1"], marks=pytest.mark.exhaustive),
-        pytest.param(play, [], marks=pytest.mark.exhaustive),
+        pytest.param(sim, ["--seeds", "1"], marks=pytest.mark.long),
+        pytest.param(play, [], marks=pytest.mark.long),
     ],
 )
 def test_the_folder_has_the_log_of_a_dead_host(command, more, tmp_path, tmp_path_factory, monkeypatch):

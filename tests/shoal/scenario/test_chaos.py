@@ -26,7 +26,7 @@ PROGRAMS = "containers: [a, b, c], do: [clock-skew, slow-disk, full-disk]"
 
 
 @pytest.mark.parametrize("what", [CONTAINERS, NODES, PROGRAMS])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_each_seed_has_its_own_faults_and_always_the_same(what: str) -> None:
     scenario = parse(CHAOS % what)
     runs = [generate_scenario_for_seed(scenario, seed) for seed in range(40)]

@@ -68,7 +68,7 @@ def test_a_run_that_fails_says_why_and_how_to_see_it_again(here: Path) -> None:
     assert run("bad.smaller.yaml", "--seed", "5").return_value == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_seeds_that_were_not_played_after_a_failure_are_no_secret(here: Path) -> None:
     assert "0 seeds passed, 1 failed; 39 were not played (" in run("bad.yaml", "--seeds", "40").output
     assert re.fullmatch(

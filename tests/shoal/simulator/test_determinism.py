@@ -41,7 +41,7 @@ def played() -> ResultWithEventLog:
     return play(load(RICH), 3, trace=True)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_two_processes_tell_the_same_story(played: ResultWithEventLog) -> None:
     assert played.result.passed, [failure.text for failure in played.result.failures]
     assert trace(3, "20") == trace(3, "21") == played.trace

@@ -8,16 +8,15 @@ import sys
 
 import pytest
 
-from tests.support.choice import sampled
 from tests.tools.programs_under_test.libraries import LIBRARIES
 from tests.tools.programs_under_test.planted import BUGS, SEEDS_MAX
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", sampled([1, 2, 7], "7", others="further"))
+@pytest.mark.parametrize("seed", [1, 2, 7])
 @pytest.mark.parametrize("name", LIBRARIES)
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
     library = LIBRARIES[name]
     run = library.play(seed)
@@ -27,7 +26,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", sampled(BUGS, "counted-twice", others="further"))
+@pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:
     bug = BUGS[name]
     seed = bug.find()

@@ -92,7 +92,7 @@ def saved(tmp_path, text):
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_report_of_try_opens_with_the_marked_graph_and_the_table(tmp_path):
     with opened(saved(tmp_path, try_report_html(TRIED, "shoal try"))) as page:
         expect(page.get_by_role("status").first).to_contain_text("2 of 5 experiments failed")
@@ -118,7 +118,7 @@ def test_the_report_of_try_opens_with_the_marked_graph_and_the_table(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_report_leads_with_errors_and_marks_the_containers_of_a_fault(tmp_path):
     recording, result = record_simulation(SHOP, 0)
     inside = document.encode_initial_state(

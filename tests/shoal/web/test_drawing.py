@@ -22,7 +22,7 @@ from shoal.web.runs import RunRecording, record_simulation
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import assert_accessible, button, details, headline, host, opened
 
-pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 CUTS = parse("""
 title: Two cuts

@@ -26,7 +26,7 @@ from tests.shoal.web.browser import (
 )
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 IS_DRAWN = "text => document.querySelector('[data-host=node-2]').textContent.includes(text)"
 ECHO_REQUEST = """() => shoal.sparksAt === shoal.moment

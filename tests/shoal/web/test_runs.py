@@ -40,7 +40,7 @@ timeline:
 
 
 @pytest.mark.parametrize("command", ["sim", pytest.param("play", marks=pytest.mark.alone)])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> None:
     (sh.folder / "it.yaml").write_text(FAILING)
     sh(f"fails shoal {command} it.yaml --report {command}.html")
@@ -62,7 +62,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
         expect(host(page, "node-2")).to_contain_text("no path to node-1")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
     with served(sh, f"{EXAMPLES}/partition.yaml") as address, opened(address) as page:
         expect(page.get_by_role("img", name="emulated container")).to_have_count(3)
@@ -79,7 +79,7 @@ def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
 
 
 @pytest.mark.parametrize("name", ["partition", "lossy-link", "node-crash", "update-and-crash"])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_to_record_a_run_does_not_change_it(name: str) -> None:
     scenario = load(EXAMPLES / f"{name}.yaml", simulated=True)
     plain, recorded = play(scenario, 3).result, record_simulation(scenario, 3)[1]
@@ -104,7 +104,7 @@ def test_a_fork_has_the_same_past(name: str, step: int, at: int) -> None:
         remove_faults_after_times(scenario, [f"{step}@1000"])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_container_with_markup_as_its_name_stays_text(tmp_path: Path) -> None:
     """No engine permits this name, so a host must lie."""
     evil, recording = f"</script>{EVIL}", RunRecording()

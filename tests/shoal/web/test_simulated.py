@@ -10,7 +10,7 @@ from tests.shoal.web.browser import headline, host, opened, run, served
 
 
 @pytest.mark.slow
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_bars_are_as_long_as_their_faults(sh: Terminal) -> None:
     sh("shoal up -d --simulated")
     try:

@@ -71,7 +71,7 @@ def cut():
     return record_simulation(parse(CUT), 0)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_page_tells_what_was_lost_among_100_000_operations(cut, tmp_path):
     recording, result = cut
     operations = [add(n, n * 8e-5, 0.001 * (1 + n % 97)) for n in range(100_000)]
@@ -168,7 +168,7 @@ def test_a_stale_read_is_marked_and_losses_without_a_mark_are_told(cut):
     assert system["notes"] == ["set: it is not known which writes were lost, so none is marked"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_page_draws_a_cycle_and_tells_a_slow_answer_from_an_outage(cut, tmp_path):
     recording, result = cut
     (lists,) = Database().played("committed", LISTS).workloads

@@ -95,7 +95,7 @@ def test_tools_that_were_out_of_reach_come_later(archive: Path, cache: Path) -> 
     assert netshoot_has("greeter", cache)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_tools_come_from_the_real_archive_when_the_network_is_back(cache: Path, needs_root: None) -> None:
     assert not netshoot_has("hello", cache, "unshare", "--net")
     assert netshoot_has("hello", cache)

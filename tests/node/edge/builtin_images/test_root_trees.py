@@ -160,7 +160,7 @@ def hide(monkeypatch: pytest.MonkeyPatch, *prefixes: str) -> None:
         )
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 @pytest.mark.parametrize("program", OF_PACKAGES)
 async def test_downloaded_programs_work(
     program: str, tmp_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch

@@ -53,7 +53,7 @@ def test_a_file_has_each_outcome_of_a_real_disk_that_loses_something(tmp_path: P
     assert set(left_of([case] * 80, tmp_path)) == outcomes - {versions(case)[-1]}
 
 
-@pytest.mark.parametrize("count", [150, pytest.param(3000, marks=pytest.mark.further)])
+@pytest.mark.parametrize("count", [150, pytest.param(3000, marks=pytest.mark.long)])
 def test_random_calls_leave_whole_sectors_and_real_sizes(tmp_path: Path, count: int) -> None:
     cases = [random_case(random.Random(seed)) for seed in range(count)] + [OVERWRITTEN_AND_CUT] * 40
     for case, left in zip(cases, left_of(cases, tmp_path), strict=True):

@@ -194,7 +194,7 @@ def call(watched: folder.UndoableFolder, model: Model, rng: random.Random) -> No
     table.close_oldest_descriptors(2)
 
 
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 40), marks=pytest.mark.further)])
+@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 40), marks=pytest.mark.long)])
 def test_a_power_failure_leaves_only_what_a_disk_may(tmp_path: Path, monkeypatch, seeds: range) -> None:
     power, seen = Power(monkeypatch), Counter()
     monkeypatch.setattr(undo_log, "GARBAGE_BYTES_MAX", 2000)

@@ -61,7 +61,7 @@ async def state(bench: Bench, words: bytes = b"") -> NodeState:
         return msgspec.json.decode(await first(reader, "/state", words), type=NodeState)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 async def test_a_node_hears_of_a_broker_that_comes_later_and_says_how_it_stands(bench: Bench) -> None:
     bench.telemetry.emit("container.start", name="early")
     await bench.broker.start()
@@ -98,7 +98,7 @@ async def test_a_broker_that_lost_everything_is_told_anew(bench: Bench) -> None:
         await first(reader, "/recent", b"meanwhile")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 async def test_a_broker_that_stays_away_is_in_the_log_once_and_so_is_its_return(bench: Bench) -> None:
     await until(lambda: bool(bench.log.events))
     await bench.broker.start()
@@ -116,7 +116,7 @@ async def test_events_wait_for_the_broker_and_those_beyond_the_bound_are_counted
         assert (await state(bench, b'"telemetry_lost":5')).telemetry_lost == 5
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 async def test_a_broker_that_freezes_holds_nobody_up_and_hears_the_rest_when_it_thaws(bench: Bench) -> None:
     await bench.broker.start()
     await state(bench)

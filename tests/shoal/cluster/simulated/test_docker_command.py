@@ -24,7 +24,7 @@ def type_in(tmp_path: Path, docker_cli: str) -> Iterator[Type]:
         yield lambda commands: plain(f'eval "$(shoal env node-1)"\n{commands}')
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_same_seed_gives_the_same_ids_and_times(type_in: Type) -> None:
     story = f"{BUILD} docker exec probe ping -c 2 web; docker inspect probe; shoal wait 1s"
     first = type_in(story)
@@ -61,7 +61,7 @@ def test_the_docker_command_can_wait_for_a_service(type_in: Type) -> None:
     assert "converged" in type_in(f"docker service create --name web --replicas 2 {slow} nginx")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_rewind_brings_back_files_faults_hosts_and_time(type_in: Type) -> None:
     type_in(f"{BUILD} shoal chaos loss 50% --for 1m; shoal kill node-3; shoal pause node-2")
     type_in("docker exec web touch /kept; shoal wait 2s; shoal save")

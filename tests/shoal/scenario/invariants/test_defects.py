@@ -36,7 +36,7 @@ def test_every_invariant_finds_a_defect_without_the_others(invariant: str) -> No
 
 
 @pytest.mark.parametrize("name", [name for name in DEFECTS if name not in PROOFS.values()])
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_every_other_planted_defect_is_found(name: str) -> None:
     defect = DEFECTS[name]
     found = explore(defect, range(1, defect.seeds + 1))
@@ -48,9 +48,9 @@ def test_in_ordinary_use_a_race_shows_only_in_some_seeds() -> None:
     assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), range(1, 13))) < 12
 
 
-@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.further)])
+@pytest.mark.parametrize("seed", [0, 1])
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_without_a_defect_nothing_is_found(name: str, seed: int) -> None:
     result = play(scenario(name), seed).result
     assert [failure.text for failure in result.failures] == []

@@ -137,7 +137,7 @@ def test_data_survive_a_power_failure_only_if_they_are_synced(way: str) -> None:
     assert all(survivals()[way]) == (way in DURABLE)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_commit_of_sqlite_waits_for_a_slow_disk_and_stays_whole() -> None:
     program = """if 1:
         import sqlite3

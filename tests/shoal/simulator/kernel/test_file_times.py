@@ -97,7 +97,7 @@ else:
 
 
 @pytest.mark.usefixtures("jails")
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_a_power_failure_leaves_the_time_and_mode_of_what_it_leaves() -> None:
     with shoal.simulated(nodes=1, seed=1) as swarm:
         boxes = [swarm.run(f"box-{number}", "python", "-c", REWRITES, image="python") for number in range(8)]

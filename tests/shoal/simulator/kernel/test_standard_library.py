@@ -74,7 +74,7 @@ def standard_tests() -> None:
 
 @pytest.mark.usefixtures("standard_tests")
 @pytest.mark.parametrize("module", FAILS)
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_pythons_own_tests_pass(play_programs: Play, module: str) -> None:
     async def story(computers: Computers) -> Outcome:
         return await computers.run("node-1", RUNNER, f"test.{module}", *NOT_BEGUN.get(module, ()))

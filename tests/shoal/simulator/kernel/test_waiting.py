@@ -179,7 +179,7 @@ def test_a_program_has_250_threads_and_is_told_its_limit(box: shoal.Container) -
 
 
 @pytest.mark.alone
-@pytest.mark.exhaustive
+@pytest.mark.long
 def test_the_thread_that_never_waits_is_named(box: shoal.Container, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 0.5)
     program = "import threading\nthreading.Timer(1, print).start()\nwhile True: pass"
