@@ -144,10 +144,11 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the `swarm` marker, and the plugin that sets the exit code for undecided tests."""
+    """Register the `swarm` marker, and the plugins for undecided tests and for failed workloads."""
     _unregister_option_aliases(config._parser)
     _patch_getoption_defaults(config)
     config.pluginmanager.register(_UndecidedExitCodePlugin())
+    config.pluginmanager.register(_UnreadFailuresPlugin())
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
     if config.getoption("shoal_seeds", "0") != "0":
         _selected_seeds(config)  # during collection, a wrong value would be an error of each test file
@@ -294,6 +295,71 @@ class _UndecidedExitCodePlugin:
             session.exitstatus = UNDECIDED_EXIT_CODE
 
 
+class _UnreadFailuresPlugin:
+    """A pytest plugin that reports the failed workloads whose results nobody has read.
+
+    A test's workload must be read by the end of that test, and a fixture's by the end of its teardown.
+    """
+
+    MODULE = "shoal.scripting.unread_failures"
+
+    def __init__(self) -> None:
+        self._of_caller = self._unread()
+        """The workloads of a program that has called pytest.main."""
+        self._still_readable: set[object] = set()
+        """The workloads of active fixtures, and those that ran when a test module was imported."""
+
+    def _unread(self) -> set[object]:
+        return set(getattr(sys.modules.get(self.MODULE), "UNREAD", ()))
+
+    def _take_report(self) -> str:
+        if not self._unread():
+            return ""
+        return str(sys.modules[self.MODULE].take_report(keep=self._of_caller | self._still_readable))
+
+    def pytest_collection_finish(self) -> None:
+        """Let all tests read the workloads that ran during collection."""
+        self._still_readable |= self._unread()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
+        """Let tests read a fixture's workloads until its teardown."""
+        __tracebackhide__ = True
+        earlier = self._unread()
+        value = yield
+        if own := self._unread() - earlier - self._still_readable:
+            self._still_readable |= own
+            request.addfinalizer(lambda: self._still_readable.difference_update(own))
+        return value
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self) -> Generator[None, None, None]:
+        """Fail a test that has not read the failure of its workload."""
+        __tracebackhide__ = True
+        yield from self._report_after_phase()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_teardown(self, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+        """Report the unread failures of the fixtures that end with this test; after the last test, all."""
+        __tracebackhide__ = True
+        if nextitem is None:
+            self._still_readable.clear()
+        yield from self._report_after_phase()
+
+    def _report_after_phase(self) -> Generator[None, None, None]:
+        __tracebackhide__ = True
+        try:
+            yield
+        except (Exception, pytest.fail.Exception) as error:
+            if report := self._take_report():
+                if sys.modules["shoal.judge.verdict"].is_undecided(error):
+                    raise AssertionError(report) from error
+                error.add_note(report)
+            raise
+        if report := self._take_report():
+            raise AssertionError(report)
+
+
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
     """Show an undecided test as "U" or "UNDECIDED" in pytest's output, and count it as an error."""
     return ("error", "U", "UNDECIDED") if getattr(report, "when", "") == UNDECIDED else None
@@ -303,8 +369,6 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
-    if (verdicts := sys.modules.get("shoal.judge.verdict")) is not None:
-        verdicts.clear_undecided_assert_locations()
     try:
         yield
     except AssertionError as error:

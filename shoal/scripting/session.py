@@ -82,7 +82,6 @@ class ScriptSession:
         self.runner = runner
         self.has_wrong_history = False
         """Whether a workload has failed. If so, a slow machine does not excuse a failing `assert`."""
-        self.at_end_of_block: list[Callable[[], None]] = []
         self._steps, self._calls = itertools.count(1), itertools.count(-1, -1)
         self._left_at = 0.0
         """When the script's last call returned. A live run observes nothing between calls."""

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
-import weakref
-from collections.abc import Callable
 from typing import Any
 
 from msgspec import structs
@@ -15,6 +12,7 @@ from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.workload.clients import WorkloadRunner as Clients
 from shoal.scripting.session import ScriptSession
+from shoal.scripting.unread_failures import UNREAD
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -22,7 +20,7 @@ EVIDENCE = ("lost", "doubled", "anomalies")
 """The fields of a result whose reading counts as noticing a failure, but only if they are not empty."""
 
 
-class _FailedWorkloadResult(WorkloadResult, frozen=True, dict=True, weakref=True):
+class _FailedWorkloadResult(WorkloadResult, frozen=True, dict=True):
     """The result of a failed workload, which detects whether the user's script has looked at the failure.
 
     Reading ``verdict``, or a non-empty field such as ``lost``, calls the callback ``on_read``.
@@ -49,8 +47,6 @@ class Workload:
         self._session, self._clients = session, clients
         self._result: WorkloadResult | None = None
         self._to_raise = Verdict()
-        self._handed_out: Callable[[], _FailedWorkloadResult | None] = lambda: None
-        self._is_read = False
 
     def __repr__(self) -> str:
         return f"<Workload {self._clients.spec.name}>"
@@ -59,8 +55,8 @@ class Workload:
         """Heal all faults, stop the clients, do the final read, judge the history, and return the result.
 
         Check the result with ``assert result.verdict``, or with ``assert result.lost`` if you expect lost
-        writes. If the workload failed and the script never reads that from the result, the swarm's own
-        verdict fails.
+        writes, inside the swarm's `with` block or after it. A failure that is never read from the result
+        fails the pytest test at its end, or makes the script exit with 1.
 
         Raises Undecided if there is too little evidence to judge, or AssertionError if that is because the
         system never recovered.
@@ -68,32 +64,11 @@ class Workload:
         if self._result is None:
             self._result = self._finish_and_judge()
         self._to_raise.require()
-        if not self._result.verdict.findings:
-            return self._result
-        failed = self._handed_out()
-        if failed is None:
-            failed = _FailedWorkloadResult(**structs.asdict(self._result))
-            vars(failed)["on_read"] = self._mark_failure_as_seen
-            self._handed_out = weakref.ref(failed)
-        return failed
+        return self._result
 
-    def _mark_failure_as_seen(self) -> None:
-        self._is_read = True
+    def _mark_failure_as_read(self) -> None:
+        UNREAD.pop(self, None)
         self._session.run.script.mark_findings_read(self._clients)
-
-    def _on_with_block_exit(self) -> None:
-        """Let the user's script inspect a failed workload's result after the swarm's `with` block has ended.
-
-        If the script still has a reference to the result, the failure is removed from the swarm's verdict. A
-        warning is issued if the result is later garbage-collected without having been inspected.
-        """
-        if (failed := self._handed_out()) is not None:
-            self._session.run.script.mark_findings_read(self._clients)
-            weakref.finalize(failed, self._warn_if_failure_ignored, repr(failed))
-
-    def _warn_if_failure_ignored(self, failure: str) -> None:
-        if not self._is_read:
-            warnings.warn(f"the script has ignored {failure}: assert its verdict", stacklevel=1)
 
     def _finish_and_judge(self) -> WorkloadResult:
         session, script = self._session, self._session.run.script
@@ -105,5 +80,7 @@ class Workload:
                 self._to_raise = works_again + result.verdict
             return result
         session.has_wrong_history = True
-        session.at_end_of_block.append(self._on_with_block_exit)
-        return result
+        UNREAD[self] = f"the workload {result.name} failed with seed {session.run.seed}: {result.sentence}"
+        failed = _FailedWorkloadResult(**structs.asdict(result))
+        vars(failed)["on_read"] = self._mark_failure_as_read
+        return failed

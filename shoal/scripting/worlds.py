@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import multiprocessing
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
@@ -57,7 +58,8 @@ def simulated(
     and may_stay_down mean the same as these keys in a scenario file.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
-    "undecided". A fault that had no effect gives only a UserWarning.
+    "undecided". A fault that had no effect gives only a UserWarning. For a failed workload, see
+    ``Workload.finish``.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -147,6 +149,7 @@ def _yield_swarm_then_check_verdict(
     So that older scripts still run, two causes of an undecided verdict give only a warning: a fault that had
     no effect, and the reasons in ``tolerated``.
     """
+    successful_exit = None
     try:
         session.testbed.start_scenario_clock()
         session.wait_for(session.run.start_observers_and_traffic())
@@ -156,8 +159,14 @@ def _yield_swarm_then_check_verdict(
             if (blamed := session.as_undecided_if_environment_at_fault(error)) is error:
                 raise
             raise blamed from error
-        for callback in session.at_end_of_block:
-            callback()
+        except SystemExit as error:
+            if error.code not in (None, 0):
+                raise
+            successful_exit = error
+        # The script may still read a failed workload, so unread_failures reports it later. That cannot work
+        # in a worker of multiprocessing, whose exit code its pool ignores.
+        if multiprocessing.parent_process() is None:
+            session.run.script.exclude_unread_failures()
         whole = swarm.finish()
         needed = session.verdict(leave_out=check_faults_had_effect) if whole.undecided else whole
     finally:
@@ -171,6 +180,8 @@ def _yield_swarm_then_check_verdict(
             warn_of_stub_program(gap)
             reasons += (gap,)
     Verdict(needed.findings, tuple(reason for reason in needed.undecided if reason not in reasons)).require()
+    if successful_exit is not None:
+        raise successful_exit
 
 
 def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool = False) -> Result:

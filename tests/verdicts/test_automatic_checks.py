@@ -352,15 +352,9 @@ def test_lost_writes_fail_a_script_until_it_looks_at_them(look, word):
 
 
 def test_a_script_can_look_at_lost_writes_after_its_block():
-    def script(keep):
-        with shoal.simulated(nodes=1) as swarm:
-            swarm.run("db")
-            load = swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
-            swarm.sleep(1)
-            return keep(load.finish())
-
-    assert script(lambda result: result).lost
-    with pytest.raises(AssertionError, match="were lost"):
-        script(lambda result: None)
-    with pytest.warns(UserWarning, match="has ignored"):
-        script(lambda result: result)
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.run("db")
+        load = swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
+        swarm.sleep(1)
+        load.finish()
+    assert load.finish().lost

@@ -1,0 +1,123 @@
+"""A failed workload that nobody reads fails its test or its script, whoever holds the result."""
+
+import subprocess
+import sys
+
+import pytest
+
+import shoal
+from shoal.judge import Finding, Verdict
+from shoal.judge.verdict import is_undecided
+from tests.support.waiting import TIMEOUT_S
+
+pytest_plugins = ["pytester"]
+
+LOSES = """
+import sys, shoal
+
+def lose(swarm):
+    swarm.run("db")
+    load = swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
+    swarm.sleep(1)
+    return load.finish()
+
+def run(seed=0):
+    with shoal.simulated(nodes=1, seed=seed) as swarm:
+        return lose(swarm)
+"""
+CLEANS_UP = """
+import atexit, os
+atexit.register(lambda pid: print("handler", pid == os.getpid()), os.getpid())
+os.unclosed = open("unclosed", "w")
+os.unclosed.write("flushed")
+"""
+SCRIPTS = [("result = run(); sys.exit(0)", 1), ("run(); raise SystemExit(7)", 7)]
+MORE_SCRIPTS = [
+    ("run()", 1),
+    ("assert run().lost", 0),
+    ("import gc; gc.disable(); cycle = [run()]; cycle.append(cycle); gc.freeze()", 1),
+    ("with shoal.simulated(nodes=1) as swarm: lose(swarm); sys.exit()", 1),
+    ("block = shoal.simulated(nodes=1); lose(block.__enter__())", 1),
+    ("from shoal import simulated; import threading; threading.Timer(0.1, run).start()", 1),
+    ("import unittest\nclass T(unittest.TestCase):\n def test(self): run()\nunittest.main()", 1),
+    ("import multiprocessing as m\ndef f(): run()\nwith m.get_context('fork').Pool(1) as p: p.apply(f)", 1),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("script", "code"), [*SCRIPTS, *(pytest.param(*case, marks=pytest.mark.long) for case in MORE_SCRIPTS)]
+)
+def test_an_unread_failure_sets_the_exit_code_after_a_normal_shutdown(script, code, tmp_path):
+    command = [sys.executable, "-c", CLEANS_UP + LOSES + script]
+    done = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+    )
+    assert (done.returncode, "were lost" in done.stderr) == (code, code != 0), done.stderr
+    assert done.stdout == "handler True\n"
+    assert (tmp_path / "unclosed").read_text() == "flushed"
+
+
+TESTS = """
+import pytest
+at_import = run()
+
+@pytest.fixture
+def result(): return run()
+
+@pytest.fixture(scope="module")
+def shared(): return run()
+
+@pytest.fixture
+def late():
+    yield
+    run()
+
+def test_fixture(swarm): kept = lose(swarm)
+def test_block(swarm_seed): sys.kept = run(swarm_seed)
+def test_read_after_block(): assert run().lost
+def test_undecided(): run(); raise shoal.Undecided("why")
+def test_skipped(): run(); pytest.skip()
+def test_unread(result): pass
+def test_read(result): assert not result.verdict
+def test_late(late): pass
+def test_shared_first(shared): pass
+def test_shared_second(shared): assert shared.lost and at_import.lost
+"""
+
+
+@pytest.mark.slow
+def test_an_unread_failure_fails_its_own_test_and_no_other(pytester):
+    pytester.makepyfile(LOSES + TESTS)
+    done = pytester.runpytest_subprocess("-p", "no:asyncio", "--shoal-seeds", "0-1")
+    summary = [line.split() for line in done.outlines if line.startswith(("FAILED ", "ERROR "))]
+    assert {(words[0], words[1].partition("::test_")[2]) for words in summary} == {
+        *(("FAILED", f"{name}[seed-{seed}]") for name in ("fixture", "block") for seed in (0, 1)),
+        ("FAILED", "undecided"),
+        *(("ERROR", name) for name in ("skipped", "unread", "late")),
+    }
+    assert "were lost" not in done.stderr.str()
+
+
+def test_a_successful_exit_inside_the_block_does_not_skip_the_verdict():
+    def script():
+        with shoal.simulated(nodes=1) as swarm:
+            swarm.run("db")
+            swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
+            sys.exit(0)
+
+    with pytest.raises((shoal.Undecided, SystemExit), match="is not judged"):
+        script()
+    with pytest.raises(SystemExit), shoal.simulated(nodes=1):
+        sys.exit(0)
+
+
+def test_only_the_false_value_makes_an_assertion_undecided():
+    undecided = Verdict(undecided=("why",))
+    failed = Verdict((Finding("judge", "lost", 0),)) + undecided
+    for value in (undecided, failed, False):
+        with pytest.raises(AssertionError) as beside:
+            assert not undecided and value  # noqa: PT018
+        with pytest.raises(AssertionError) as among:
+            assert all([Verdict(), value])
+        assert is_undecided(beside.value) == is_undecided(among.value) == (value is undecided)
