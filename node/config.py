@@ -10,13 +10,20 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any, get_args
 
 import msgspec
 
 from shoal.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
-from .settings import AUTO, EXPECTED, convert_to_setting_type, invalid_value_message, unknown_setting_message
+from .settings import (
+    AUTO,
+    EXPECTED,
+    MachineEffect,
+    convert_to_setting_type,
+    invalid_value_message,
+    unknown_setting_message,
+)
 from .text import TextDecodeError, decode_text
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
@@ -79,11 +86,11 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """The node's name, also in `docker node ls`."""
     cluster: str = "default"
     """The first part of its MQTT topics: shoal/CLUSTER/NODE."""
-    directory: Path
+    directory: Annotated[Path, MachineEffect.WRITES_FILES]
     """The directory for the node's own files: state.db, docker.sock, node.log."""
-    socket: Path | None = None
+    socket: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The unix socket of the Engine API; by default docker.sock in the directory."""
-    engine_address: str = ""
+    engine_address: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """An additional host:port for the Engine API, like dockerd's --host tcp://. Clients control this node.
 
     With ``certificates``, clients need a certificate (docker --tlsverify). Without, anyone who can reach it
@@ -91,7 +98,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """
     underlay_address: str = "127.0.0.2"
     """The address at which other nodes reach this node."""
-    listen_address: str = ""
+    listen_address: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """The address to listen on, if it differs: another address of the machine, or 0.0.0.0."""
     lan_address: str = "192.168.65.2/24"
     """The host's address inside the simulation: unique for each node, all in one subnet."""
@@ -111,23 +118,23 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Calls between nodes (TCP)."""
     join_port: int = JOIN_PORT
     """The port at which new nodes join, if this node has a certificate authority (TCP)."""
-    store: tuple[str, ...] = ()
+    store: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()
     """host:port of the members of etcd; empty: the node belongs to no swarm."""
-    store_starter: Path | None = None
+    store_starter: Annotated[Path | None, MachineEffect.STARTS_PROGRAM] = None
     """The socket of the program that starts etcd for `docker swarm init`; by default none."""
-    certificates: Path | None = None
+    certificates: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """A directory with ca.pem, cert.pem and key.pem; with it, all calls use mutual TLS."""
-    authority: Path | None = None
+    authority: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The directory with the CA's ca.pem and ca-key.pem, on a manager that lets new nodes join."""
-    join: str = ""
+    join: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """host:port (join_port) of a manager, from which the node gets its certificate, role and store once."""
     join_token: str = ""
     """The token that `docker swarm join-token` shows on the manager."""
-    broker: str = ""
+    broker: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """The MQTT broker that receives the node's events, as host:port or a socket's path; empty: none."""
     metrics_port: int = METRICS_PORT
     """The port of http://UNDERLAY_ADDRESS:PORT/metrics; 0: none."""
-    metrics_password_file: Path | None = None
+    metrics_password_file: Annotated[Path | None, MachineEffect.OPENS_ACCESS] = None
     """A file whose first line is the password for metrics, with any user name; by default none."""
     role: str = "manager"
     """manager or worker."""
@@ -153,9 +160,9 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """On bridges and macvlans: "random" as since engine 28, or "address": 02:42 and the IPv4 address."""
     icc: bool = True
     """Containers on the default bridge can reach each other; if false, only by links (dockerd's option)."""
-    static_peers: dict[str, tuple[str, ...]] = {}
+    static_peers: Annotated[dict[str, tuple[str, ...]], MachineEffect.OPENS_ACCESS] = {}
     """Further tunnel endpoints, such as a kernel VXLAN device, by the name of their overlay network."""
-    plugins: tuple[Path, ...] | None = None
+    plugins: Annotated[tuple[Path, ...] | None, MachineEffect.OPENS_ACCESS] = None
     """Directories with plugins, as NAME.sock, NAME.spec or NAME.json.
 
     By default `plugins` in the node's own directory and `plugins` beside it, which all nodes of a cluster
@@ -164,19 +171,19 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     # cluster.json keeps the old key, so that its format stays the same.
     plugin_timeout_s: float = msgspec.field(default=30.0, name="plugin_patience_s")
     """How long calls to an unresponsive plugin are retried."""
-    python: Path | None = None
+    python: Annotated[Path | None, MachineEffect.STARTS_PROGRAM] = None
     """The interpreter of the image python, with its packages; by default the one that runs the node."""
     internet: bool = True
     """Containers reach the internet, and images are pulled from there. Never in a simulated world."""
-    host_ports: tuple[int, ...] = ()
+    host_ports: Annotated[tuple[int, ...], MachineEffect.OPENS_ACCESS] = ()
     """Ports at localhost of the real machine that containers reach as host.docker.internal."""
-    registry_mirror: str = ""
+    registry_mirror: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """The URL of a registry to pull from in place of Docker Hub."""
-    insecure_registries: tuple[str, ...] = ()
+    insecure_registries: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()
     """host:port of registries that may use plain HTTP, as those at localhost may (dockerd's option)."""
-    layer_store: Path | None = None
+    layer_store: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The directory with the layers of images; by default ~/.cache/shoal/layers."""
-    log_file: Path | None = None
+    log_file: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The log file; by default node.log in the directory. /dev/stdout: for `docker logs`."""
     log_format: str = "text"
     """"text" for people, "json" for programs."""
@@ -229,6 +236,13 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def socket_path(self) -> Path:
         """The unix socket of the Engine API."""
         return self.socket if self.socket is not None else self.directory / "docker.sock"
+
+
+def machine_effect_of(setting: str) -> MachineEffect | None:
+    """Return what a setting does outside the emulation; None if it does nothing there, or is unknown."""
+    kinds = {field.name: field.type for field in msgspec.structs.fields(NodeConfig)}
+    annotations = get_args(kinds.get(ALIASES.get(setting, setting)))
+    return next((effect for effect in annotations if isinstance(effect, MachineEffect)), None)
 
 
 def _check_route(subnet: str, via: str, lan: ipaddress.IPv4Network) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import difflib
+import enum
 import ipaddress
 import json
 import re
@@ -15,7 +16,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import UnionType
-from typing import Any, get_args, get_origin
+from typing import Annotated, Any, get_args, get_origin
 
 import msgspec
 
@@ -33,6 +34,14 @@ _SIZE = re.compile(r"(\d{1,19}(?:\.\d{1,9})?) ?(?:([kmgt])i?)?b?", re.ASCII | re
 _GENERIC_RESOURCE = re.compile(r"[\w./-]{1,63}=(?:\d{1,9}|(?!-?\d+$)[\w.:/-]{1,128})", re.ASCII)
 GENERIC_RESOURCES_MAX = 256
 LAN_ROUTES_MAX = 1024
+
+
+class MachineEffect(enum.Enum):
+    """What a setting does outside the emulation. It annotates the setting's type in NodeConfig."""
+
+    STARTS_PROGRAM = "starts a program on this machine"
+    WRITES_FILES = "writes files on this machine"
+    OPENS_ACCESS = "opens access to real addresses or files"
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +206,7 @@ def invalid_value_message(key: str, kind: Any, value: object) -> str:
 
 
 def _describe_type(kind: Any) -> str:
-    if get_origin(kind) is UnionType:  # "... | None": an optional setting
+    while get_origin(kind) in (Annotated, UnionType):  # the latter is "... | None", an optional setting
         kind = get_args(kind)[0]
     return _BY_TYPE.get(kind, "a list")
 

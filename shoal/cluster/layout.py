@@ -26,6 +26,7 @@ from shoal.cluster.record import (
     cluster_directory_path,
 )
 from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, LanNeighborAddresses, NodeConfig
+from shoal.scenario.files.node_settings import permitted_settings
 
 ETCD_MEMBERS = (1, 3, 5)
 """Allowed etcd cluster sizes. An even size tolerates no more failures than the odd one below it."""
@@ -71,13 +72,15 @@ class ClusterOptions:
     """
     etcd_members: int = 1
     settings: Mapping[str, str] = field(default_factory=dict)
-    """Further settings of every node (node/config.py), as text."""
+    """Further settings of every node (node/config.py), as text. SHOAL_NODE_INTERNET=false wins over them."""
     lan_hairpin: bool = False
     plugin_timeout_s: float = 30.0
     insecure: bool = False
     """Use no certificates and passwords: every user of this machine has access."""
     broker: str | None = None
     """The address of an MQTT broker. With "" there is no broker; with None the cluster starts its own."""
+    own_mirror: str = ""
+    """The registry mirror that the user has named on the command line. It works without the internet."""
 
 
 def build_node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
@@ -147,7 +150,10 @@ def _node_config(options: ClusterOptions, directory: Path, block: int, number: i
         variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}
         preset = {key: os.environ[name] for key, name in variables.items() if name in os.environ}
         config = config.with_overrides(preset, lambda key: variables.get(key, key))
-        return config.with_overrides(chosen, OPTIONS.__getitem__).with_overrides(options.settings)
+        settings = permitted_settings(options.settings)
+        if options.own_mirror:
+            settings["registry_mirror"] = options.own_mirror
+        return config.with_overrides(chosen, OPTIONS.__getitem__).with_overrides(settings)
     except ConfigError as error:
         raise ClusterError(str(error)) from None
 

@@ -25,6 +25,7 @@ from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml
+from shoal.scenario.files.node_settings import announce_settings
 from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.scenario.schema.programs import node_names
@@ -138,12 +139,20 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
             Lab,
             _find_cluster_section_errors,
         )
+        if lab.cluster is not None:
+            _announce_settings_once(name, tuple(lab.cluster.settings.items()))
         runs: dict[str, LabRunConfig] = {
             key: LabRunConfigWithRules(**asdict(run), rules=file.rules) for key, run in lab.runs.items()
         }
         return replace(lab, runs=runs) if file.rules else lab
     except ScenarioError as error:
         raise LabError(str(error)) from None
+
+
+@lru_cache(32)
+def _announce_settings_once(name: str, settings: tuple[tuple[str, str], ...]) -> None:
+    """Name a lab's settings that act on this machine. The cache avoids a repetition for each seed."""
+    announce_settings(name, dict(settings))
 
 
 @lru_cache(32)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from shoal.scenario.files.load import read_file, resolve_references
+from shoal.scenario.files.node_settings import MIRROR, has_internet, permitted_settings
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
 
@@ -67,7 +68,5 @@ def load_scenario_and_choose_engine(
 
 
 def _is_image_registry_available(scenario: Scenario) -> bool:
-    from shoal.cluster.live.downloads import has_internet  # slow to import
-
-    mirror = scenario.settings.get("registry_mirror") or os.environ.get("SHOAL_NODE_REGISTRY_MIRROR")
+    mirror = permitted_settings(scenario.settings).get("registry_mirror") or os.environ.get(MIRROR)
     return bool(mirror) or has_internet()

@@ -16,7 +16,6 @@ from typing import Any
 
 from msgspec import structs
 
-from shoal.cluster.live.downloads import has_internet
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
@@ -33,6 +32,7 @@ from shoal.pools.process_pool import assign_cpus, play_in_seed_order, play_seeds
 from shoal.report.difference import first_difference
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import parse
+from shoal.scenario.files.node_settings import has_internet
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId

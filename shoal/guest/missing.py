@@ -14,10 +14,10 @@ import re
 from collections.abc import Iterator
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.live.downloads import has_internet
 from shoal.guest.messages import MissingKernelFeature, Played
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.internet.notices import SWITCHED_OFF
+from shoal.scenario.files.node_settings import has_internet
 
 ROUTINE = re.compile(
     # rseq, clone3, io_uring_setup, pkey_alloc and get_mempolicy, which runtimes try at each start

@@ -130,6 +130,8 @@ def simulated(promised):
         yield from output(command)
     Path("small.yaml").write_text(SMALL)
     Path("failing.yaml").write_text(FAILING)
+    Path("logs.yaml").write_text("title: t\nsettings: {log_file: node.log}")
+    yield from output("scenario check", "logs.yaml")
     yield from output("sim", "failing.yaml")
     yield from output("sim --reconvergence", "small.yaml --seeds 1")
     yield from output("incident run", "stale-dns")

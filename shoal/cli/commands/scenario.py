@@ -5,11 +5,15 @@ from __future__ import annotations
 import json
 from dataclasses import asdict
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import CommandGroup, json_option, print_error, print_json, print_next_step, print_table
+
+if TYPE_CHECKING:
+    from shoal.scenario.schema.model import Scenario
 
 
 @click.group(cls=CommandGroup)
@@ -25,28 +29,48 @@ def command() -> None:
 
 @command.command()
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
-def check(files: tuple[Path, ...]) -> int:
-    """Validate scenario files, and report each error with its line and column."""
-    from shoal.cluster.testbed.compose import InvalidComposeProject, read_model
-    from shoal.scenario.files.load import ScenarioError, load
-    from shoal.scenario.worlds.testbed import Unsupported
+@json_option
+def check(files: tuple[Path, ...], as_json: bool) -> int:
+    """Validate scenario files, and report each error with its line and column.
 
-    exit_code = 0
+    Also list the settings that act on this machine, such as those that start a program or write a file.
+    """
+    from shoal.scenario.files.load import ScenarioError
+    from shoal.scenario.files.node_settings import setting_notices
+
+    checked: list[dict[str, Any]] = []
     for file in files:
         try:
-            try:
-                scenario = load(file, read_model=read_model)
-            except InvalidComposeProject as error:
-                raise ScenarioError(f"{file}: {error}") from None
-            except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
-                scenario = load(file)
-                click.echo(f"{file}: its project is not checked: {error}", err=True)
+            scenario = _load_for_check(file)
         except ScenarioError as error:
             print_error(str(error))
-            exit_code = 2
-        else:
+            checked.append({"file": str(file), "error": str(error), "settings": []})
+            continue
+        notices = setting_notices(scenario.settings)
+        checked.append({"file": str(file), "error": "", "settings": [asdict(notice) for notice in notices]})
+        if not as_json:
             click.echo(f"{file}: {scenario.title} ({scenario.nodes} nodes, {len(scenario.timeline)} steps)")
-    return exit_code
+            for notice in notices:
+                click.echo(f"{file}: {notice}")
+    if as_json:
+        print_json(checked)
+    return 2 if any(entry["error"] for entry in checked) else 0
+
+
+def _load_for_check(file: Path) -> Scenario:
+    """Read and validate a scenario, with its Compose project if possible. Raises ScenarioError."""
+    from shoal.cluster.testbed.compose import InvalidComposeProject, read_model
+    from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
+    from shoal.scenario.worlds.testbed import Unsupported
+
+    scenario, positions = read_file(file, quiet=True)
+    try:
+        return resolve_references(scenario, positions, file, read_model=read_model)
+    except InvalidComposeProject as error:
+        raise ScenarioError(f"{file}: {error}") from None
+    except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
+        click.echo(f"{file}: its project is not checked: {error}", err=True)
+        return resolve_references(scenario, positions, file)
 
 
 @command.command()

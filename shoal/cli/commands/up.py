@@ -14,6 +14,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster
+from shoal.scenario.files.node_settings import announce_settings
 from shoal.web.address import serve_live_page_on_demand
 
 
@@ -114,7 +115,10 @@ def command(
     if host_ports := options.pop("host_ports"):
         options["settings"]["host_ports"] = str([*host_ports])
     is_simulated = options.pop("simulated")
-    requested = ClusterOptions(name, swarm=not no_swarm, **options)
+    mirror = options["settings"].get("registry_mirror", "")
+    requested = ClusterOptions(name, swarm=not no_swarm, own_mirror=mirror, **options)
+    if "internet" in requested.settings:
+        announce_settings("--set", {"internet": requested.settings["internet"]})
     try:
         cluster = (
             _start_simulated_cluster(requested)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import platform
 import sys
 import tempfile
@@ -13,26 +12,12 @@ from pathlib import Path
 from shoal.advice.packages import LinuxDistribution
 from shoal.advice.suggestions import suggested_command
 from shoal.machine.cache import cache_folder
-from shoal.node.config import ENVIRONMENT_PREFIX
 from shoal.node.edge.builtin_images.apt import AptRunner
-from shoal.node.errors import InvalidParameter, NodeError, TimedOut, Unavailable
-from shoal.node.settings import convert_to_setting_type
+from shoal.node.errors import NodeError, TimedOut, Unavailable
+from shoal.scenario.files.node_settings import INTERNET, has_internet
 
-INTERNET = f"{ENVIRONMENT_PREFIX}INTERNET"
 RETRY_S = 24 * 3600
 """How long a failed download is not repeated. Without a network, an attempt can take a minute."""
-
-
-def has_internet() -> bool:
-    """Return whether the environment variable SHOAL_NODE_INTERNET allows downloads.
-
-    Raises InvalidParameter if its value is not a boolean.
-    """
-    text = os.environ.get(INTERNET) or "true"
-    try:
-        return bool(convert_to_setting_type(text, bool))
-    except ValueError:
-        raise InvalidParameter(f'{INTERNET} must be true or false, not "{text}"') from None
 
 
 def forget_failed_downloads() -> None:

@@ -12,6 +12,7 @@ from shoal.cluster.live import compose_binary, downloads, etcd_binary
 from shoal.node.edge.builtin_images import programs
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import NodeError
+from shoal.scenario.files.node_settings import INTERNET
 
 
 def _prefetch_redis() -> None:
@@ -26,7 +27,7 @@ def _prefetch_redis() -> None:
 def main() -> None:
     """Fill the cache with etcd, Compose and Redis."""
     # The variable is for clusters. They can do without the internet because the set-up uses it.
-    os.environ.pop(downloads.INTERNET, None)
+    os.environ.pop(INTERNET, None)
     for step in (
         downloads.forget_failed_downloads,
         etcd_binary.choose_etcd_binary,

@@ -26,6 +26,7 @@ from shoal.scenario.compose.placed import replica_names
 from shoal.scenario.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
+from shoal.scenario.files.node_settings import announce_settings
 from shoal.scenario.files.projects import ReadModel, project_problems, read_project_with_default_variables
 from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
@@ -77,8 +78,12 @@ def load(path: Path, *, simulated: bool = False, read_model: ReadModel | None = 
     return resolve_references(scenario, positions, path, simulated=simulated, read_model=read_model)
 
 
-def read_file(path: Path) -> tuple[Scenario, Positions]:
-    """Read a scenario file, but none of the files that it names. Raises ScenarioError."""
+def read_file(path: Path, *, quiet: bool = False) -> tuple[Scenario, Positions]:
+    """Read a scenario file, but none of the files that it names. Raises ScenarioError.
+
+    Unless ``quiet`` is set, the settings that act on this machine or are overruled are named on stderr. Every
+    front end reads its file here, so none can start a run without that.
+    """
     try:
         with path.open("rb") as file:
             content = file.read(FILE_BYTES_MAX + 1)
@@ -100,7 +105,10 @@ def read_file(path: Path) -> tuple[Scenario, Positions]:
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
             f'(docs/compose-projects.md), or let "{suggested_command(f"try {path}")}" choose the faults'
         )
-    return scenario_from_parsed_yaml(value, positions, str(path)), positions
+    scenario = scenario_from_parsed_yaml(value, positions, str(path))
+    if not quiet:
+        announce_settings(str(path), scenario.settings)
+    return scenario, positions
 
 
 def resolve_references(
@@ -255,13 +263,15 @@ class _YamlConverter:
         assert isinstance(node, yaml.ScalarNode), "YAML has three kinds of nodes"
         self._enforce_expanded_size_limit(node.value, where)
         try:
-            return parse_scalar_node(node)
+            value = parse_scalar_node(node)
         except ValueError as error:
             raise _make_error_at_position(
                 self._name,
                 _line_and_column_of_yaml_mark(node.start_mark),
                 f"this value cannot be read: {error}",
             ) from None
+        # An environment variable is text: 0644 must not become 644, nor 1.10 become 1.1.
+        return node.value if key[:1] == ("variables",) and len(key) == 3 else value
 
     def _enforce_expanded_size_limit(self, text: str, where: Position) -> None:
         try:

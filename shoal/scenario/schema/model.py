@@ -313,7 +313,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     place: dict[str, str | tuple[str, ...]] = {}
     """Assigns each Compose service or replica to a node. The default is node-1. If a service is given a list
     of nodes, its replicas are spread over them round-robin."""
-    variables: dict[str, tuple[str | int, ...]] = {}
+    variables: dict[str, tuple[str | int | float | bool, ...]] = {}
     """The possible values of each variable in the Compose file. The seed chooses one value per variable."""
     data: dict[str, Folders] = {}
     """The data folders of each Compose service, in the same format as a container's `data` key."""

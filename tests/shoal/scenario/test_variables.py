@@ -48,3 +48,9 @@ def test_a_live_run_has_the_values_of_its_seed(tmp_path, crun):
     result = shoal.play(write_project(tmp_path), seed=4, live=True)
     assert "this seed has set MODE=PANIC" in result.notes
     assert "PANIC" in result.failures[0].sentence
+
+
+@pytest.mark.parametrize("text", ["true", "FALSE", "0.5", "1.10", "0644", "0x1F", "+1", "1e3", "null", "7"])
+def test_a_value_keeps_its_text(text):
+    scenario = parse(f"title: t\ncompose: c.yaml\nvariables: {{A: [{text}]}}")
+    assert variable_values_for_seed(scenario, 0) == {"A": text}
