@@ -69,7 +69,7 @@ def build_folder_once(folder: Path, build: Callable[[Path], None]) -> Path:
 def delete_unused_cache_entries(cache: Path, names: str = "*", days: float = UNUSED_DAYS_MAX) -> None:
     """Delete the cache entries that match the glob ``names`` and were not used for ``days`` days.
 
-    Layers are rebuilt whenever the machine's software is updated, so outdated layers would otherwise pile up.
+    An entry gets a new name when one of its inputs changes, so outdated entries would otherwise pile up.
     """
     for lock in cache.glob(f"{names}.lock"):
         if lock.stat().st_mtime < time.time() - days * 24 * 3600:
@@ -105,6 +105,16 @@ def cache_key(*parts: object) -> str:
     The key is a hash of the layer's inputs, ``parts``, and of the source code that builds the layers.
     """
     return hashlib.sha256(f"{_layer_builder_source_digest()} {parts!r}".encode()).hexdigest()[:12]
+
+
+def file_version(path: Path) -> tuple[object, ...]:
+    """Return a part of a cache key that changes when a file is created, changed, replaced or removed."""
+    try:
+        status = path.stat()
+    except OSError:
+        return (str(path),)
+    # Some package managers give all files the same mtime, but none can set the ctime.
+    return str(path), status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 @functools.cache

@@ -5,6 +5,7 @@ The machine's /etc, /home and /var are never mounted: no container sees accounts
 
 from __future__ import annotations
 
+import os
 import shutil
 import stat
 from collections.abc import Sequence
@@ -38,17 +39,16 @@ session  required   pam_permit.so
 """
 """Root can become any other user (`su`); nobody else can. There are no passwords."""
 
-CHANGING = ("alternatives", "ld.so.cache", "localtime", "ssl/certs")
-"""The paths in /etc that change when the machine gets new programs, libraries or certificates."""
+CHANGING = (
+    "/etc/alternatives", "/etc/ld.so.cache", "/etc/localtime", "/etc/ssl/certs",
+    "/var/lib/dpkg/status", "/var/lib/pacman/local", "/var/lib/rpm/rpmdb.sqlite",
+)  # fmt: skip
+"""The paths that change when the machine gets new programs, libraries or certificates."""
 
 
-def etc_modification_times() -> Sequence[tuple[str, int]]:
-    """Return the mtimes of the paths in /etc that change when software is installed on the machine.
-
-    They show whether a cached image is out of date.
-    """
-    paths = [path for name in CHANGING if (path := Path("/etc", name)).exists()]
-    return [(path.name, path.lstat().st_mtime_ns) for path in paths]
+def installation_times() -> Sequence[tuple[str, int]]:
+    """Return the mtimes that show whether software was installed since an image copied parts of /etc."""
+    return [(path, os.lstat(path).st_mtime_ns) for path in CHANGING if os.path.exists(path)]
 
 
 def machine_folders_to_bind_mount() -> Sequence[Path]:

@@ -6,6 +6,7 @@ and unpacked first. None of this needs root, and nothing is installed on the mac
 
 from __future__ import annotations
 
+import functools
 import os
 import re
 import shutil
@@ -18,7 +19,7 @@ from shoal.advice.packages import install_command
 from ...errors import Unavailable
 from .apt import AptRunner
 from .commands import SYSTEM_PATH, output_of
-from .layers import build_folder_once
+from .layers import build_folder_once, file_version
 
 LIBRARY = re.compile(r"^\s+(?:(\S+) => )?(/\S+|not found)", re.MULTILINE)
 """A line of ldd: "libz.so.1 => /lib/libz.so.1 (0x...)", or "/lib64/ld-linux-x86-64.so.2 (0x...)"."""
@@ -83,6 +84,11 @@ def find_or_download_program(name: str, package: str, packages: DebianPackageCac
     return ProgramLocation(Path(found), root)
 
 
+def find_busybox(packages: DebianPackageCache) -> ProgramLocation:
+    """Locate BusyBox, or download it. Raises Unavailable."""
+    return find_or_download_program("busybox", "busybox-static", packages)
+
+
 def find_init_program(cache: Path, *, downloads: bool = True) -> Path:
     """Find the init program for `--init`, which forwards signals and reaps orphans.
 
@@ -120,6 +126,19 @@ def copy_program(program: ProgramLocation, folder: Path, name: str = "") -> None
         if not (usual / copy.name).exists():
             usual.mkdir(parents=True, exist_ok=True)
             (usual / copy.name).symlink_to(os.path.relpath(copy.resolve(), usual.resolve()))
+
+
+def program_version(program: ProgramLocation) -> list[object]:
+    """Return a part of a cache key that changes with any file that ``copy_program`` copies."""
+    own = file_version(program.path)
+    libraries = _cached_shared_libraries(program, (own, file_version(Path("/etc/ld.so.cache"))))
+    return [own, *map(file_version, libraries)]
+
+
+@functools.lru_cache(64)
+def _cached_shared_libraries(program: ProgramLocation, _versions: object) -> Sequence[Path]:
+    """List a program's libraries once for each ``_versions``, so that not every container start runs ldd."""
+    return _shared_libraries(program)
 
 
 def _shared_libraries(program: ProgramLocation) -> Sequence[Path]:

@@ -30,7 +30,7 @@ from . import machine, small_images
 from .commands import SYSTEM_PATH
 from .interpreter import PythonInterpreter, probe_interpreter
 from .layers import build_folder_once, cache_key, write_image_skeleton
-from .programs import DebianPackageCache, find_init_program
+from .programs import DebianPackageCache, find_busybox, find_init_program, program_version
 from .tools import (
     try_unpack_missing_network_tools,
     unpack_missing_network_tools,
@@ -148,11 +148,8 @@ def _build_root_file_system(
     image: Image, packages: DebianPackageCache, python: Path | None
 ) -> MountableRootFileSystem:
     cache = packages.cache
-    if write := small_images.WRITERS.get(image.name):
-        folder = _layer_folder(cache, image, cache_key())
-        return MountableRootFileSystem(
-            (build_folder_once(folder, lambda new: write(image, packages, new)),), ()
-        )
+    if image.name in small_images.RECIPES:
+        return MountableRootFileSystem((_build_small_image(image, packages),), ())
     if image.name == "python":
         probed = probe_interpreter(python or Path(sys.executable))
         tree = _build_image_from_machine_programs(
@@ -166,11 +163,24 @@ def _build_root_file_system(
         )
     if image.name == "nicolaka/netshoot":
         tools = try_unpack_missing_network_tools(packages)
-        made_of = tools.name if tools else ""
+        made_of = tools.name if tools else "", program_version(find_busybox(packages))
         return _build_image_from_machine_programs(
             image, cache, lambda new: write_network_tools(new, packages, tools), (), made_of
         )
     return _build_image_from_machine_programs(image, cache, lambda _: None)
+
+
+def _build_small_image(image: Image, packages: DebianPackageCache) -> Path:
+    if (supplied := supplied_layer_folder(packages.cache, image)).is_dir():
+        return supplied
+    recipe = small_images.RECIPES[image.name](packages)
+    folder = _layer_folder(packages.cache, image, cache_key(recipe.input_versions()))
+    return build_folder_once(folder, partial(small_images.write_image, image, recipe))
+
+
+def supplied_layer_folder(cache: Path, image: Image) -> Path:
+    """Return where a guest gets a finished small image. It lacks the programs that make up the cache key."""
+    return _layer_folder(cache, image, "supplied")
 
 
 def _python_environment(probed: PythonInterpreter) -> tuple[str, ...]:
@@ -200,7 +210,7 @@ def _build_image_from_machine_programs(
         add(new)
 
     layer = build_folder_once(
-        _layer_folder(cache, image, cache_key(machine.etc_modification_times(), shown, made_of)), write
+        _layer_folder(cache, image, cache_key(machine.installation_times(), shown, made_of)), write
     )
     return MountableRootFileSystem(
         (layer,), tuple(ReadOnlyBindMount(folder, str(folder)) for folder in shown)

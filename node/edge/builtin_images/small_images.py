@@ -4,23 +4,24 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from shoal.advice.packages import install_command
 
 from ...errors import Unavailable
 from ...runtime.catalogue import Image
-from .layers import write_executable, write_image_skeleton
+from .layers import file_version, write_executable, write_image_skeleton
 from .programs import (
     DebianPackageCache,
+    ProgramLocation,
     copy_program,
+    find_busybox,
     find_installed_program,
     find_or_download_program,
     list_busybox_applets,
+    program_version,
 )
-
-Writer = Callable[[Image, DebianPackageCache, Path], None]
-"""A function that writes an image's files. It takes the image, the packages and the target folder."""
 
 LINKS = {"bin": "usr/bin", "sbin": "usr/bin", "usr/sbin": "bin", "lib": "usr/lib", "lib64": "usr/lib64"}
 
@@ -108,48 +109,69 @@ exec "$@"
 """As in the original image: bare options start the server, and protected mode is off."""
 
 
-def write_busybox_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    """Write an image that has BusyBox only."""
+@dataclass(frozen=True, slots=True)
+class SmallImageRecipe:
+    """All that a small image takes from this machine. Both its files and its cache key follow from it."""
+
+    programs: Mapping[str, ProgramLocation]
+    """The programs, by their names in /usr/bin."""
+    write_own_files: Callable[[Path], None] = lambda _: None
+    files: Mapping[str, Path] = field(default_factory=dict)
+    """Other files of the machine, by their paths in the image."""
+
+    def input_versions(self) -> list[object]:
+        """Return the parts of the image's cache key."""
+        return [*map(program_version, self.programs.values()), *map(file_version, self.files.values())]
+
+
+def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
+    """Write the files of a small image into ``folder``."""
     write_image_skeleton(folder, image)
     for name in ("usr/bin", "usr/lib", "usr/lib64"):
         (folder / name).mkdir()
     for name, target in LINKS.items():
         (folder / name).symlink_to(target)
-    busybox = find_or_download_program("busybox", "busybox-static", packages)
-    copy_program(busybox, folder)
-    for name in list_busybox_applets(busybox):
-        (folder / "usr/bin" / name).symlink_to("busybox")
+    for name, program in recipe.programs.items():
+        copy_program(program, folder, name)
+    for name in list_busybox_applets(recipe.programs["busybox"]):
+        if name not in recipe.programs:
+            (folder / "usr/bin" / name).symlink_to("busybox")
+    recipe.write_own_files(folder)
+    for name, source in recipe.files.items():
+        shutil.copy(source, folder / name)
 
 
-def _write_alpine_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox_image(image, packages, folder)
+def _write_alpine_files(folder: Path) -> None:
     message = "The built-in alpine has no packages. Get the original: docker pull alpine"
     write_executable(folder / "usr/bin/apk", f"#!/bin/sh\necho '{message}' >&2\nexit 1\n")
 
 
-def _write_hello_world_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox_image(image, packages, folder)
+def _write_hello_world_files(folder: Path) -> None:
     write_executable(folder / "hello", HELLO)
 
 
-def _write_iperf3_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox_image(image, packages, folder)
-    copy_program(find_or_download_program("iperf3", "iperf3", packages), folder)
+def _iperf3_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
+    return SmallImageRecipe(
+        {"busybox": find_busybox(packages), "iperf3": find_or_download_program("iperf3", "iperf3", packages)}
+    )
 
 
-def _write_nginx_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox_image(image, packages, folder)
-    nginx = find_or_download_program("nginx", "nginx", packages)
-    copy_program(nginx, folder)
+def _nginx_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
+    programs = {"busybox": find_busybox(packages)}
+    programs["nginx"] = find_or_download_program("nginx", "nginx", packages)
     for name in ("bash", "curl"):  # people use them to look into the container, and in health checks
         if program := find_installed_program(name):
-            copy_program(program, folder)
+            programs[name] = program
+    types = "etc/nginx/mime.types"
+    for root in (programs["nginx"].root, Path("/")):
+        if (root / types).is_file():
+            return SmallImageRecipe(programs, _write_nginx_files, {types: root / types})
+    raise Unavailable(f"nginx lacks its file /{types}: {install_command('nginx-common')}")
+
+
+def _write_nginx_files(folder: Path) -> None:
     for name in NGINX_FOLDERS:
         (folder / name).mkdir(parents=True)
-    types = [path for root in (nginx.root, Path("/")) if (path := root / "etc/nginx/mime.types").is_file()]
-    if not types:
-        raise Unavailable(f"nginx lacks its file /etc/nginx/mime.types: {install_command('nginx-common')}")
-    shutil.copy(types[0], folder / "etc/nginx")
     (folder / "etc/nginx/nginx.conf").write_text(NGINX_CONF)
     site = NGINX_SITE
     if Path("/proc/net/if_inet6").exists():  # as the original's entrypoint decides; localhost may be ::1
@@ -160,24 +182,30 @@ def _write_nginx_image(image: Image, packages: DebianPackageCache, folder: Path)
     write_executable(folder / "docker-entrypoint.sh", '#!/bin/sh\nexec "$@"\n')
 
 
-def _write_redis_image(image: Image, packages: DebianPackageCache, folder: Path) -> None:
-    write_busybox_image(image, packages, folder)
+def _redis_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
+    programs = {"busybox": find_busybox(packages)}
     # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
-    server = find_installed_program("redis-server") or find_or_download_program(
+    programs["redis-server"] = find_installed_program("redis-server") or find_or_download_program(
         "redis-check-rdb", "redis-tools", packages
     )
-    copy_program(server, folder, "redis-server")
+    programs["redis-cli"] = find_or_download_program("redis-cli", "redis-tools", packages)
+    return SmallImageRecipe(programs, _write_redis_files)
+
+
+def _write_redis_files(folder: Path) -> None:
     (folder / "usr/bin/redis-check-aof").symlink_to("redis-server")  # one program, which looks at its name
-    copy_program(find_or_download_program("redis-cli", "redis-tools", packages), folder)
     (folder / "data").mkdir(exist_ok=True)
     write_executable(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
 
 
-WRITERS: Mapping[str, Writer] = {
-    "alpine": _write_alpine_image,
-    "busybox": write_busybox_image,
-    "hello-world": _write_hello_world_image,
-    "networkstatic/iperf3": _write_iperf3_image,
-    "nginx": _write_nginx_image,
-    "redis": _write_redis_image,
+RECIPES: Mapping[str, Callable[[DebianPackageCache], SmallImageRecipe]] = {
+    "alpine": lambda packages: SmallImageRecipe({"busybox": find_busybox(packages)}, _write_alpine_files),
+    "busybox": lambda packages: SmallImageRecipe({"busybox": find_busybox(packages)}),
+    "hello-world": lambda packages: SmallImageRecipe(
+        {"busybox": find_busybox(packages)}, _write_hello_world_files
+    ),
+    "networkstatic/iperf3": _iperf3_recipe,
+    "nginx": _nginx_recipe,
+    "redis": _redis_recipe,
 }
+"""For each small image, the function that finds or downloads its programs. It raises Unavailable."""

@@ -15,8 +15,8 @@ from .layers import write_executable
 from .programs import (
     DebianPackageCache,
     copy_program,
+    find_busybox,
     find_installed_program,
-    find_or_download_program,
     list_busybox_applets,
 )
 
@@ -76,7 +76,7 @@ def write_network_tools(new: Path, packages: DebianPackageCache, unpacked: Path 
         command = f'LD_LIBRARY_PATH={":".join(folders)} exec /{program.relative_to(new)} "$@"'
         name = program.name.removesuffix(".openbsd")  # installed, nc would be a link to nc.openbsd
         write_executable(tools / "bin" / name, f"#!/bin/sh\n{command}\n")
-    busybox = find_or_download_program("busybox", "busybox-static", packages)
+    busybox = find_busybox(packages)
     copy_program(busybox, tools)
     for name in list_busybox_applets(busybox):
         if not (tools / "bin" / name).exists():

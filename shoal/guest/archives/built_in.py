@@ -19,6 +19,7 @@ from shoal.node.edge.builtin_images.root_trees import (
     IMAGES_CACHE,
     MountableRootFileSystem,
     builtin_root_file_system,
+    supplied_layer_folder,
 )
 from shoal.node.edge.builtin_images.tools import try_unpack_missing_network_tools
 from shoal.node.runtime import catalogue
@@ -60,19 +61,19 @@ def pack_built_in_images(
             with ThreadPoolExecutor(1) as thread:  # the caller may be running an event loop
                 tree = thread.submit(asyncio.run, making).result()
             shared |= {bind.destination for bind in tree.binds}
-            images.archives[image.name] = _pack_image(tree)
+            images.archives[image.name] = _pack_image(image, tree)
     images.shared = sorted(shared)
     return images
 
 
-def _pack_image(tree: MountableRootFileSystem) -> CachedArchive:
+def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> CachedArchive:
     """Pack a built-in image into a cached cpio archive.
 
     Some images bind-mount the programs of this machine. For such an image, only its files in /etc and any
     downloaded packages are packed, and the guest assembles the rest.
     """
     (layer,) = tree.layers
-    parts = {layer: f"{BUILT_IN}/{layer.name}"}
+    parts = {layer: str(supplied_layer_folder(Path(BUILT_IN), image))}
     if tree.binds:
         parts = {
             path: f"/{path.relative_to(layer)}"
