@@ -17,10 +17,11 @@ from the program's first matching call, because a recovery can begin late.
 Invariants
 ----------
 
-1. Only calls that match the requested point are counted or hit.
+1. Only calls that match the requested point are drawn or hit.
 2. A request with ``nth``, or with both a call and a file, hits exactly that call, by default the first.
 3. The rank has no upper bound, so each of the first SITES_MAX sites can be drawn.
-4. A hit is returned as a point with all fields set, so that a later run can request the same crash.
+4. A hit is returned as a point with all fields set. If a later run makes the same calls, that point hits the
+   same one: its ``nth`` counts all calls that match its own pattern, whatever was requested.
 
 A crash is not guaranteed: the program may never make the chosen call.
 """
@@ -104,6 +105,9 @@ class CrashPointChooser:
         self._matches = 0
         self._half_time_s = 0.0
         self._counts = Counter[DiskCallPattern]()
+        self._calls_by_kind = Counter[Call]()
+        self._calls_by_name = Counter[DiskCallPattern]()
+        """How many calls a request for each pattern would have matched."""
         self._second_draw: tuple[DiskCallPattern, int] | None = None
 
     def crash_point_at(self, site: DiskCallPattern, paths: list[str], left_s: float) -> CrashPointSpec | None:
@@ -116,6 +120,9 @@ class CrashPointChooser:
         wanted = self._wanted
         if wanted.call not in (None, site.call):
             return None
+        self._calls_by_kind[site.call] += 1
+        for name in dict.fromkeys((site.file, *paths[:-1])):  # a rename also matches by its old name
+            count_disk_call(self._calls_by_name, DiskCallPattern(site.call, name))
         if wanted.file not in ("", site.file) and not any(fnmatchcase(path, wanted.file) for path in paths):
             return None
         if not self._matches:
@@ -126,7 +133,13 @@ class CrashPointChooser:
             is_hit = self._matches == (wanted.nth or 1)
         else:
             is_hit = self._is_randomly_chosen_call(site, is_late=left_s < self._half_time_s)
-        return CrashPointSpec(self._when, site.call, site.file, self._counts[site] or 1) if is_hit else None
+        return self._point_of_latest_call(site) if is_hit else None
+
+    def _point_of_latest_call(self, site: DiskCallPattern) -> CrashPointSpec:
+        if site in self._calls_by_name and set(site.file).isdisjoint("*?["):
+            return CrashPointSpec(self._when, site.call, site.file, self._calls_by_name[site])
+        # The site is beyond SITES_MAX, or its name would match other files as a glob.
+        return CrashPointSpec(self._when, site.call, "*", self._calls_by_kind[site.call])
 
     def _is_randomly_chosen_call(self, site: DiskCallPattern, *, is_late: bool) -> bool:
         counts = self._counts

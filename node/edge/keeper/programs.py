@@ -98,7 +98,7 @@ class ContainerProcessManager:
                 pass_fds=files,
                 start_new_session=True,
             )
-        crun.returncode = 0  # _reap waits for it, so Popen must not
+        crun.returncode = 0  # reap_exited_children waits for it, so Popen must not
         self._starting[crun.pid] = PendingProgramStart(name, reply, listener)
 
     def run_in_child(self, work: Callable[[], T], reply: ReplySender[T]) -> None:
