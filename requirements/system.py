@@ -52,7 +52,7 @@ def command_for(packages: Sequence[str], system: LinuxDistribution) -> str:
     command = install_command(*packages, system=system)
     if not system.family:
         return command
-    if system.family != "fedora":
+    if system.has_apt:
         command = f"sudo apt update && {command}"
     without_sudo = command.replace("sudo ", "")
     if os.geteuid() == 0:

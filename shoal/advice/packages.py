@@ -1,4 +1,4 @@
-"""Builds the apt or dnf command that installs a missing program on the user's Linux distribution.
+"""Builds the apt, dnf or pacman command that installs a missing program on the user's Linux distribution.
 
 Callers pass Debian 13 package names, which are translated for the distribution in os-release(5). This module
 imports only the standard library.
@@ -10,38 +10,50 @@ import os
 import platform
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, NamedTuple
 
-ON_FEDORA: Mapping[str, str] = {
-    "busybox-static": "busybox",
-    "default-jdk-headless": "java-latest-openjdk-devel",
-    "etcd-client": "etcd",
-    "etcd-server": "etcd",
-    "iproute2": "iproute",
-    "iputils-ping": "iputils",
-    "nginx-common": "nginx",
-    "procps": "procps-ng",
-    "python3-venv": "python3",
-    "redis-tools": "valkey-compat-redis",
-    "rustc": "rust",
-    "uidmap": "shadow-utils",
+Family = Literal["debian", "ubuntu", "fedora", "arch", ""]
+
+
+class PackageNames(NamedTuple):
+    """The program that a Debian package provides, and its package elsewhere; "" if none is known."""
+
+    program: str
+    fedora: str
+    arch: str
+
+
+SAME_EVERYWHERE = (
+    "bc", "bison", "catatonit", "coreutils", "crun", "curl", "dash", "docker-compose", "flex", "gcc", "git",
+    "iperf3", "make", "nginx", "socat", "tcpdump",
+)  # fmt: skip
+PACKAGES: Mapping[str, PackageNames] = {
+    **{name: PackageNames(name, name, name) for name in SAME_EVERYWHERE},
+    "bind9-dnsutils": PackageNames("dig", "bind-utils", "bind"),
+    "busybox-static": PackageNames("busybox", "busybox", "busybox"),
+    "default-jdk-headless": PackageNames("javac", "java-latest-openjdk-devel", "jdk-openjdk"),
+    "docker-cli": PackageNames("docker", "docker-cli", "docker"),
+    "etcd-client": PackageNames("etcdctl", "etcd", ""),
+    "etcd-server": PackageNames("etcd", "etcd", ""),
+    "iproute2": PackageNames("ip", "iproute", "iproute2"),
+    "iputils-ping": PackageNames("ping", "iputils", "iputils"),
+    "libc6-dev": PackageNames("the C library's headers", "glibc-devel", "glibc"),
+    "netcat-openbsd": PackageNames("nc", "netcat", "openbsd-netcat"),
+    "nftables": PackageNames("nft", "nftables", "nftables"),
+    "nginx-common": PackageNames("nginx", "nginx", "nginx"),
+    "nodejs": PackageNames("node", "nodejs", "nodejs"),
+    "procps": PackageNames("ps", "procps-ng", "procps-ng"),
+    "python3-venv": PackageNames("python3", "python3", "python"),
+    "redis-tools": PackageNames("redis-server", "valkey-compat-redis", "valkey"),
+    "rustc": PackageNames("rustc", "rust", "rust"),
+    "uidmap": PackageNames("newuidmap", "shadow-utils", "shadow"),
+    "xz-utils": PackageNames("xz", "xz", "xz"),
 }
-"""Debian package -> Fedora package, where the names differ."""
-PROGRAMS: Mapping[str, str] = {
-    "busybox-static": "busybox",
-    "default-jdk-headless": "javac",
-    "docker-cli": "docker",
-    "etcd-client": "etcdctl",
-    "etcd-server": "etcd",
-    "iproute2": "ip",
-    "iputils-ping": "ping",
-    "nftables": "nft",
-    "nginx-common": "nginx",
-    "nodejs": "node",
-    "procps": "ps",
-    "uidmap": "newuidmap",
-}
-"""The program to look for, if it is not named like its package."""
+"""Every package that Shoal advises, by its name in Debian."""
+ON_FEDORA = {package: names.fedora for package, names in PACKAGES.items()}
+ON_ARCH = {package: names.arch for package, names in PACKAGES.items()}
+PROGRAMS = {package: names.program for package, names in PACKAGES.items()}
+"""The program to look for, by its package."""
 WITHOUT_DOCKER_CLI = ("bullseye", "bookworm")
 """Debian 11 and 12 have the docker command only in docker.io, as Ubuntu does."""
 
@@ -50,12 +62,17 @@ WITHOUT_DOCKER_CLI = ("bullseye", "bookworm")
 class LinuxDistribution:
     """Identifies a Linux distribution, and whether it runs in WSL (Windows Subsystem for Linux)."""
 
-    family: Literal["debian", "ubuntu", "fedora", ""]
+    family: Family
     """The distribution whose packages it uses; "" if unknown."""
     codename: str = ""
     """The codename of the Debian or Ubuntu release, such as "jammy"."""
     name: str = "Linux"
     is_wsl: bool = False
+
+    @property
+    def has_apt(self) -> bool:
+        """Whether the distribution installs its packages with apt."""
+        return self.family in ("debian", "ubuntu")
 
     @classmethod
     def current(cls) -> LinuxDistribution:
@@ -71,13 +88,15 @@ class LinuxDistribution:
         """Identify a Linux distribution from the fields of /etc/os-release and the output of `uname -r`."""
         own = os_release.get("ID", "")
         related = {own, *os_release.get("ID_LIKE", "").split()}
-        family: Literal["debian", "ubuntu", "fedora", ""] = ""
+        family: Family = ""
         if "ubuntu" in related:
             family = "ubuntu"
         elif "debian" in related:
             family = "debian"
         elif own == "fedora":  # its relatives, such as RHEL, lack many of its packages
             family = "fedora"
+        elif "arch" in related:
+            family = "arch"
         codenames = (os_release.get(f"{whose}_CODENAME") for whose in ("UBUNTU", "DEBIAN", "VERSION"))
         return cls(
             family,
@@ -99,7 +118,9 @@ def install_command(*packages: str, again: bool = False, system: LinuxDistributi
             f"sudo dnf {'reinstall' if again else 'install'} "
             f"{' '.join(_translate_package_names(packages, ON_FEDORA))}"
         )
-    if system.family:
+    if system.family == "arch" and all(names := _translate_package_names(packages, ON_ARCH)):
+        return f"sudo pacman -S {' '.join(names)}"  # which also reinstalls
+    if system.has_apt:
         has_docker_cli = system.family == "debian" and system.codename not in WITHOUT_DOCKER_CLI
         names = _translate_package_names(packages, {} if has_docker_cli else {"docker-cli": "docker.io"})
         return f"sudo apt install {'--reinstall ' if again else ''}{' '.join(names)}"

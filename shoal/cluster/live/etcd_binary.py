@@ -112,7 +112,7 @@ class _EtcdBinaryFinder:
     def find_safe_version_in_distro_package(self, *, downloads: bool) -> Path | None:
         system = LinuxDistribution.current()
         try:
-            if system.family not in ("debian", "ubuntu") or system.codename in WITH_OLD_PACKAGE:
+            if not system.has_apt or system.codename in WITH_OLD_PACKAGE:
                 raise Unavailable(f"Shoal can download no etcd for {system.name}")
             path = DOWNLOAD.find_or_download(downloads=downloads)
         except Unavailable as error:
@@ -173,7 +173,7 @@ def wheel_program_path(name: str) -> Path | None:
 
 def install_instructions(system: LinuxDistribution) -> str:
     """Return instructions for installing an etcd without the data-loss bugs on this system."""
-    if not system.family or system.codename in WITH_OLD_PACKAGE:
+    if system.family in ("", "arch") or system.codename in WITH_OLD_PACKAGE:
         return f"put an etcd of version {SOUND} on your PATH, for example from {RELEASES}"
     command = install_command("etcd-server", system=system)
     if system.family == "fedora":

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import platform
+import re
+from pathlib import Path
 
 import pytest
 
+from shoal.advice import packages
 from shoal.advice.packages import LinuxDistribution, install_command
+from shoal.guest.kernel.build import TOOLS
+from shoal.node.edge.builtin_images.tools import NETWORK_TOOLS
 
 DEBIAN_12 = {"ID": "debian", "VERSION_CODENAME": "bookworm"}
 DEBIAN_13 = {"ID": "debian", "VERSION_CODENAME": "trixie"}
@@ -28,7 +33,8 @@ ELSEWHERE = "install docker, newuidmap, crun with your distribution's package ma
         (MINT, "sudo apt install docker.io uidmap crun"),
         (FEDORA, "sudo dnf install docker-cli shadow-utils crun"),
         (ROCKY, ELSEWHERE),
-        ({"ID": "arch"}, ELSEWHERE),
+        ({"ID": "manjaro", "ID_LIKE": "arch"}, "sudo pacman -S docker shadow crun"),
+        ({"ID": "gentoo"}, ELSEWHERE),
     ],
 )
 def test_each_distribution_gets_its_own_command(os_release, command):
@@ -62,3 +68,18 @@ def test_a_machine_without_os_release_gets_the_names_of_the_programs(monkeypatch
 
     monkeypatch.setattr(platform, "freedesktop_os_release", absent)
     assert install_command("docker-cli", "uidmap", "crun") == ELSEWHERE
+
+
+@pytest.mark.parametrize(
+    ("family", "names"), [("fedora", "glibc-devel xz"), ("arch", "-S glibc xz"), ("", "headers, xz with")]
+)
+def test_the_tools_for_the_kernel_have_the_names_of_the_distribution(family, names):
+    assert names in install_command("libc6-dev", "xz-utils", system=LinuxDistribution(family))
+
+
+def test_every_advised_package_has_its_names():
+    root = Path(__file__).parents[3]
+    source = "".join(file.read_text() for top in ("shoal", "node") for file in (root / top).rglob("*.py"))
+    named = re.findall(r"""(?:install_command\(|download_program\(\s*"[^"]+", )["']([\w.-]+)""", source)
+    advised = {*named, *TOOLS.values(), *NETWORK_TOOLS.values()}
+    assert advised - packages.PACKAGES.keys() == {"docker-compose-v2"}  # which only Ubuntu is told
