@@ -6,12 +6,15 @@ loses its tag. The library edn-format is not used, because it is many times slow
 
 from __future__ import annotations
 
+import decimal
 import json
 import math
 import re
 from typing import Any
 
 DEPTH_MAX = 500
+INTEGER_DIGITS_MAX = 400
+"""A longer whole decimal, such as 1e99999M, is not expanded into an int."""
 _SPACE = r"[\s,]*+(?:;[^\n]*+[\s,]*+)*+"
 _LETTER = r'[^\s,;"()\[\]{}]'
 SPACE = re.compile(_SPACE)
@@ -26,7 +29,7 @@ _TOKEN = re.compile(
       | \#?(?P<string>"(?:[^"\\]++|\\.)*+")
       | \\(?P<character>.\w*+)
       | (?P<tag>\#[A-Za-z:]{_LETTER}*+)
-      | (?P<word>\#<[^\n>]*+>|{_LETTER}++)
+      | (?P<word>\#<(?:(?!\#<)[^\n>])*+>|{_LETTER}++)  # stopping at the next opener keeps the time linear
       | (?P<end>)
     )""",
     re.VERBOSE | re.DOTALL,
@@ -108,5 +111,20 @@ def _parse_atom(kind: str, text: str) -> Any:
         except ValueError:  # a regular expression has escapes of its own
             return text[1:-1]
     if kind == "word" and _DECIMAL.fullmatch(text):
-        return float(text.removesuffix("M"))
+        return _parse_exact_decimal(text[:-1]) if text.endswith("M") else float(text)
     return _CONSTANTS.get(text, text)
+
+
+def _parse_exact_decimal(text: str) -> int | float | str:
+    """Parse a BigDecimal so that different numbers stay different. Raises ValueError.
+
+    A number that a float would round becomes its canonical text, such as "0.10000000000000000001M".
+    """
+    try:
+        exact = decimal.Context(prec=len(text), traps=[decimal.Inexact]).normalize(decimal.Decimal(text))
+    except decimal.DecimalException:
+        raise ValueError("the exponent of a decimal is out of range") from None
+    if exact == exact.to_integral_value() and exact.adjusted() < INTEGER_DIGITS_MAX:
+        return int(exact)
+    rounded = float(exact)
+    return rounded if decimal.Decimal(repr(rounded)) == exact else f"{exact}M"

@@ -24,9 +24,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeGuard, get_args
 
+import msgspec
+
 from shoal.judge import edn
 from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome, Phase
 from shoal.judge.transactions import answer_matches_request
+from shoal.judge.values import with_distinct_booleans
 
 OUTCOMES = {"ok": Outcome.OK, "fail": Outcome.FAILED, "info": Outcome.UNKNOWN}
 TRANSACTION = "txn"
@@ -203,7 +206,7 @@ def _process_name(event: Mapping[str, Any]) -> str:
 
 
 def _key_and_value(event: Mapping[str, Any], *, has_keys: bool) -> tuple[Any, Any]:
-    value = freeze_json(event.get("value"))
+    value = with_distinct_booleans(freeze_json(event.get("value")))
     if not has_keys:
         return "", value
     if not _is_pair(value):
@@ -306,7 +309,9 @@ def lines(operations: Iterable[Operation], note: Any = None) -> Iterator[str]:
         if index == 0 and note is not None:
             event["shoal"] = note
         comma = "," if index + 1 < len(events) else ""
-        yield json.dumps({"index": index, **event}, separators=(",", ":")) + comma
+        yield (
+            json.dumps({"index": index, **event}, separators=(",", ":"), default=msgspec.to_builtins) + comma
+        )
     yield "]"
 
 

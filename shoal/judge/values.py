@@ -2,7 +2,36 @@
 
 from __future__ import annotations
 
+import enum
+from typing import Any
+
 import msgspec
+
+
+class JsonBoolean(enum.Enum):
+    """A boolean in a history. Unlike Python's True and False, it equals neither 1 nor 0."""
+
+    FALSE = False
+    TRUE = True
+
+    def __repr__(self) -> str:
+        return str(self.value)
+
+    __str__ = __repr__
+
+
+_MAY_HOLD_BOOLEANS = frozenset({bool, list, tuple, dict})
+
+
+def with_distinct_booleans(value: Any) -> Any:
+    """Return a JSON value with a JsonBoolean in place of each bool."""
+    if isinstance(value, bool):
+        return JsonBoolean(value)
+    if isinstance(value, dict):
+        return {key: with_distinct_booleans(item) for key, item in value.items()}
+    if type(value) in (list, tuple) and not _MAY_HOLD_BOOLEANS.isdisjoint(map(type, value)):
+        return type(value)(map(with_distinct_booleans, value))
+    return value
 
 
 def canonical_json(value: object) -> str:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterable
+
+import msgspec
 
 from shoal.judge.by_model import databases, missing, objects, streams
 from shoal.judge.by_model.final_reads import (
@@ -12,8 +15,8 @@ from shoal.judge.by_model.final_reads import (
 )
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, ModelVerdict, Operations, WorkloadModelJudge
 from shoal.judge.history import History, Operation, Outcome
-from shoal.judge.jepsen import TRANSACTION
-from shoal.judge.values import counted
+from shoal.judge.jepsen import READS, TRANSACTION
+from shoal.judge.values import counted, with_distinct_booleans
 from shoal.judge.verdict import Verdict
 
 _LOCK = WorkloadModelJudge(objects.judge_lock, {"acquire": "any", "release": "any"})
@@ -88,14 +91,28 @@ def judge(
     "final"). For a model that allows stale reads, only final reads can prove that a write is lost. Raises
     ValueError if the operations do not fit the model.
     """
-    operations = list(history)
+    operations = [_with_json_equality(operation) for operation in history]
+    terms = terms or JudgeOptions()
+    terms = msgspec.structs.replace(terms, initial=with_distinct_booleans(terms.initial))
     try:
-        judged = _run_checks(JUDGES[name], operations, terms or JudgeOptions(), ending)
+        judged = _run_checks(JUDGES[name], operations, terms, ending)
     except (TypeError, LookupError) as error:
         raise ValueError(f"an argument or a result has the wrong form for a {name}: {error}") from error
     if isinstance(history, History):
         judged = judged._replace(verdict=Verdict(undecided=tuple(history.gaps)) + judged.verdict)
     return judged._replace(sentence=_summary_sentence(name, operations, judged))
+
+
+def _with_json_equality(operation: Operation) -> Operation:
+    """Return an operation in whose values true differs from 1, and false from 0."""
+    key, argument = with_distinct_booleans(operation.key), with_distinct_booleans(operation.argument)
+    result = operation.result
+    is_success_flag = isinstance(result, bool) and operation.function not in READS
+    if not is_success_flag:
+        result = with_distinct_booleans(result)
+    if (key, argument, result) == (operation.key, operation.argument, operation.result):
+        return operation
+    return dataclasses.replace(operation, key=key, argument=argument, result=result)
 
 
 def _run_checks(

@@ -110,7 +110,7 @@ def _make_list_offsets_request(keys: Sequence[str]) -> Request:
         offsets: Mapping[str, Any] = require_response_field(answer, "offsets", dict)
         # Some libraries answer null for a key that was never committed.
         found = {key: offset for key, offset in offsets.items() if offset is not None}
-        if not all(isinstance(offset, int) for offset in found.values()):
+        if not all(type(offset) is int for offset in found.values()):
             raise MalformedMessage(f"the committed offsets are not numbers: {short_repr(offsets)}")
         return found
 
@@ -136,4 +136,4 @@ def _make_poll_request(positions: Offsets) -> Request:
 
 
 def _is_record(pair: object) -> bool:
-    return isinstance(pair, list) and len(pair) == 2 and isinstance(pair[0], int)
+    return isinstance(pair, list) and len(pair) == 2 and type(pair[0]) is int

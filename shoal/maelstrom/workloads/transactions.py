@@ -17,7 +17,7 @@ from shoal.judge.history import Operation
 from shoal.judge.isolation.anomalies import OF_VALUES
 from shoal.judge.isolation.levels import STRICT
 from shoal.judge.transactions import judge_lists, judge_registers
-from shoal.judge.values import short_repr
+from shoal.judge.values import short_repr, with_distinct_booleans
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom.messages import Body, MalformedMessage
 from shoal.maelstrom.workloads.workload import (
@@ -133,9 +133,13 @@ def _validate_response_operations(asked: Steps, answered: list[Any], *, has_list
     steps: list[Step] = []
     for question, answer in zip(asked, answered, strict=True):
         kind, key, value = question
-        if not isinstance(answer, list) or len(answer) != 3 or answer[:2] != [kind, key]:
+        if (
+            not isinstance(answer, list)
+            or len(answer) != 3
+            or with_distinct_booleans(answer[:2]) != [kind, key]
+        ):
             raise MalformedMessage(f"the answer to {short_repr(list(question))} is {short_repr(answer)}")
-        if kind != "r" and answer[2] != value:
+        if kind != "r" and with_distinct_booleans(answer[2]) != value:
             raise MalformedMessage(
                 f"the answer to {short_repr(list(question))} has another value: {short_repr(answer)}"
             )

@@ -129,7 +129,7 @@ def require_response_field(body: Body, name: str, kind: type | tuple[type, ...] 
     if name not in body:
         raise MalformedMessage(f'the answer {body.get("type")} has no "{name}": {short_repr(body)}')
     value = body[name]
-    if not isinstance(value, kind) or (isinstance(value, bool) and kind is int):
+    if not isinstance(value, kind) or (isinstance(value, bool) and kind not in (bool, object)):
         raise MalformedMessage(
             f'"{name}" of the answer {body.get("type")} has the wrong type: {short_repr(value)}'
         )

@@ -3,12 +3,14 @@
 import json
 import os
 import random
+import time
 
 import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.judge import command
 from shoal.judge import CasRegister, Lock, Operation, Outcome, edn, jepsen, linearizable
+from shoal.judge.by_model import table
 from shoal.scenario.models import history_files
 
 NEMESIS = '{:type :info, :process :nemesis, :f :read, :value [:isolated {"n1" #{"n2"}, [1] 1/2}]}'
@@ -161,3 +163,55 @@ def test_an_export_keeps_the_verdict_with_lost_replies_refusals_and_equal_times(
         words.add(word := linearizable(history, model).word)
         assert linearizable(again, model).word == word, history
     assert words >= {"passed", "failed"}
+
+
+@pytest.mark.parametrize(
+    ("written", "other"),
+    [
+        ("1", "true"),
+        ("false", "0"),
+        ("0.1M", "0.10000000000000000001M"),
+        ("1e999M", "2e999M"),
+        ("9007199254740993M", "9007199254740992M"),
+    ],
+)
+@pytest.mark.parametrize(
+    ("model", "history"),
+    [
+        ("register", call("write", "A") + call("read", "nil", "B")),
+        ("cas-register", call("write", "A") + call("cas", "[B 5]") + call("read", "nil", "5")),
+        ("set", call("add", "A") + call("add", "5") + call("read", "nil", "[B 5]")),
+        ("log", call("append", "A") + call("append", "5") + call("read", "nil", "[B 5]")),
+        ("queue", call("enqueue", "A") + call("dequeue", "nil", "B")),
+        ("total-queue", call("enqueue", "A") + call("drain", "nil", "[B]")),
+        ("list-append", call("txn", "[[:append 7 A]]") + call("txn", "[[:r 7 nil]]", "[[:r 7 [B]]]")),
+        ("rw-register", call("txn", "[[:w 7 A]]") + call("txn", "[[:r 7 nil]]", "[[:r 7 B]]")),
+    ],
+    ids=lambda text: "" if "{" in text else text,
+)
+def test_similar_values_are_different(judged, model, history, written, other):
+    for read, code in ((written, 0), (other, 1)):
+        text = history.replace("A", written).replace("B", read)
+        exported = "\n".join(jepsen.lines(jepsen.parse(text, "history", table.JUDGES[model].functions)))
+        assert judged(text, model=model)[0] == judged(exported, "--json", model=model)[0] == code
+
+
+@pytest.mark.parametrize(("model", "write"), [("register", "write"), ("counter", "add")])
+def test_true_is_not_1_in_the_history_of_a_run(model, write):
+    history = [
+        Operation("a", write, "", 1, None, 0, 1, Outcome.OK),
+        Operation("a", "read", "", None, True, 2, 3, Outcome.OK),
+    ]
+    assert table.judge(model, history).verdict.findings
+
+
+def test_an_initial_value_can_be_a_boolean(judged):
+    text = call("read", "nil", "true") + call("write", "5") + call("read", "nil", "5")
+    assert "--initial true" in judged(text)[1]
+    assert [judged(text, "--initial", value)[0] for value in ("true", "1")] == [0, 1]
+
+
+def test_unclosed_objects_take_linear_time():
+    began = time.process_time()
+    assert len(edn.decode(f"[{'#<a ' * 30_000}]")[0]) == 30_000
+    assert time.process_time() - began < 2
