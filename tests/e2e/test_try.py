@@ -91,6 +91,22 @@ def user():
         yield User(Path(name))
 
 
+@pytest.mark.timeout(900)
+def test_all_experiments_run_to_the_end(user):
+    for _ in range(ATTEMPTS):
+        with user.start("try", "--json", "--settle", "3s", "--service", "web", "--", *user.tests) as process:
+            output, progress = process.communicate()
+        if "less load" not in output:
+            break
+    assert process.returncode == 1, progress
+    result = json.loads(output)
+    assert (result["verdict"], result["stopped"], result["left_out"]) == ("failed", "", [])
+    effects = {row["fault"]: row["effect"] for row in result["rows"]}
+    assert {"freeze", "kill", "lose host", "drop everything", "lose replies"} <= effects.keys()
+    assert (effects["new address"], effects["reset connections"]) == ("stays broken", "fails meanwhile")
+    assert list((user.folder / "home").glob("*play*/")) == []
+
+
 def test_a_bad_row_is_found_and_played_again(user):
     words = "--junit", "try.xml", "--report", "try.html", "--", *user.tests
     for _ in range(ATTEMPTS):
