@@ -1,23 +1,20 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all quick docs bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all quick coverage docs bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
 SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
-LEFT_OUT := long
-IGNORED := --ignore tests/checks
-# LEFT_OUT narrows the choice by markers, and $1 by paths. Many tests wait for something, so two cores can run three.
-# Tests in real time run last, and alone, also if others have failed.
-# With PASSED_LIST=FILE, the tests in that file are left out, and those that pass are added.
-# With TURN=COMMIT, a `further` case runs only if it has its turn at that commit.
-PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=25) $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST)) \
-	$(if $(TURN),--turn=$(TURN))
-in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $1; first=$$?; \
-	$(PYTEST) -m "alone$(if $(LEFT_OUT), and not ($(LEFT_OUT)))" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
+PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=10)
+# Runs the tests that pytest's arguments $1 select; $2 extends the marker expression. Many tests wait for something, so two
+# cores can run three. Tests in real time run last, and alone, also if others have failed.
+# pytest exits with 5 if it selects no test, which one of the two phases may do.
+in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone $2" $1; first=$$?; $(PYTEST) -m "alone $2" $1; \
+	case $$first,$$? in 0,0 | 0,5 | 5,0) true ;; *) false ;; esac
+ORDINARY_TESTS = $(call in_two_phases,$(or $(ONLY),--ignore tests/checks),and not long)
 # Offers to install missing system packages, runs $1, and says what was left out, also if $1 has failed.
 with_system_packages = $(PYTHON_HERE) requirements/system.py offer || exit; ($1); status=$$?; \
 	$(PYTHON_HERE) requirements/system.py report && exit $$status
@@ -34,18 +31,27 @@ test: dev ## test every part, in four to eight minutes and without a network; on
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(call with_system_packages,$(call in_two_phases,$(IGNORED)))
+	@$(call with_system_packages,$(ORDINARY_TESTS))
 endif
 
-test-all: LEFT_OUT :=
-test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
+test-all: dev ## run all tests: also the long ones and, as root, real engines; one area: make test-all ONLY=tests/shoal/guest
+ifdef ONLY
+	@$(call in_two_phases,$(ONLY))
+else
 	@failed=0; ($(call in_two_phases)) || failed=1; \
 	if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test || failed=1; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
+endif
 
 quick: dev ## run the quick tests, in about two minutes
-	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not (slow or $(LEFT_OUT))" --ignore tests/checks $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not (slow or long or alone)" --ignore tests/checks $(ARGS)
+
+coverage: PYTEST = .venv/bin/coverage run -m pytest
+coverage: dev ## measure which lines `make test` runs; only some tests: make coverage ONLY=tests/shoal/judge
+	@rm -rf build/coverage && mkdir -p build/coverage
+	@($(ORDINARY_TESTS)); status=$$?; \
+	.venv/bin/coverage combine --quiet && .venv/bin/coverage report && .venv/bin/coverage html && exit $$status
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=requests; to update docs/: make bench DOCS=1 PORCUPINE=FOLDER
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.tools.bench $(ONLY) $(if $(DOCS),--docs) $(ARGS)
@@ -53,9 +59,9 @@ bench: dev ## run all benchmarks; only one: make bench ONLY=requests; to update 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
 	@$(PYTHON_HERE) -m tests.tools.differential $(ONLY) $(ARGS)
 
-fresh: dev ## run the README's commands on a minimal Debian 12, as root; on 13, with only git, make and Python: make fresh DEBIAN=13 PACKAGES=bare
+fresh: dev ## run the README's commands on a minimal Debian 13, as root; on 12, with only git, make and Python: make fresh DEBIAN=12 PACKAGES=bare
 	@$(PYTHON_HERE) -m tests.tools.fresh $(if $(DEBIAN),--debian $(DEBIAN)) $(if $(PACKAGES),--packages $(PACKAGES)) \
-		$(if $(PASSED_LIST),--passed-list $(PASSED_LIST)) $(if $(ONLY),"ARGS=$(ONLY)") $(ARGS)
+		$(if $(ONLY),"ARGS=$(ONLY)") $(ARGS)
 
 stock: dev ## test on an emulated Debian with systemd and Debian's kernels, as root; only a part: make stock ONLY=limits
 	@$(PYTHON_HERE) -m tests.tools.stock $(ONLY)

@@ -52,13 +52,12 @@ def checkout(tmp_path: Path) -> Path:
     write_program(tmp_path / "requirements/setup.sh", "")
     for name in ("Makefile", "requirements/system.py"):
         shutil.copy(ROOT / name, tmp_path / name)
-    (tmp_path / "tests").mkdir()
     write_program(tmp_path / ".venv/bin/python", PYTHON)
     write_program(tmp_path / ".venv/bin/shoal", "echo the work")
     write_program(tmp_path / "bin/sudo", 'echo "as root: $*"; cp sbin/nft bin/crun; cp sbin/nft bin/docker')
     for package in NEEDED_FOR.keys() - {"crun", "docker-cli"}:
         write_program(tmp_path / "sbin" / PROGRAMS.get(package, package), "")
-    for name in ("make", "sh", "cp", "grep"):
+    for name in ("make", "sh", "cp"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
     return tmp_path
 
@@ -69,7 +68,7 @@ def make(checkout: Path, target: str, typed: str, distribution: str = "debian") 
     try:
         os.write(ours, typed.encode())
         done = subprocess.run(
-            ["make", target],
+            ["make", *target.split()],
             cwd=checkout,
             env={"PATH": str(checkout / "bin"), "DISTRIBUTION": distribution},
             stdin=theirs if typed else subprocess.DEVNULL,
@@ -124,8 +123,20 @@ def test_a_failure_stays_a_failure(checkout: Path, target: str):
     assert ENDING in screen
 
 
+@pytest.mark.parametrize("target", ["test", "test-all"])
+@pytest.mark.parametrize(
+    ("first", "second", "passes"),
+    [(0, 0, True), (0, 5, True), (5, 0, True), (5, 5, False), (1, 0, False), (1, 5, False), (0, 1, False)],
+)
+def test_one_phase_may_be_empty_and_none_may_fail(checkout: Path, target, first, second, passes):
+    phases = f"echo a phase; [ -e begun ] && exit {second}; : >begun; exit {first}"
+    write_program(checkout / ".venv/bin/shoal", phases)
+    code, screen = make(checkout, f"{target} ONLY=tests/node", "")
+    assert (code == 0, screen.count("a phase")) == (passes, 2)
+
+
 def test_an_unknown_distribution_gets_a_hint_and_no_question(checkout: Path):
-    code, screen = make(checkout, "demo", "y\n", distribution="arch")
+    code, screen = make(checkout, "demo", "y\n", distribution="gentoo")
     assert code == 0
     assert "install crun, docker with your distribution's package manager" in screen
     assert QUESTION not in screen

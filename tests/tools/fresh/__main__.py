@@ -21,17 +21,15 @@ from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, requ
 
 STEPS = Path(__file__).with_name("steps.sh")
 SUITES = {"12": "bookworm", "13": "trixie"}
-PASSED_LIST = "home/student/passed"
 BEGUN = time.monotonic()
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Return the exit code."""
     parser = argparse.ArgumentParser(prog="make fresh", description=__doc__.split("\n")[0])
-    parser.add_argument("--debian", choices=SUITES, default="12")
+    parser.add_argument("--debian", choices=SUITES, default="13")
     parser.add_argument("--packages", choices=("readme", "bare"), default="readme")
     parser.add_argument("--install-only", action="store_true", help="only fill the cache")
-    parser.add_argument("--passed-list", type=Path, metavar="FILE", help="add the tests that pass to it")
     parser.add_argument("variables", nargs="*", metavar="NAME=VALUE", help="variables for `make test`")
     options = parser.parse_args(arguments)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -59,13 +57,7 @@ def _run(options: argparse.Namespace) -> list[str]:
         if options.install_only:
             return []
         system.build("home", str(CHECKOUT))
-        listing = [f"PASSED_LIST=/{PASSED_LIST}"] if options.passed_list else []
-        failed = _follow_readme(system, [*options.variables, *listing], no_skips="" if is_bare else "readme")
-        passed = system.folder / "root" / PASSED_LIST
-        if options.passed_list and passed.exists():
-            with options.passed_list.open("a") as listed:
-                listed.write(passed.read_text())
-    return failed
+        return _follow_readme(system, options.variables, no_skips="" if is_bare else "readme")
 
 
 def _follow_readme(system: Installation, variables: Sequence[str], *, no_skips: str) -> list[str]:
