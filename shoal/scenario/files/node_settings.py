@@ -14,8 +14,8 @@ from shoal.node.errors import InvalidParameter
 from shoal.node.model.reference import is_loopback
 from shoal.node.settings import convert_to_setting_type
 
-INTERNET = f"{ENVIRONMENT_PREFIX}INTERNET"
-MIRROR = f"{ENVIRONMENT_PREFIX}REGISTRY_MIRROR"
+INTERNET = "SHOAL_NODE_INTERNET"
+MIRROR = "SHOAL_NODE_REGISTRY_MIRROR"
 _URL_HOST = re.compile(r"https?://(?:[\w.:%~-]*@)?([\w.-]+)(?::\d+)?(?:/|\Z)", re.ASCII)
 _URL_CREDENTIALS = re.compile(r"(?<=//)[^/]*@")
 
