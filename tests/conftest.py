@@ -9,6 +9,7 @@ import pytest
 
 from shoal.cli import terminal
 from shoal.cluster.live.etcd import EtcdProcess
+from shoal.masking.known import known_secrets
 from shoal.simulator.kernel.fork_server import end_fork_servers
 from tests.support.real_etcd import some_member
 
@@ -26,6 +27,11 @@ def _end_fork_servers() -> Iterator[None]:
     """Simulated worlds share processes that start users' programs."""
     yield
     end_fork_servers()
+
+
+@pytest.fixture(autouse=True)
+def _no_secrets_of_earlier_tests() -> None:
+    known_secrets.clear()
 
 
 @pytest.fixture(scope="session")
