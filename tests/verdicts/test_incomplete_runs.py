@@ -153,7 +153,7 @@ def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypa
     for name, value in given.items():
         monkeypatch.setenv(name, value)
     assert compose.project_env_var_assignments(file) == [
-        "APP_TAG='a b'",
+        'APP_TAG="$APP_TAG"',
         "COMPOSE_PROFILES=p",
         'DB="$DB"',
         'DB_PASSWORD="$DB_PASSWORD"',

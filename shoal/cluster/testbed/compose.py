@@ -6,7 +6,6 @@ import asyncio
 import json
 import os
 import re
-import shlex
 import subprocess
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -14,16 +13,23 @@ from pathlib import Path
 from typing import Any
 
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed.compose_files import compose_command, run_command, run_compose_config
+from shoal.cluster.testbed.compose_files import (
+    compose_command,
+    locate_project,
+    run_command,
+    run_compose_config,
+)
 from shoal.cluster.testbed.compose_readiness import (
     ProjectStartFailed,
     container_health_or_status,
     raise_if_startup_failed,
 )
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
+from shoal.cluster.testbed.compose_secrets import learn_project_secrets
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.machine import timeouts
+from shoal.masking.known import known_secrets
 from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
@@ -45,8 +51,11 @@ WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\
 HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
 """Matches a service's name and an engine warning. A progress line has one word there, such as "Pulling"."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
-SECRET = re.compile(r"^[^=]*(PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL|AUTH)|://[^/]*@", re.IGNORECASE)
-"""Matches NAME=VALUE if the name suggests a secret, or the value is a URL with credentials."""
+COMPOSE_VARIABLES = (
+    "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME", "COMPOSE_ENV_FILES",
+    "COMPOSE_DISABLE_ENV_FILE",
+)  # fmt: skip
+"""The variables with which Compose chooses a project's files and services."""
 POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
@@ -114,7 +123,10 @@ def read_model(
     *,
     variables: Mapping[str, str] | None = None,
 ) -> Mapping[str, Any]:
-    """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
+    """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported.
+
+    From then on, reports mask the project's secrets.
+    """
     done, named = (
         run_compose_config(_as_paths(file), variables=variables),
         ", ".join(map(str, _as_paths(file))),
@@ -131,6 +143,7 @@ def read_model(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
+    learn_project_secrets(_as_paths(file), model, variables or {}, warn)
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
     return model
@@ -139,23 +152,18 @@ def read_model(
 def project_env_var_assignments(file: Path | Sequence[Path]) -> list[str]:
     """Return NAME=VALUE, quoted for a shell, for each environment variable that a Compose project uses.
 
-    Reports and CI logs show the result, so a value that looks secret is written as "$NAME".
+    Reports and CI logs show the result, so a value is written as "$NAME" unless it is plainly harmless.
     """
     done = run_compose_config(_as_paths(file), "--no-interpolate")
     model = _parse_compose_config(done)  # older ones fail with --no-interpolate
-    text = done.stdout
-    if not model:
-        text = "\n".join(decode_text(path.read_bytes(), strict=False) for path in _as_paths(file))
-    names = {"COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}
+    text = done.stdout if model else locate_project(_as_paths(file)).read_compose_files()
+    names = {*COMPOSE_VARIABLES, *VARIABLE.findall(text)}
     if model:
+        names.update(secret.get("environment", "") for secret in model.get("secrets", {}).values() if secret)
         for service in model["services"].values():
-            for entries in (service.get("environment", ()), service.get("build", {}).get("args", ())):
+            for entries in filter(None, (service.get("environment"), service.get("build", {}).get("args"))):
                 names.update(name for name in entries if isinstance(entries, list) or entries[name] is None)
-    values = {name: os.environ[name] for name in sorted(names) if name in os.environ}
-    return [
-        f'{name}="${name}"' if SECRET.search(f"{name}={value}") else f"{name}={shlex.quote(value)}"
-        for name, value in values.items()
-    ]
+    return [known_secrets.shell_assignment(name) for name in sorted(os.environ.keys() & names)]
 
 
 def _read_dockerfiles(project: DeployableComposeProject) -> dict[str, str]:

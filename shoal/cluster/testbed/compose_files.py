@@ -1,4 +1,7 @@
-"""Finds the files of a Compose project as Docker Compose does, and has Compose merge them."""
+"""Has Docker Compose read a project, which is given as a list of files or as a folder.
+
+For a folder, Compose runs there without --file, and so finds its files and variables by its own rules.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +10,14 @@ import json
 import os
 import subprocess
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import yaml
 
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed.env_file import compose_options_for_utf8_env_file, compose_options_for_variables
+from shoal.cluster.testbed.env_file import env_file_options, env_files_in, utf8_env_files
 from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -42,59 +46,99 @@ def run_command(*command: str, **options: Any) -> subprocess.CompletedProcess[st
     return subprocess.run(command, capture_output=True, errors="replace", check=False, **options)  # noqa: S603 - no shell
 
 
-def find_compose_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[Path, ...]:
-    """Return the absolute paths of a project's Compose files, in the order in which Compose merges them.
+@dataclass(frozen=True, slots=True)
+class ProjectLocation:
+    """Where Compose runs for a project, and the files in which Shoal looks for secrets and names."""
 
-    ``given`` holds the user's paths, relative to ``folder`` or else the working directory. With no paths or a
-    single directory, the files are discovered as `docker compose` would. A single file with a standard name,
-    such as compose.yaml, is followed by its override file if there is one. Raises Unsupported.
+    working_folder: Path | None
+    """The folder in which Compose finds the project by itself; None if it is given the files."""
+    compose_files: tuple[Path, ...]
+    env_files: list[Path]
+    """The values of a later file win."""
+
+    def read_compose_files(self) -> str:
+        """Return the text of all Compose files."""
+        return "\n".join(map(_read_text, self.compose_files))
+
+
+def find_compose_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[Path, ...]:
+    """Return the absolute paths that stand for a project: its Compose files, or a single folder.
+
+    ``given`` holds the user's paths, relative to ``folder`` or else the working directory, which is also the
+    default. A single file with a standard name, such as compose.yaml, is followed by its override file if
+    there is one. Raises Unsupported.
     """
     folder = Path(os.path.abspath(folder or Path.cwd()))
-    files = tuple(Path(os.path.abspath(folder / path)) for path in given)
-    if len(files) == 1 and files[0].is_dir():
-        folder, files = files[0], ()
-    if not files:
-        files = _files_from_compose_file_variable(folder) or _default_files(folder)
-    elif len(files) == 1 and files[0].name in DEFAULT_NAMES:
-        listed = _files_from_compose_file_variable(files[0].parent)
-        files = (
-            listed if listed[:1] == files else files + _first_existing_file(OVERRIDE_NAMES, files[0].parent)
+    paths = tuple(Path(os.path.abspath(folder / path)) for path in given) or (folder,)
+    if len(paths) == 1 and paths[0].name in DEFAULT_NAMES:
+        listed = _files_from_compose_file_variable(paths[0].parent)
+        paths = (
+            listed if listed[:1] == paths else paths + _first_existing_file(OVERRIDE_NAMES, paths[0].parent)
         )
-    for file in files:
+    for file in locate_project(paths).compose_files:
         if not file.is_file():
             advice = "check the path" if given else "correct COMPOSE_FILE, in the environment or in .env"
             raise Unsupported(f"there is no Compose file {file}: {advice}")
-    return files
+    return paths
+
+
+def locate_project(paths: Sequence[Path]) -> ProjectLocation:
+    """Return the location of the project that some files or a folder stand for. Raises Unsupported."""
+    files = tuple(Path(os.path.abspath(path)) for path in paths)
+    folder: Path | None
+    if len(files) == 1 and files[0].is_dir():
+        folder = files[0]
+        files = _files_from_compose_file_variable(folder) or _default_files(folder)
+    else:  # with --file, Compose would miss the other variables of such a .env
+        folder = _ancestor_with_env_file(files)
+    env_files = env_files_in(filter(None, (files[0].parent, folder)), folder or Path.cwd())
+    return ProjectLocation(folder, files, env_files)
 
 
 def run_compose_config(
-    files: Sequence[Path], *options: str, variables: Mapping[str, str] | None = None
+    paths: Sequence[Path], *options: str, variables: Mapping[str, str] | None = None
 ) -> subprocess.CompletedProcess[str]:
     """Run `docker compose config`. ``variables`` override the environment's. Raises Unsupported."""
-    variables = variables or {}
+    variables, location = variables or {}, locate_project(paths)
     environment = {name: value for name, value in os.environ.items() if name not in variables}
-    paths = tuple(Path(os.path.abspath(file)) for file in files)
-    arguments = ("config", *options, "--format", "json")
-    if folder := _ancestor_with_env_file(
-        paths
-    ):  # with --file, Compose would miss the other variables of that .env
-        with compose_options_for_variables(folder, variables) as env_file:
-            return run_command(*compose_command(), *env_file, *arguments, cwd=folder, env=environment)
-    with compose_options_for_variables(files[0].parent, variables) as env_file:
-        named = [word for file in files for word in ("--file", str(file))]
-        return run_command(*compose_command(), *env_file, *named, *arguments, env=environment)
+    named = []
+    if location.working_folder is None:
+        named = [word for path in paths for word in ("--file", str(path))]
+    else:
+        environment["PWD"] = str(location.working_folder)
+    with env_file_options(location.env_files, variables) as env_files:
+        command = (*compose_command(), *env_files, *named, "config", *options, "--format", "json")
+        return run_command(*command, cwd=location.working_folder, env=environment)
 
 
-def is_project_named_after_folder(files: Sequence[Path]) -> bool:
+def read_env_files(files: Sequence[Path], variables: Mapping[str, str]) -> dict[str, str]:
+    """Have Compose parse those env files that exist, and return their values. Raises Unsupported.
+
+    The files can refer to the environment, and to ``variables``.
+    """
+    existing = [file for file in files if os.path.isfile(file)]
+    if not existing:
+        return {}
+    with utf8_env_files(existing) as readable, env_file_options([], variables) as options:
+        service = {"image": "probe", "env_file": [str(file).replace("$", "$$") for file in readable]}
+        command = (*compose_command(), "--env-file", os.devnull, *options, "--file", "-", "config")
+        probe = json.dumps({"name": "probe", "services": {"probe": service}})
+        done = run_command(*command, "--format", "json", input=probe)
+    if done.returncode:
+        raise Unsupported(f"Compose cannot read {', '.join(map(str, existing))}: {last_line(done.stderr)}")
+    values = json.loads(done.stdout)["services"].get("probe", {}).get("environment", {})
+    return {name: value.replace("$$", "$") for name, value in values.items() if value is not None}
+
+
+def is_project_named_after_folder(paths: Sequence[Path]) -> bool:
     """Return whether a Compose project gets its name from its folder. Raises Unsupported.
 
     It does unless a file has the key `name`, or COMPOSE_PROJECT_NAME is set.
     """
-    paths = tuple(Path(os.path.abspath(file)) for file in files)
-    folders = filter(None, (paths[0].parent, _ancestor_with_env_file(paths)))
-    if any(_read_env_variable("COMPOSE_PROJECT_NAME", folder) for folder in folders):
+    location = locate_project(paths)
+    if _read_env_variable("COMPOSE_PROJECT_NAME", location.env_files):
         return False
-    for file in files:
+    for file in location.compose_files:
         try:
             documents = list(yaml.compose_all(_read_text(file), yaml.SafeLoader))
         except yaml.YAMLError:  # Compose accepts more, such as an anchor that is defined twice
@@ -126,29 +170,19 @@ def _first_existing_file(names: Sequence[str], folder: Path) -> tuple[Path, ...]
 
 
 def _files_from_compose_file_variable(folder: Path) -> tuple[Path, ...]:
-    listed = _read_env_variable("COMPOSE_FILE", folder)
-    separator = _read_env_variable("COMPOSE_PATH_SEPARATOR", folder) or os.pathsep
+    env_files = env_files_in([folder], folder)
+    listed = _read_env_variable("COMPOSE_FILE", env_files)
+    separator = _read_env_variable("COMPOSE_PATH_SEPARATOR", env_files) or os.pathsep
     return tuple(Path(os.path.abspath(folder / name)) for name in listed.split(separator) if name)
 
 
-def _read_env_variable(name: str, folder: Path) -> str:
-    """Return a variable's value from the environment, or else from the folder's .env as Compose reads it."""
+def _read_env_variable(name: str, env_files: Sequence[Path]) -> str:
+    """Return a variable's value from the environment, or else from env files; "" if it is not set."""
     if name in os.environ:
         return os.environ[name]
-    env_files = (os.environ.get("COMPOSE_ENV_FILES") or ".env").split(",")
-    if not any(name in _read_text(folder / file) for file in env_files):
+    if not any(name in _read_text(file) for file in env_files):
         return ""
-    probe = {
-        "name": "probe",
-        "services": {"probe": {"image": "probe", "labels": {"value": f"${{{name}:-}}"}}},
-    }
-    with compose_options_for_utf8_env_file(folder) as env_file:
-        command = (*compose_command(), *env_file, "--file", "-", "config", "--format", "json")
-        done = run_command(*command, input=json.dumps(probe), cwd=folder)
-    if done.returncode:
-        raise Unsupported(f"Compose cannot read the variables in {folder}: {last_line(done.stderr)}")
-    value = str(json.loads(done.stdout)["services"]["probe"]["labels"]["value"])
-    return "" if value == probe["name"] else value  # Compose sets COMPOSE_PROJECT_NAME if nobody else does
+    return read_env_files(env_files, {}).get(name, "")
 
 
 def _read_text(file: Path) -> str:

@@ -1,14 +1,14 @@
-"""Builds the --env-file options that pass a project's .env and a scenario's variables to Compose.
+"""Builds the --env-file options that pass a project's env files and a scenario's variables to Compose.
 
-Compose reads only UTF-8, so a .env in another encoding is converted.
+Compose reads only UTF-8, so an env file in another encoding is converted.
 """
 
 from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from shoal.node.text import TextDecodeError, decode_text
@@ -17,50 +17,54 @@ from shoal.scenario.worlds.testbed import Unsupported
 _ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "$": "$$", "\n": "\\n"})
 
 
-@contextmanager
-def compose_options_for_utf8_env_file(folder: Path) -> Iterator[tuple[str, ...]]:
-    """Yield the options that make Compose read a UTF-8 copy of .env, if needed. Raises Unsupported."""
-    file, content = folder / ".env", b""
-    with suppress(OSError):  # Compose reports that itself
-        if file.is_file() and not _is_env_file_disabled() and not os.environ.get("COMPOSE_ENV_FILES"):
-            content = file.read_bytes()
-    if b"\0" not in content and content.decode(errors="ignore").encode() == content:
-        yield ()
-        return
-    try:
-        text = decode_text(content)
-    except TextDecodeError as error:
-        raise Unsupported(f"{file}: {error}") from None
-    with tempfile.NamedTemporaryFile(prefix="shoal-env-") as copy:  # only its user can read it
-        copy.write(text.encode())
-        copy.flush()
-        yield "--env-file", copy.name
+def env_files_in(folders: Iterable[Path], working_folder: Path) -> list[Path]:
+    """Return the .env files of some folders, or the files that COMPOSE_ENV_FILES names in their place."""
+    if listed := os.environ.get("COMPOSE_ENV_FILES"):
+        return [working_folder / name for name in listed.split(",")]
+    if os.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true"):
+        return []
+    return [folder / ".env" for folder in dict.fromkeys(folders) if os.path.isfile(folder / ".env")]
 
 
 @contextmanager
-def compose_options_for_variables(folder: Path, variables: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
-    """Yield --env-file options that pass ``variables`` to Compose, in addition to the project's env files.
+def utf8_env_files(files: Sequence[Path]) -> Iterator[list[Path]]:
+    """Yield the files, with a temporary copy in place of each file that is not UTF-8. Raises Unsupported."""
+    with ExitStack() as copies:
+        readable = []
+        for file in files:
+            content = b""
+            with suppress(OSError):  # Compose reports that itself
+                content = file.read_bytes()
+            if b"\0" not in content and content.decode(errors="ignore").encode() == content:
+                readable.append(file)
+                continue
+            try:
+                readable.append(copies.enter_context(_temporary_file(decode_text(content))))
+            except TextDecodeError as error:
+                raise Unsupported(f"{file}: {error}") from None
+        yield readable
 
-    They are not put in Compose's environment, where a variable such as LD_PRELOAD would let a scenario run
-    code on this machine. Raises Unsupported.
+
+@contextmanager
+def env_file_options(files: list[Path], variables: Mapping[str, str]) -> Iterator[list[str]]:
+    """Yield the options that give Compose ``variables``, in addition to the project's env ``files``.
+
+    Usually there are no options, so that Compose finds the files itself. The variables are not put in
+    Compose's environment, where LD_PRELOAD would let a scenario run code on this machine. Raises Unsupported.
     """
-    with compose_options_for_utf8_env_file(folder) as converted:
-        usual = converted
-        if not variables:
-            yield usual
-            return
-        if listed := os.environ.get("COMPOSE_ENV_FILES"):
-            usual = tuple(word for name in listed.split(",") for word in ("--env-file", name))
-        elif not usual and (folder / ".env").is_file() and not _is_env_file_disabled():
-            usual = "--env-file", str(folder / ".env")
-        with tempfile.NamedTemporaryFile(prefix="shoal-env-") as file:
-            file.writelines(
-                f'{name}="{value.translate(_ESCAPES)}"\n'.encode() for name, value in variables.items()
-            )
-            file.flush()
+    with ExitStack() as opened:
+        passed = opened.enter_context(utf8_env_files(files))
+        if variables:
+            text = "".join(f'{name}="{value.translate(_ESCAPES)}"\n' for name, value in variables.items())
+            overrides = opened.enter_context(_temporary_file(text))
             # First, so that the usual files can refer to the values; last, so that they win.
-            yield "--env-file", file.name, *usual, "--env-file", file.name
+            passed = [overrides, *passed, overrides]
+        yield [] if passed == files else [word for file in passed for word in ("--env-file", str(file))]
 
 
-def _is_env_file_disabled() -> bool:
-    return os.environ.get("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")
+@contextmanager
+def _temporary_file(text: str) -> Iterator[Path]:
+    with tempfile.NamedTemporaryFile(prefix="shoal-env-") as file:  # only its user can read it
+        file.write(text.encode())
+        file.flush()
+        yield Path(file.name)

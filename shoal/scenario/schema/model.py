@@ -308,8 +308,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     nodes: int = 3
     """The number of hosts: node-1, node-2 and so on."""
     compose: str | tuple[str, ...] = ""
-    """A Compose file, or a list of files that Compose merges. Its services become containers of this
-    scenario. Shoal also adds a helper container named `client`."""
+    """A Compose file, a list of files that Compose merges, or a folder in which Compose finds its files. The
+    services become containers of this scenario. Shoal also adds a helper container named `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
     """Assigns each Compose service or replica to a node. The default is node-1. If a service is given a list
     of nodes, its replicas are spread over them round-robin."""
@@ -362,7 +362,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     @property
     def compose_files(self) -> tuple[Path, ...]:
-        """The paths of the scenario's Compose files; empty if it has no Compose project."""
+        """The paths of the scenario's Compose files, or their folder; empty if it has no Compose project."""
         if self.compose and isinstance(self.compose, str):
             return (Path(self.compose),)
         return tuple(map(Path, self.compose))

@@ -1,0 +1,90 @@
+"""Finds the variables and secrets of a Compose project, so that reports can name them and mask them."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from shoal.cluster.testbed.compose_files import locate_project, read_env_files
+from shoal.masking.known import known_secrets
+from shoal.masking.rules import Source
+from shoal.scenario.worlds.testbed import Unsupported
+
+SECRET_FILE_BYTES_MAX = 64 << 10
+_NAME_OF_A_NAME = re.compile(r"(.*_|PG)?(USER|USERNAME|DB|DATABASE|HOST)")
+_IDENTIFIER = re.compile(r"[a-z][a-z_.]*")
+
+
+def learn_project_secrets(
+    paths: Sequence[Path], model: Mapping[str, Any], chosen: Mapping[str, str], warn: Callable[[str], None]
+) -> None:
+    """Add the variables and secrets of a project to ``known_secrets``, and warn of any that stay unknown.
+
+    ``model`` is what `docker compose config` has printed for the files or the folder in ``paths``, with the
+    ``chosen`` values of a scenario's `variables`.
+    """
+    location = locate_project(paths)
+    written = location.read_compose_files()
+    known_secrets.add_public_names([*_public_names(model), *chosen.values()])
+    variables: dict[str, str] = {}
+    # The user's tests may load the .env of the working folder, even where Compose does not.
+    for file in dict.fromkeys([Path.cwd() / ".env", *location.env_files]):
+        try:
+            of_file = read_env_files([file], {**variables, **chosen})
+        except Unsupported:  # Compose's reason quotes the line, which may have a secret
+            warn(f"reports do not mask the values in {file}, because it is not a valid env file")
+        else:
+            known_secrets.add_variables(of_file, Source.PASSED_IN)
+            variables |= of_file
+    variables |= os.environ
+    known_secrets.add_environment()
+    used = os.environ.keys() & re.findall(r"\w+", written)
+    known_secrets.add_variables({name: os.environ[name] for name in used}, Source.PASSED_IN)
+    for name, secret in model.get("secrets", {}).items():
+        if (variable := secret.get("environment")) in variables:
+            known_secrets.add_variables({variable: variables[variable]}, Source.DECLARED)
+        elif os.path.isfile(file_name := secret.get("file", "")):
+            content = _read_secret_file(Path(file_name), warn)
+            known_secrets.add_variables({f"secrets/{name}": content}, Source.DECLARED)
+    for service, name, value in _service_variables(model):
+        # A value that is not in the Compose file has come from an `env_file`, or from other variables.
+        source = Source.AMBIENT if value in written else Source.PASSED_IN
+        known_secrets.add_variables({f"{service}/{name}": value.replace("$$", "$")}, source)
+
+
+def _service_variables(model: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:
+    """Yield (service, name, value) for each environment variable and build argument of a project."""
+    for service_name, service in model["services"].items():
+        for variables in (service.get("build", {}).get("args"), service.get("environment")):
+            for name, value in (variables or {}).items():
+                if value:
+                    yield service_name, name, value
+
+
+def _public_names(model: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the names of a project's parts, images, users and databases."""
+    yield model.get("name", "")
+    for section in ("services", "networks", "volumes"):
+        yield from model.get(section, {})
+    for service in model["services"].values():
+        image = service.get("image", "")
+        yield from (image, *image.rpartition("/"), *image.rpartition(":"), *re.split("[/:@]", image))
+        yield from (service.get("container_name", ""), service.get("hostname", ""))
+    for _, name, value in _service_variables(model):
+        if _NAME_OF_A_NAME.fullmatch(name) and _IDENTIFIER.fullmatch(value):
+            yield value
+
+
+def _read_secret_file(file: Path, warn: Callable[[str], None]) -> str:
+    try:
+        with file.open("rb") as opened:
+            content = opened.read(SECRET_FILE_BYTES_MAX)
+            if opened.read(1):
+                warn(f"reports mask only the first {SECRET_FILE_BYTES_MAX >> 10} KiB of the secret {file}")
+    except OSError as error:
+        warn(f"reports do not mask the secret {file}, because it cannot be read: {error.strerror}")
+        return ""
+    return content.decode(errors="surrogateescape").removeprefix("\ufeff")
