@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
+from shoal.pytest_workloads import UnreadFailuresPlugin
+
 if TYPE_CHECKING:
     from shoal import Swarm
     from shoal.judge.verdict import Line
@@ -148,7 +150,7 @@ def pytest_configure(config: pytest.Config) -> None:
     _unregister_option_aliases(config._parser)
     _patch_getoption_defaults(config)
     config.pluginmanager.register(_UndecidedExitCodePlugin())
-    config.pluginmanager.register(_UnreadFailuresPlugin())
+    config.pluginmanager.register(UnreadFailuresPlugin())
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
     if config.getoption("shoal_seeds", "0") != "0":
         _selected_seeds(config)  # during collection, a wrong value would be an error of each test file
@@ -275,6 +277,7 @@ def _report_replay_difference(
         )
     elif differs := first_difference(first, second):
         _add_report_section(report, "this run does not repeat", differs)
+        _with_masked_secrets(report)
 
 
 class _UndecidedExitCodePlugin:
@@ -295,71 +298,6 @@ class _UndecidedExitCodePlugin:
             session.exitstatus = UNDECIDED_EXIT_CODE
 
 
-class _UnreadFailuresPlugin:
-    """A pytest plugin that reports the failed workloads whose results nobody has read.
-
-    A test's workload must be read by the end of that test, and a fixture's by the end of its teardown.
-    """
-
-    MODULE = "shoal.scripting.unread_failures"
-
-    def __init__(self) -> None:
-        self._of_caller = self._unread()
-        """The workloads of a program that has called pytest.main."""
-        self._still_readable: set[object] = set()
-        """The workloads of active fixtures, and those that ran when a test module was imported."""
-
-    def _unread(self) -> set[object]:
-        return set(getattr(sys.modules.get(self.MODULE), "UNREAD", ()))
-
-    def _take_report(self) -> str:
-        if not self._unread():
-            return ""
-        return str(sys.modules[self.MODULE].take_report(keep=self._of_caller | self._still_readable))
-
-    def pytest_collection_finish(self) -> None:
-        """Let all tests read the workloads that ran during collection."""
-        self._still_readable |= self._unread()
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
-        """Let tests read a fixture's workloads until its teardown."""
-        __tracebackhide__ = True
-        earlier = self._unread()
-        value = yield
-        if own := self._unread() - earlier - self._still_readable:
-            self._still_readable |= own
-            request.addfinalizer(lambda: self._still_readable.difference_update(own))
-        return value
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self) -> Generator[None, None, None]:
-        """Fail a test that has not read the failure of its workload."""
-        __tracebackhide__ = True
-        yield from self._report_after_phase()
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self, nextitem: pytest.Item | None) -> Generator[None, None, None]:
-        """Report the unread failures of the fixtures that end with this test; after the last test, all."""
-        __tracebackhide__ = True
-        if nextitem is None:
-            self._still_readable.clear()
-        yield from self._report_after_phase()
-
-    def _report_after_phase(self) -> Generator[None, None, None]:
-        __tracebackhide__ = True
-        try:
-            yield
-        except (Exception, pytest.fail.Exception) as error:
-            if report := self._take_report():
-                if sys.modules["shoal.judge.verdict"].is_undecided(error):
-                    raise AssertionError(report) from error
-                error.add_note(report)
-            raise
-        if report := self._take_report():
-            raise AssertionError(report)
-
-
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
     """Show an undecided test as "U" or "UNDECIDED" in pytest's output, and count it as an error."""
     return ("error", "U", "UNDECIDED") if getattr(report, "when", "") == UNDECIDED else None
@@ -369,6 +307,8 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
+    if (verdicts := sys.modules.get("shoal.judge.verdict")) is not None:
+        verdicts.clear_undecided_assert_locations()
     try:
         yield
     except AssertionError as error:
@@ -396,13 +336,23 @@ def pytest_runtest_makereport(
         report.is_undecided = True  # type: ignore[attr-defined]
     swarm = item.stash.get(SWARM, None)
     if swarm is None:
-        return report
+        return _with_masked_secrets(report)
     # pytest-timeout aborts a test with a BaseException, and would not abort a second run.
     if call.when == "call" and swarm.is_simulated and isinstance(error, Exception | None):
         item.stash[PRINTED] = _log_lines_with_test_outcome(swarm, report.outcome)
     if report.failed:
         text = f"{swarm.story()}\n\nPlay it again: {_replay_command(item, swarm)}"
         _add_report_section(report, f"what happened with seed {swarm.seed}", text)
+    return _with_masked_secrets(report)
+
+
+def _with_masked_secrets(report: pytest.TestReport) -> pytest.TestReport:
+    """Mask the failure and the captured output of a test, once a swarm or a scenario has been used."""
+    if (masking := sys.modules.get("shoal.masking.known")) is not None:
+        mask = masking.known_secrets.mask_text
+        report.sections = [(title, mask(text)) for title, text in report.sections]
+        if report.failed and (masked := mask(report.longreprtext)) != report.longreprtext:
+            report.longrepr = masked
     return report
 
 

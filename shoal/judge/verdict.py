@@ -7,13 +7,17 @@ HTML reports take the result only from that Verdict.
 from __future__ import annotations
 
 import enum
-import re
+import sys
+import traceback
+from collections import deque
 from dataclasses import dataclass, field
+from types import CodeType
 from typing import Any, Literal
 
 import msgspec
 
 from shoal.judge.history import Operation
+from shoal.masking.known import known_secrets
 
 MESSAGES_MAX = 10
 """The maximum number of messages in ``str(verdict)``. ``findings`` has them all."""
@@ -64,21 +68,25 @@ class Undecided(Exception):
     """The evidence is too incomplete to pass or fail the program. The message gives the reason."""
 
 
-_UNDECIDED_PREFIX = "not decided: "
-_ASSERTED_UNDECIDED = re.compile(
-    rf"(\A|^assert (\(.* (and|or) )?| = all\([\[(](right, )*){_UNDECIDED_PREFIX}", re.MULTILINE
-)
-"""Matches the message of an assertion whose false value is an undecided verdict."""
+_TESTED: deque[tuple[CodeType, int]] = deque(maxlen=100)
+"""The source lines at which a verdict last tested false because it was undecided, and not failed."""
+
+
+def clear_undecided_assert_locations() -> None:
+    """Forget which ``assert`` statements have tested an undecided verdict.
+
+    Shoal remembers their source lines, so that it can report the resulting AssertionError as "undecided"
+    instead of "failed". Clearing them keeps one test from affecting the next.
+    """
+    _TESTED.clear()
 
 
 def is_undecided(error: BaseException | None) -> bool:
-    """Return whether an error is Undecided, or comes from an ``assert`` of an undecided verdict.
-
-    An AssertionError has the asserted value only in its message, where pytest and unittest put its repr.
-    """
-    if isinstance(error, Undecided):
-        return True
-    return isinstance(error, AssertionError) and bool(_ASSERTED_UNDECIDED.search(str(error)))
+    """Return whether an error is Undecided, or comes from an ``assert`` of an undecided verdict."""
+    if isinstance(error, Undecided) or not isinstance(error, AssertionError):
+        return isinstance(error, Undecided)
+    *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+    return (frame.f_code, line) in _TESTED
 
 
 class Line(msgspec.Struct, frozen=True, kw_only=True):
@@ -168,7 +176,7 @@ class Verdict:
         if self.findings:
             raise AssertionError(str(self))
         if self.undecided:
-            raise Undecided("\n".join(self.undecided))
+            raise Undecided(known_secrets.mask_text("\n".join(self.undecided)))
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields common to all `--json` output that has a verdict."""
@@ -181,13 +189,20 @@ class Verdict:
         )
 
     def __bool__(self) -> bool:
+        caller = sys._getframe(1)
+        line = caller.f_code, caller.f_lineno
+        # A passed verdict clears nothing: pytest tests it again to explain `assert passed and undecided`.
+        if self.decision is not Decision.RIGHT and line in _TESTED:
+            _TESTED.remove(line)
+        if self.decision is Decision.UNDECIDED:
+            _TESTED.append(line)
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:
         messages = [finding.labelled for finding in self.findings]
-        messages += [f"{_UNDECIDED_PREFIX}{reason}" for reason in self.undecided]
+        messages += [f"not decided: {reason}" for reason in self.undecided]
         if len(messages) > MESSAGES_MAX:
             messages[MESSAGES_MAX:] = [f"and {len(messages) - MESSAGES_MAX} more"]
-        return "\n".join(messages) or "right"
+        return known_secrets.mask_text("\n".join(messages)) or "right"
 
     __repr__ = __str__  # pytest prints it when an assertion fails

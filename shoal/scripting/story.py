@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import groupby
 
+from shoal.masking.known import known_secrets
 from shoal.scripting.logs import LogLine
 
 SCRIPT = "test"
@@ -55,5 +56,6 @@ def _collapse_repeats(lines: Iterable[LogLine]) -> Iterable[tuple[LogLine, int]]
 
 
 def _format_line(text: str, times: int) -> str:
+    text = known_secrets.mask_text(text)
     shown = text if len(text) <= LENGTH_MAX else f"{text[:LENGTH_MAX]}..."
     return f"{shown}  ({times} times)" if times > 1 else shown

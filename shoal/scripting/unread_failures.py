@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 
+from shoal.masking.known import known_secrets
 from shoal.scripting.exit_code import check_at_exit
 
 ADVICE = "Check the result of finish(): assert result.verdict, or assert not result.verdict if it must fail."
@@ -22,7 +23,7 @@ def take_report(keep: Collection[object] = ()) -> str:
     taken = [UNREAD.pop(workload, "") for workload in list(UNREAD) if workload not in keep]
     if not any(taken):
         return ""
-    return "\n".join([*taken, ADVICE])
+    return known_secrets.mask_text("\n".join([*taken, ADVICE]))
 
 
 check_at_exit(take_report)

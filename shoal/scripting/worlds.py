@@ -22,6 +22,7 @@ from shoal.engines.choice import create_engine
 from shoal.engines.engine import EngineOptions
 from shoal.guest.choice import load_scenario_and_choose_engine
 from shoal.judge.verdict import Verdict
+from shoal.masking.known import known_secrets
 from shoal.scenario.checks.idle_faults import check_faults_had_effect
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
@@ -78,7 +79,7 @@ def simulated(
     if nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
     scenario = _initial_scenario(settings or {}, recovery, checks)
-    with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
+    with _masking_secrets_in_errors(), asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         world, testbed = runner.run(open_simulation(seed, nodes, swarm=formed, settings=settings))
         try:
             yield from _yield_swarm_then_check_verdict(ScriptSession(scenario, testbed, seed, runner))
@@ -112,7 +113,7 @@ def live(
         return await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
 
     try:
-        with asyncio.Runner() as runner:
+        with _masking_secrets_in_errors(), asyncio.Runner() as runner:
             testbed = runner.run(enter())
             try:
                 yield from _yield_swarm_then_check_verdict(
@@ -123,6 +124,23 @@ def live(
     finally:
         if not name:
             lifecycle.stop(started)
+
+
+@contextmanager
+def _masking_secrets_in_errors() -> Iterator[None]:
+    """Mask the message of an error that leaves a swarm's block, and of its causes, which Python prints."""
+    known_secrets.add_environment()
+    try:
+        yield
+    except Exception as error:
+        masked: list[BaseException] = []
+        cause: BaseException | None = error
+        while cause is not None and cause not in masked:
+            if cause.args and isinstance(message := cause.args[0], str):
+                cause.args = (known_secrets.mask_text(message), *cause.args[1:])
+            masked.append(cause)
+            cause = cause.__cause__ or cause.__context__
+        raise
 
 
 def _initial_scenario(

@@ -194,7 +194,7 @@ def test_other_tests_load_nothing_of_shoal(pytester: pytest.Pytester) -> None:
 
         def test_modules():
             loaded = {name for name in sys.modules if name.partition(".")[0] == "shoal"}
-            assert loaded == {"shoal", "shoal.pytest_plugin"}
+            assert loaded == {"shoal", "shoal.pytest_plugin", "shoal.pytest_workloads"}
         """
     )
     pytester.runpytest_subprocess().assert_outcomes(passed=1)

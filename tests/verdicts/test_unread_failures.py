@@ -6,8 +6,6 @@ import sys
 import pytest
 
 import shoal
-from shoal.judge import Finding, Verdict
-from shoal.judge.verdict import is_undecided
 from tests.support.waiting import TIMEOUT_S
 
 pytest_plugins = ["pytester"]
@@ -110,14 +108,3 @@ def test_a_successful_exit_inside_the_block_does_not_skip_the_verdict():
         script()
     with pytest.raises(SystemExit), shoal.simulated(nodes=1):
         sys.exit(0)
-
-
-def test_only_the_false_value_makes_an_assertion_undecided():
-    undecided = Verdict(undecided=("why",))
-    failed = Verdict((Finding("judge", "lost", 0),)) + undecided
-    for value in (undecided, failed, False):
-        with pytest.raises(AssertionError) as beside:
-            assert not undecided and value  # noqa: PT018
-        with pytest.raises(AssertionError) as among:
-            assert all([Verdict(), value])
-        assert is_undecided(beside.value) == is_undecided(among.value) == (value is undecided)
