@@ -1,19 +1,21 @@
-"""Plays the runs of `shoal play`, prints the result, and writes the reports."""
+"""Plays the runs of `shoal play` on a live cluster."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Generator, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import click
+from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cli.scenario_results import ReportWriter, print_result_with_verdict_last
-from shoal.cli.seeds import SeedSearchRequest
+from shoal.cli.results import Report, ResultWriter
+from shoal.cli.scenario_results import scenario_report
+from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
@@ -22,59 +24,68 @@ from shoal.cluster.testbed.play import play
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
 from shoal.scenario.faults.chaos import depends_on_seed, generate_scenario_for_seed
-from shoal.scenario.results.result import Result
+from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Testbed
+from shoal.search.seeds import SeedSearch
+
+if TYPE_CHECKING:
+    from shoal.web.runs import RunRecording
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, kw_only=True)
 class LiveScenarioRunner:
-    """Implements `shoal play`: runs a scenario on a live cluster with one or many seeds, and reports on it.
+    """Plays a scenario with ``seed``, or with the seeds of ``request`` (a ReportingCommand).
 
     ``cluster`` is the name of a running cluster. If it is empty, each run starts a new cluster.
     """
 
     file: Path
     scenario: Scenario
-    reports: ReportWriter
+    seed: int
+    request: SeedSearchRequest | None
+    writer: ResultWriter
     cluster: str
     python: str
     allows_local: bool
-    as_json: bool
+    _assignments: Sequence[str] = ()
+    _search: SeedSearch[Result] | None = None
+    _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
+    """All runs, including a run that was interrupted."""
+    _recording: RunRecording | None = None
+    """The recording of the worst run. A live run cannot be reproduced, so every run is recorded."""
 
-    def play_single_seed(self, seed: int) -> int:
-        """Play one seed, and return the exit code. Raises Unsupported."""
-        return self._report_result(self._play_seed(seed, self.reports, shows_events=not self.as_json))
+    def run(self) -> None:
+        """Play the scenario. Raises Unsupported if it cannot run on this cluster."""
+        if self.scenario.compose:
+            self._assignments = project_env_var_assignments(self.scenario.compose_files)
+        if self.request is None:
+            self._play_seed(self.seed, shows_events=not self.writer.as_json)
+        else:
+            self._search = self.request.new_search()
+            runs = self._play_seeds(self.request.seeds)
+            search_for_failures(self._search, runs, self._replay_command, err=self.writer.as_json)
 
-    def search_seeds(self, request: SeedSearchRequest) -> int:
-        """Run the scenario with one seed after another to find a failure, and return the exit code.
-
-        Raises Unsupported if the scenario cannot run on this cluster.
-        """
-        search = request.search_for_failures(
-            self._play_seeds(request.seeds), self._replay_command, err=self.as_json
-        )
-        self.reports.other_failures = search.other_failures
-        return self._report_result(search.runs.worst_run, search.as_json(self._replay_command))
+    def report(self, *, is_interrupted: bool) -> Report:
+        """Return the report of the worst run so far."""
+        result = Result(title=self.scenario.title, world="live", seed=self.seed, verdict=INTERRUPTED)
+        if self._runs.counts:
+            result = self._runs.worst_run
+        if is_interrupted:
+            result = replace(result, verdict=result.verdict + INTERRUPTED)
+        as_played = generate_scenario_for_seed(self.scenario, result.seed)
+        return scenario_report(as_played, result, self._replay_command, self._recording, self._search)
 
     def _play_seeds(self, seeds: Sequence[int]) -> Generator[Result, None, None]:
-        """Run the scenario with each seed, and yield the results.
-
-        A live run cannot be reproduced, so the data for an HTML report is recorded during every run. Only the
-        recording of the run with the worst verdict is kept.
-        """
-        runs = VerdictTally[Result]()
         ignored_interrupts.clear()
         for seed in seeds:
             if ignored_interrupts:
                 raise KeyboardInterrupt
-            reports = replace(self.reports)
-            runs.count_run(result := self._play_seed(seed, reports, shows_events=False))
-            if runs.worst_run is result:
-                self.reports.recording = reports.recording
-            yield result
+            yield self._play_seed(seed, shows_events=False)
 
-    def _play_seed(self, seed: int, reports: ReportWriter, *, shows_events: bool) -> Result:
-        starting, as_played = ClusterStartProgress(), generate_scenario_for_seed(self.scenario, seed)
+    def _play_seed(self, seed: int, *, shows_events: bool) -> Result:
+        starting = ClusterStartProgress()
+        recording: RunRecording | None = None
 
         def emit(at: float, what: str) -> None:
             starting.erase_line()
@@ -85,32 +96,34 @@ class LiveScenarioRunner:
             starting.erase_line()
             print_stderr_line(what)
 
-        interrupted: list[Result] = []
-        try:
-            return play(
-                self.scenario,
-                self.cluster,
-                seed=seed,
-                emit=emit,
-                progress=starting.show_ready_count,
-                log=log,
-                beside=partial(reports.record_live_run, as_played),
-                on_interrupt=interrupted.append if reports.folder else None,
-                allow_local=self.allows_local,
-            )
-        except KeyboardInterrupt:
-            for result in interrupted:
-                reports.write(as_played, result, self._replay_command(result))
-            raise
+        def record(cluster: str, testbed: Testbed) -> AbstractAsyncContextManager[None]:
+            nonlocal recording
+            if not self.writer.needs_recording:
+                return nullcontext()
+            from shoal.web.runs import RunRecording, record_live_cluster  # slow to import
 
-    def _report_result(self, result: Result, search: dict[str, Any] | None = None) -> int:
-        as_played, again = (
-            generate_scenario_for_seed(self.scenario, result.seed),
-            self._replay_command(result),
+            recording = RunRecording(keeps_output=self.writer.folder is not None)
+            as_played = generate_scenario_for_seed(self.scenario, seed)
+            return record_live_cluster(recording, as_played, cluster, testbed)
+
+        def count(result: Result) -> None:
+            self._runs.count_run(result)
+            if self._runs.worst_run is result:
+                self._recording = recording
+
+        result = play(
+            self.scenario,
+            self.cluster,
+            seed=seed,
+            emit=emit,
+            progress=starting.show_ready_count,
+            log=log,
+            beside=record,
+            on_interrupt=count,
+            allow_local=self.allows_local,
         )
-        with print_result_with_verdict_last(as_played, result, again, as_json=self.as_json, search=search):
-            self.reports.write(as_played, result, again)
-        return result.verdict.exit_code
+        count(result)
+        return result
 
     def _replay_command(self, result: Result) -> str:
         """Return the `shoal play` command line that runs the scenario again with the seed of ``result``."""
@@ -119,7 +132,6 @@ class LiveScenarioRunner:
         words = [word for option, value in given.items() if value for word in (option, value)]
         if self.allows_local:
             words.append("--allow-local")
-        assignments = (
-            project_env_var_assignments(self.scenario.compose_files) if self.scenario.compose else []
+        return " ".join(
+            [*self._assignments, suggested_command(f"play {shlex.join([str(self.file), *words])}")]
         )
-        return " ".join([*assignments, suggested_command(f"play {shlex.join([str(self.file), *words])}")])

@@ -1,12 +1,12 @@
-"""Implements `shoal maelstrom test`: runs the test, minimizes a failing run, and writes the reports."""
+"""Implements `shoal maelstrom test`: runs the test, minimizes a failing run, and builds the report."""
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter
 from collections.abc import Generator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -14,21 +14,23 @@ import click
 import msgspec
 
 from shoal.advice.suggestions import shoal_executable
-from shoal.cli.output import print_error, print_json
-from shoal.cli.seeds import SeedSearchRequest
+from shoal.cli.results import Report, ResultWriter
+from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.terminal import StatusLine
 from shoal.maelstrom.diagram import RunSequenceDiagram
 from shoal.maelstrom.junit import results_as_junit
 from shoal.maelstrom.messages import Message, encode_message
 from shoal.maelstrom.play import check_failure_reproduces, must_run_in_real_time, play
 from shoal.maelstrom.programs.choose import ProgramInvocation
-from shoal.maelstrom.result import Result, report_lines
+from shoal.maelstrom.result import REAL, VIRTUAL, Result, report_lines
 from shoal.maelstrom.run import MaelstromRunCallbacks
 from shoal.maelstrom.settings import Settings
-from shoal.maelstrom.shrink import shrink
+from shoal.maelstrom.shrink import ShrinkResult, shrink
 from shoal.maelstrom.transcript import RecordedRun
+from shoal.masking.known import known_secrets
 from shoal.pools.process_pool import play_seeds
 from shoal.report.seeds import VerdictTally
+from shoal.scenario.results.result import INTERRUPTED
 from shoal.search.seeds import SeedSearch
 
 OMITTED_FROM_REPLAY = ("--seed", "--seeds", "--test-count", "--report", "--keep", "--junit", "--budget")
@@ -40,69 +42,96 @@ SHRINKING_SEEDS = 3
 """How many seeds to try for each shrunk run, because changing the faults changes what a seed produces."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class MaelstromTestRunner:
-    """Carries out one `shoal maelstrom test` command. ``words`` are its raw command-line arguments."""
+    """Carries out one `shoal maelstrom test` command (a ReportingCommand). ``words`` are its arguments."""
 
     settings: Settings
     choice: ProgramInvocation
     options: Mapping[str, Any]
     words: Sequence[str]
-    as_json: bool
+    request: SeedSearchRequest | None
+    writer: ResultWriter
     unused: Sequence[str] = ()
     """A note for each given option that has no effect."""
+    _search: SeedSearch[Result] | None = None
+    _played: RecordedRun | None = None
+    """The run with the worst verdict so far."""
+    _shrunk: ShrinkResult | None = None
 
-    def run(self, request: SeedSearchRequest | None) -> int:
-        """Run the test with one seed, or with the seeds of ``request``, and return the exit code.
+    @property
+    def _seeds(self) -> Sequence[int]:
+        return self.request.seeds if self.request else [self.options["seed"]]
 
-        Also print the result and write the reports. Raises StartError, Failed, ClusterError.
-        """
-        seeds, search = request.seeds if request else [self.options["seed"]], None
-        if request is None or len(seeds) == 1:
-            played = self._play_and_log(seeds[0])
+    def run(self) -> None:
+        """Play the seeds, and confirm and shrink a failure. Raises StartError, Failed, ClusterError."""
+        if self.request is None or len(self._seeds) == 1:
+            self._played = self._play_and_log(self._seeds[0])
         else:
-            played, search = self._search_seeds(request)
-        result = self._add_ignored_options_to_result(
-            check_failure_reproduces(self.settings, self.choice, played.result)
-        )
-        settings, played = self.settings, replace(played, result=result)
-        again, notes = self._replay_command(result.seed, {}), []
-        fields = {**result.as_json(), "again": again}
-        if search is not None:
-            fields["search"] = search.as_json(self._replay_command_for_result)
+            self._played = self._search_seeds(self.request)
+        result = check_failure_reproduces(self.settings, self.choice, self._played.result)
+        self._played = replace(self._played, result=self._add_ignored_options_to_result(result))
         if self.options["shrink"] and result.mistakes:
             other_seeds = range(result.seed, result.seed + SHRINKING_SEEDS)
-            shrunk = shrink(settings, played, self._run_with_seed, other_seeds, StatusLine())
-            settings, played, notes = shrunk.settings, shrunk.played, [shrunk.sentence]
-            if shrunk.changed:
-                notes.append(f"The whole run: {again}")
-                again = self._replay_command(played.result.seed, shrunk.changed)
-                fields["shrunk"] = {**played.result.as_json(), "again": again}
-                if self.options["logs"] is not None:
-                    self._run_with_seed(settings, played.result.seed, self._logging_callbacks(prints=False))
-            click.echo("\n".join([*notes, ""]), err=self.as_json)
-        is_written = self.options["report"] or self.options["keep"]
-        diagram = RunSequenceDiagram(settings, played) if is_written or result.mistakes else None
-        text = [
-            *report_lines(
-                played.result, again, [*diagram.terminal_lines()] if diagram and result.mistakes else ()
-            )
-        ]
-        if self.as_json:
-            print_json(fields)
-        else:
-            click.echo("\n".join(text))
-        try:
-            if diagram is not None and is_written:
-                self._write_reports(settings, played, diagram, text, again, notes)
-            if (file := self.options["junit"]) is not None:
-                others = search.other_failures if search else []
-                file.write_text(results_as_junit([result, *others], self._replay_command_for_result), "utf-8")
-                click.echo(f"The report is in {file}.", err=True)
-        except OSError as error:
-            print_error(f"{error.filename or 'the report'} cannot be written: {error.strerror}")
-            return 2
-        return result.verdict.exit_code
+            shrunk = shrink(self.settings, self._played, self._run_with_seed, other_seeds, StatusLine())
+            self._shrunk = shrunk
+            if shrunk.changed and self.options["logs"] is not None:
+                logging = self._logging_callbacks(prints=False)
+                self._run_with_seed(shrunk.settings, shrunk.played.result.seed, logging)
+            click.echo("\n".join([*self._shrinking_notes(result), ""]), err=self.writer.as_json)
+
+    def report(self, *, is_interrupted: bool) -> Report:
+        """Return the report of the worst run so far. All formats but JUnit show its shrunk form."""
+        settings, played = self.settings, self._played or self._unfinished_run()
+        whole = played.result
+        if is_interrupted:
+            whole = msgspec.structs.replace(whole, verdict=whole.verdict + INTERRUPTED)
+            played = replace(played, result=whole)
+        again, notes = self._replay_command_for_result(whole), self._shrinking_notes(whole)
+        fields, failures = {**whole.as_json(), "again": again}, [whole]
+        if self._search is not None:
+            fields["search"] = self._search.as_json(self._replay_command_for_result)
+            failures += self._search.other_failures
+        if self._shrunk is not None and self._shrunk.changed:
+            settings, played = self._shrunk.settings, self._shrunk.played
+            again = self._replay_command(played.result.seed, self._shrunk.changed)
+            fields["shrunk"] = {**played.result.as_json(), "again": again}
+        diagram = cache(partial(RunSequenceDiagram, settings, played))
+        drawn = list(diagram().terminal_lines()) if whole.mistakes else []
+        summary = list(report_lines(played.result, again, drawn))
+
+        def as_html() -> str:
+            from shoal.web.maelstrom_page import maelstrom_report_html  # slow to import
+
+            return maelstrom_report_html(played.result, diagram(), again, notes[:1])
+
+        def keep(folder: Path) -> None:
+            from shoal.maelstrom.folder import write_run_folder
+
+            write_run_folder(folder, settings, played, [*notes, *summary], again)
+
+        return Report(
+            verdict=whole.verdict,
+            summary=summary,
+            json=lambda: fields,
+            junit=lambda: results_as_junit(failures, self._replay_command_for_result),
+            html=as_html,
+            keep=keep,
+        )
+
+    def _unfinished_run(self) -> RecordedRun:
+        clock = REAL if must_run_in_real_time(self.settings, self.choice) else VIRTUAL
+        title, seed = self.settings.workload, self._seeds[0]
+        return RecordedRun(
+            Result(title=title, seed=seed, clock=clock, verdict=INTERRUPTED, figures={}, faults=())
+        )
+
+    def _shrinking_notes(self, whole: Result) -> list[str]:
+        if self._shrunk is None:
+            return []
+        if not self._shrunk.changed:
+            return [self._shrunk.sentence]
+        return [self._shrunk.sentence, f"The whole run: {self._replay_command_for_result(whole)}"]
 
     def _run_with_seed(self, settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
         return self._add_ignored_options_to_result(play(settings, self.choice, seed, watch))
@@ -121,79 +150,52 @@ class MaelstromTestRunner:
             partial(self._run_with_seed, self.settings, seed), self._logging_callbacks()
         )
 
-    def _search_seeds(self, request: SeedSearchRequest) -> tuple[RecordedRun, SeedSearch[Result]]:
-        """Run the test with many seeds, and return (run with the worst verdict, statistics of all runs).
+    def _search_seeds(self, request: SeedSearchRequest) -> RecordedRun:
+        """Run the test with many seeds, and return the run with the worst verdict.
 
         On virtual time, messages are recorded only for the first seed. The worst run is therefore played
         again if its messages are needed for a diagram, a report or a log.
         """
-        recorded: list[RecordedRun] = []
+        self._search = search = request.new_search()
         is_real = must_run_in_real_time(self.settings, self.choice)
-        runs = (self._play_in_real_time if is_real else self._play_on_virtual_time)(request.seeds, recorded)
-        search = request.search_for_failures(runs, self._replay_command_for_result, err=True)
+        if is_real:  # one at a time, so that the runs do not slow each other down
+            runs = (self._play_and_log(seed) for seed in request.seeds)
+        else:
+            runs = self._play_on_virtual_time(request.seeds)
+        search_for_failures(search, self._keep_worst_run(runs), self._replay_command_for_result, err=True)
         click.echo(err=True)
-        worst, is_logged = search.runs.worst_run, any(self.options[name] for name in LOG_OPTIONS)
+        assert self._played is not None, "a search has at least one seed"
+        worst, is_logged = self._played.result, any(self.options[name] for name in LOG_OPTIONS)
         last_seed = request.seeds[search.run_count - 1]
         if is_real and self.options["logs"] is not None and worst.seed != last_seed:
             click.echo(f"The logs in {self.options['logs']} are those of seed {last_seed}.", err=True)
-        if is_real or (worst is recorded[0].result and not is_logged):
-            return recorded[0], search
-        if worst.mistakes or is_logged or self.options["report"] or self.options["keep"]:
+        if is_real or (worst.seed == request.seeds[0] and not is_logged):
+            return self._played
+        if worst.mistakes or is_logged or self.writer.needs_recording:
             if (played := self._play_and_log(worst.seed)).result.verdict == worst.verdict:
-                return played, search
+                return played
             click.echo("The seed has ended differently when it was recorded, so nothing is drawn.", err=True)
-        return RecordedRun(worst), search
+        return RecordedRun(worst)
 
-    def _play_on_virtual_time(
-        self, seeds: Sequence[int], recorded: list[RecordedRun]
-    ) -> Generator[Result, None, None]:
-        """Run the test with each seed on virtual time, and yield the results.
+    def _play_on_virtual_time(self, seeds: Sequence[int]) -> Generator[RecordedRun, None, None]:
+        """Run the test with each seed on virtual time, and yield the runs.
 
-        Most buggy programs already fail with the first seed, so only that run's messages are recorded; the
-        recording is appended to the list ``recorded``. The remaining seeds run in parallel on all CPUs.
+        Most buggy programs already fail with the first seed, so only that run's messages are recorded. The
+        remaining seeds run in parallel on all CPUs.
         """
-        recorded.append(RecordedRun.play_and_record(partial(self._run_with_seed, self.settings, seeds[0])))
-        yield recorded[0].result
-        yield from play_seeds(partial(play, self.settings, self.choice), seeds[1:])
+        yield RecordedRun.play_and_record(partial(self._run_with_seed, self.settings, seeds[0]))
+        with closing(play_seeds(partial(play, self.settings, self.choice), seeds[1:])) as results:
+            yield from map(RecordedRun, results)
 
-    def _play_in_real_time(
-        self, seeds: Sequence[int], recorded: list[RecordedRun]
-    ) -> Generator[Result, None, None]:
-        """Run the test with each seed in real time, and yield the results.
-
-        The list ``recorded`` is updated to hold the run with the worst verdict so far, including its
-        messages, because a real-time run cannot be replayed to get them later. Seeds run one at a time, so
-        that the runs do not slow each other down.
-        """
-        runs = VerdictTally[Result]()
-        for seed in seeds:
-            played = self._play_and_log(seed)
-            runs.count_run(played.result)
-            if runs.worst_run is played.result:
-                recorded[:] = [played]
-            yield played.result
-
-    def _write_reports(
-        self,
-        settings: Settings,
-        played: RecordedRun,
-        diagram: RunSequenceDiagram,
-        text: list[str],
-        again: str,
-        notes: list[str],
-    ) -> None:
-        from shoal.maelstrom.folder import write_run_folder
-        from shoal.report.folder import PAGE
-        from shoal.web.maelstrom_page import maelstrom_report_html
-
-        page = maelstrom_report_html(played.result, diagram, again, notes[:1])
-        if (folder := self.options["keep"]) is not None:
-            write_run_folder(folder, settings, played, [*notes, *text], again)
-            (folder / PAGE).write_text(page, "utf-8")
-            click.echo(f"The logs, the history, the verdict and the report are in {folder}.", err=True)
-        if (file := self.options["report"]) is not None:
-            file.write_text(page, "utf-8")
-            click.echo(f"The report is in {file}.", err=True)
+    def _keep_worst_run(self, runs: Generator[RecordedRun, None, None]) -> Generator[Result, None, None]:
+        """Yield the result of each run, and remember the worst run with its messages."""
+        tally = VerdictTally[Result]()
+        with closing(runs):
+            for played in runs:
+                tally.count_run(played.result)
+                if tally.worst_run is played.result:
+                    self._played = played
+                yield played.result
 
     def _logging_callbacks(self, *, prints: bool = True) -> MaelstromRunCallbacks:
         """Return the callbacks that log stderr and network messages, as the --log options request."""
@@ -209,7 +211,7 @@ class MaelstromTestRunner:
                     click.echo(f"{name}: {line}", err=True)
             if options["logs"] is not None and sizes[name] < LOG_BYTES_MAX:
                 with (options["logs"] / f"{name}.log").open("ab") as file:
-                    file.write(text)
+                    file.write(known_secrets.mask_bytes(text))
                 sizes[name] += len(text)
 
         def log_message(event: str, message: Message) -> None:
@@ -251,4 +253,4 @@ class MaelstromTestRunner:
         kept += [word for pair in changed.items() for word in pair]
         kept += ["--", *rest] if "--" in self.words else []
         # Not suggested(): the kept arguments already have --name, if the user gave it.
-        return f"{shoal_executable()} maelstrom test --seed {seed} {shlex.join(kept)}"
+        return f"{shoal_executable()} maelstrom test --seed {seed} {known_secrets.shell_command(kept)}"

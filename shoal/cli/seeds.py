@@ -53,29 +53,32 @@ class SeedSearchRequest:
     is_endless: bool = False
     """Whether only a time budget limits the search, and no number of seeds."""
 
-    def search_for_failures(
-        self, runs: Generator[RunT, None, None], again: Callable[[RunT], str], *, err: bool
-    ) -> SeedSearch[RunT]:
-        """Search for failing seeds by iterating over the results in ``runs``, and return the statistics.
-
-        Progress is shown during the search. A summary is printed at the end, even after Ctrl-C; it goes to
-        stderr if ``err`` is true. The callback ``again`` gives the command line that repeats a run.
-        """
+    def new_search(self) -> SeedSearch[Any]:
+        """Return the statistics of this search before its first run."""
         from shoal.search.seeds import SeedSearch
 
-        search: SeedSearch[RunT] = SeedSearch(None if self.is_endless else len(self.seeds), self.options)
-        try:
-            with closing(
-                iter_runs_showing_progress(search.yield_runs_until_limit(runs), search.planned)
-            ) as counted_runs:
-                for run in counted_runs:
-                    for group in search.groups.values():
-                        if group.first is run and self.options.keeps_going:
-                            print_stderr_line(f"seed {run.seed} has failed: {group.failure_description}")
-        finally:
-            if search.run_count:
-                click.echo("\n".join(search.summary_lines(again)), err=err)
-        return search
+        return SeedSearch(None if self.is_endless else len(self.seeds), self.options)
+
+
+def search_for_failures(
+    search: SeedSearch[RunT], runs: Generator[RunT, None, None], again: Callable[[RunT], str], *, err: bool
+) -> None:
+    """Count the results of ``runs`` in ``search`` until the search is over, and show the progress.
+
+    A summary is printed at the end, even after Ctrl-C; it goes to stderr if ``err`` is true. The callback
+    ``again`` gives the command line that repeats a run.
+    """
+    try:
+        with closing(
+            iter_runs_showing_progress(search.yield_runs_until_limit(runs), search.planned)
+        ) as counted:
+            for run in counted:
+                for group in search.groups.values():
+                    if group.first is run and search.options.keeps_going:
+                        print_stderr_line(f"seed {run.seed} has failed: {group.failure_description}")
+    finally:
+        if search.run_count:
+            click.echo("\n".join(search.summary_lines(again)), err=err)
 
 
 def add_seed_search_options(command: Callable[..., int]) -> Callable[..., int]:

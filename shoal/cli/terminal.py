@@ -1,4 +1,4 @@
-"""Makes all output of `shoal` safe for the terminal.
+"""Makes all output of `shoal` safe for the terminal, and masks the known secrets in it.
 
 A name, an event or a log line can contain control characters that move the cursor, hide text or reverse its
 direction. They are printed as \\u001b, so that JSON stays valid. The escape sequences of `shoal` itself pass
@@ -15,6 +15,7 @@ from typing import Any, TextIO
 
 import click
 
+from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
 
 LOG_EVERY_S = 15.0
@@ -36,11 +37,12 @@ class SanitizedOutput(io.TextIOWrapper):
         )
 
     def write(self, text: str) -> int:
-        """Write text with its control characters escaped, so that it cannot manipulate the terminal.
+        """Write text with its secrets masked and its control characters escaped.
 
         Shoal's own ANSI sequences, such as colours, carry a secret marker and are not escaped.
         """
-        return super().write("\x1b".join(escape_control_characters(part) for part in text.split(_OWN)))
+        parts = map(known_secrets.mask_text, text.split(_OWN))
+        return super().write("\x1b".join(map(escape_control_characters, parts)))
 
 
 def sanitize_stdout_and_stderr() -> None:

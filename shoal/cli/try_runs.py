@@ -1,4 +1,4 @@
-"""Checks the input of `shoal try`, shows its progress, and writes its results."""
+"""Checks the input of `shoal try`, shows its progress, and builds its report."""
 
 from __future__ import annotations
 
@@ -15,34 +15,23 @@ import click
 from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cli.output import print_error, print_json
+from shoal.cli.results import Report, ResultWriter
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose import ComposeProgressLogger, project_env_var_assignments, read_model
-from shoal.cluster.testbed.compose_files import find_compose_files
+from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
 from shoal.cluster.testbed.stages import require_published_ports_free, run_experiments_on_live_cluster
+from shoal.masking.known import REFERENCE, known_secrets
 from shoal.report.experiment_formats import as_json, as_junit
 from shoal.report.experiment_table import format_duration, try_report_lines
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.files.load import with_relative_folders
-from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.planner.layout import scenario_for_compose_project
 from shoal.scenario.planner.planner import FaultExperimentRunner, TryCommandOptions
 from shoal.scenario.results.experiments import ExperimentResultRow
-from shoal.scenario.schema.model import Scenario, is_local_exec_step
+from shoal.scenario.schema.model import is_local_exec_step
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.try_page import try_report_html
-
-
-@dataclass(frozen=True, slots=True)
-class OutputOptions:
-    """The output options of `shoal try`: the paths for reports and failing scenarios, and the --json flag."""
-
-    scenarios: Path
-    report: Path | None
-    junit: Path | None
-    as_json: bool
 
 
 class ExperimentProgressPrinter:
@@ -95,7 +84,7 @@ def create_experiment_planner(
     planner.add_notes(*project.multi_host_notes(scenario))
     if options.command and not options.tester:
         require_published_ports_free(project, planner.add_notes)
-    progress.show_progress(f"Trying {', '.join(map(os.path.relpath, files))}")
+    progress.show_progress(f"Trying {', '.join(map(os.path.relpath, locate_project(files).compose_files))}")
     return planner, output
 
 
@@ -113,71 +102,56 @@ def _check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
         raise Unsupported("--settle and --budget are longer than 0s")
 
 
-def run_experiments(
-    planner: FaultExperimentRunner, output: ComposeProgressLogger, outputs: OutputOptions
-) -> int:
-    """Test a Compose project under each fault that ``planner`` chooses, and return the exit code.
+@dataclass(slots=True)
+class TryRunner:
+    """Tests a Compose project under each fault that ``planner`` chooses (a ReportingCommand)."""
 
-    The results are printed and written to the report files, even after Ctrl-C.
-    """
-    try:
-        run_experiments_on_live_cluster(planner, output, ClusterStartProgress().show_ready_count)
-    except KeyboardInterrupt:
-        planner.result = replace(planner.result, stopped="it was interrupted")
-        _write_results(planner, outputs)
-        raise
-    except (ClusterError, Unsupported) as error:
-        if isinstance(error, Unsupported) and not planner.result.rows:
-            raise
-        planner.result = replace(planner.result, stopped=f"Shoal could not go on: {error}")
-    _write_results(planner, outputs)
-    return planner.result.verdict.exit_code
+    planner: FaultExperimentRunner
+    output: ComposeProgressLogger
+    writer: ResultWriter
+    scenario_folder: Path
+    _assignments: Sequence[str] = ()
 
+    def run(self) -> None:
+        """Run the experiments. Raises Unsupported if not even the first experiment can run."""
+        planner = self.planner
+        self._assignments = project_env_var_assignments(planner.scenario.compose_files)
+        try:
+            run_experiments_on_live_cluster(planner, self.output, ClusterStartProgress().show_ready_count)
+        except (ClusterError, Unsupported) as error:
+            if isinstance(error, Unsupported) and not planner.result.rows:
+                raise
+            planner.result = replace(planner.result, stopped=f"Shoal could not go on: {error}")
 
-def _write_results(planner: FaultExperimentRunner, outputs: OutputOptions) -> None:
-    set_status_line("")
-    variables, rows = project_env_var_assignments(planner.scenario.compose_files), list(planner.result.rows)
-    for place, row in enumerate(rows):
-        if row.is_bad:
-            rows[place] = _save_scenario(row, planner.scenarios[row.name], outputs.scenarios, variables)
-    result = replace(planner.result, rows=tuple(rows))
-    again = " ".join([*variables, suggested_command(shlex.join(sys.argv[1:]))])
-    if outputs.report is not None and _try_write_file(outputs.report, try_report_html(result, again)):
-        click.echo(f"The report is in {outputs.report}.", err=True)
-    if outputs.junit is not None and _try_write_file(outputs.junit, as_junit(result)):
-        click.echo(f"The report is in {outputs.junit}.", err=True)
-    if outputs.as_json:
-        print_json(as_json(result))
-    else:
-        click.echo("\n".join(("", *try_report_lines(result))))
+    def report(self, *, is_interrupted: bool) -> Report:
+        """Save a scenario for each failed experiment, and return the report of the experiments so far."""
+        rows = tuple(self._save_scenario(row) if row.is_bad else row for row in self.planner.result.rows)
+        result = replace(self.planner.result, rows=rows)
+        if is_interrupted:
+            result = replace(result, stopped="it was interrupted")
+        again = " ".join([*self._assignments, suggested_command(known_secrets.shell_command(sys.argv[1:]))])
+        *lines, last_line = try_report_lines(result)
+        return Report(
+            verdict=result.verdict,
+            summary=["", *lines],
+            last_line=last_line,
+            json=lambda: as_json(result),
+            junit=lambda: as_junit(result),
+            html=lambda: try_report_html(result, again),
+        )
 
+    def _save_scenario(self, row: ExperimentResultRow) -> ExperimentResultRow:
+        """Save the scenario that reproduces a row, and return the row with its path and its command.
 
-def _save_scenario(
-    row: ExperimentResultRow, scenario: Scenario, folder: Path, variables: Sequence[str]
-) -> ExperimentResultRow:
-    """Write a scenario file into ``folder`` that reproduces a failure found by `shoal try`.
-
-    ``row`` is the failure's row in the results table. Return the row with the file's path and a `shoal play`
-    command added, or unchanged if the file cannot be written.
-    """
-    words = re.findall(r"[\w.-]+", row.name.partition(" (")[0].replace("->", "to"))
-    file = folder / f"{'-'.join(words)}.yaml"
-    if not _try_write_file(file, scenario_to_yaml(with_relative_folders(scenario, folder), is_compact=True)):
-        return row
-    allowance = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
-    play = suggested_command(f"play {shlex.quote(str(file))}{allowance}")
-    return replace(row, scenario=str(file), again=" ".join([*variables, play]))
-
-
-def _try_write_file(file: Path, content: str) -> bool:
-    """Write a file, and return whether that succeeded.
-
-    An error is printed instead of raised, so that the results of a long run are still shown.
-    """
-    try:
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(content, "utf-8")
-    except OSError as error:
-        print_error(f"{file} cannot be written: {error.strerror}")
-        return False
-    return True
+        The row stays unchanged if the file cannot be written.
+        """
+        words = re.findall(r"[\w.-]+", row.name.partition(" (")[0].replace("->", "to"))
+        scenario, file = self.planner.scenarios[row.name], self.scenario_folder / f"{'-'.join(words)}.yaml"
+        text = self.writer.save_scenario(scenario, file, is_compact=True)
+        if text is None:
+            return row
+        referenced = os.environ.keys() & {reference["name"] for reference in REFERENCE.finditer(text)}
+        assignments = sorted({*self._assignments, *map(known_secrets.shell_assignment, referenced)})
+        allowance = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
+        play = suggested_command(f"play {shlex.quote(str(file))}{allowance}")
+        return replace(row, scenario=str(file), again=" ".join([*assignments, play]))

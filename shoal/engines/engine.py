@@ -65,13 +65,6 @@ class Engine(ABC):
         """Return the command that repeats a run."""
         return " --without ".join([f"{self.shell_command_for(file)} --seed {result.seed}", *self.without])
 
-    def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording | None:
-        """Return the events and container output that were recorded in the run that produced ``result``.
-
-        Return None if this engine does not record its runs. The caller must then replay the run to record it.
-        """
-        return None
-
     def close(self) -> None:  # noqa: B027 - the simulator holds nothing
         """Release the resources that the engine has prepared for its runs."""
 
@@ -95,6 +88,10 @@ class Engine(ABC):
         Return ``result``, updated with any difference between the two runs. An engine may also add details
         for the report, such as the versions of Python packages.
         """
+
+    @abstractmethod
+    def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:
+        """Return the events and container output of the run that produced ``result``, which may replay it."""
 
     @abstractmethod
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:

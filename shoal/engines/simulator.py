@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from shoal.engines.engine import Engine
+from shoal.masking.known import known_secrets
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
@@ -21,7 +22,7 @@ from shoal.simulator.shrink import SimulatorShrinker
 from shoal.simulator.versions import describe_versions
 
 if TYPE_CHECKING:
-    pass
+    from shoal.web.runs import RunRecording
 
 
 class SimulatorEngine(Engine):
@@ -33,7 +34,7 @@ class SimulatorEngine(Engine):
             self.scenario_for_seed(scenario, seed), seed, emit=emit or ignore_progress, trace=bool(trace)
         )
         if trace is not None:
-            trace.write_text(played.trace)
+            trace.write_text(known_secrets.mask_text(played.trace))
         return played.result
 
     def play_seeds(
@@ -53,10 +54,15 @@ class SimulatorEngine(Engine):
             result = simulator.replay_to_collect_messages(scenario, result)
         return result
 
+    def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:
+        from shoal.web.runs import replay_and_record_run  # slow to import
+
+        return replay_and_record_run(self.scenario_for_seed(scenario, result.seed), result)
+
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:
-        self.without = ()
         shrunk = SimulatorShrinker(result.seed, result.failures[0], self.options.progress.status).shrink(
             scenario
         )
         smaller = simulator.play(shrunk, result.seed).result
+        self.without = ()
         return shrunk, simulator.replay_to_collect_messages(shrunk, smaller) if result.messages else smaller

@@ -12,7 +12,7 @@ import os
 import signal
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
@@ -34,7 +34,9 @@ _playing = threading.Lock()
 _starting = threading.Lock()
 
 
-def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: int = 0) -> Iterator[Outcome]:
+def play_seeds(
+    play: Callable[[int], Outcome], seeds: Iterable[int], processes: int = 0
+) -> Generator[Outcome, None, None]:
     """Call ``play(seed)`` for each seed in parallel worker processes, and yield the results.
 
     Results come in the order of ``seeds``, so the first failure is always the same. ``play`` must be

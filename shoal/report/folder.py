@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
 from shoal.report.summary import format_timed_event, summary
 from shoal.scenario.results.result import Result
@@ -56,8 +58,15 @@ def write_run_folder(
 def write_verdict(folder: Path, text: Iterable[str], fields: Mapping[str, Any]) -> None:
     """Write a run's summary ``text`` to verdict.txt, and its result ``fields`` to verdict.json."""
     write_lines(folder / "verdict.txt", text)
-    verdict = msgspec.json.encode(fields, enc_hook=float)
-    write_lines(folder / "verdict.json", [msgspec.json.format(verdict, indent=2).decode()])
+    write_lines(folder / "verdict.json", [format_json(fields)])
+
+
+def format_json(fields: object) -> str:
+    """Format a result as indented JSON."""
+    try:
+        return msgspec.json.format(msgspec.json.encode(fields, enc_hook=float), indent=2).decode()
+    except UnicodeEncodeError:  # a program's output or an argument was not UTF-8
+        return json.dumps(fields, indent=2)
 
 
 def write_history(folder: Path, operations: Iterable[tuple[str, OperationResult]]) -> None:
@@ -74,6 +83,7 @@ def write_logs(folder: Path, logs: Mapping[str, Iterable[str]]) -> None:
 
 
 def write_lines(file: Path, lines: Iterable[str]) -> None:
-    """Write a text file. Control characters are escaped, so that it is safe to print."""
+    """Write a text or JSON file, with its secrets masked and its control characters escaped."""
+    mask = known_secrets.mask_json if file.suffix in (".json", ".jsonl") else known_secrets.mask_text
     with file.open("w", encoding="utf-8", errors="replace") as opened:
-        opened.writelines(f"{escape_control_characters(line)}\n" for line in lines)
+        opened.writelines(f"{escape_control_characters(mask(line))}\n" for line in lines)

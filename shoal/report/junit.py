@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from shoal.scenario.results.result import SET_UP, Result
+from shoal.masking.known import known_secrets
+from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
 
 Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -70,7 +71,7 @@ def _test_cases(result: Result) -> list[JUnitCase]:
         case.lines.append(finding.sentence)
     if result.undecided:
         parts[UNDECIDED] = JUnitCase(UNDECIDED, 0.0, "error", [*result.undecided])
-    ended_early = any(
+    ended_early = INTERRUPTED.undecided[0] in result.undecided or any(
         finding.kind in ("invariant", "crash") or finding.subject == SET_UP for finding in result.failures
     )
     unchecked = [
@@ -97,13 +98,11 @@ def build_test_suite(
     for case in cases:
         root.append(written := _build_element("testcase", case.took_s, classname=classname, name=case.name))
         if case.element:
-            text = _replace_invalid_characters("\n".join(case.lines))
-            message = (
-                text.partition("\n")[0] if case.message is None else _replace_invalid_characters(case.message)
-            )
+            text = _publishable_text("\n".join(case.lines))
+            message = text.partition("\n")[0] if case.message is None else _publishable_text(case.message)
             ElementTree.SubElement(written, case.element, message=message).text = text
         elif case.output:
-            ElementTree.SubElement(written, "system-out").text = _replace_invalid_characters(case.output)
+            ElementTree.SubElement(written, "system-out").text = _publishable_text(case.output)
     return root
 
 
@@ -116,9 +115,10 @@ def as_xml(root: ElementTree.Element) -> str:
 def _build_element(tag: str, took_s: float | None, **attributes: str | int) -> ElementTree.Element:
     time = {} if took_s is None else {"time": f"{took_s:.3f}"}
     return ElementTree.Element(
-        tag, {key: _replace_invalid_characters(str(value)) for key, value in attributes.items()} | time
+        tag, {key: _publishable_text(str(value)) for key, value in attributes.items()} | time
     )
 
 
-def _replace_invalid_characters(text: str) -> str:
-    return _UNPRINTABLE.sub("?", text)
+def _publishable_text(text: str) -> str:
+    """Mask the secrets in a text, and replace the characters that XML does not allow."""
+    return _UNPRINTABLE.sub("?", known_secrets.mask_text(text))

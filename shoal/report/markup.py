@@ -1,4 +1,4 @@
-"""Builds HTML and SVG. Every text is escaped.
+"""Builds HTML and SVG. Every text is escaped, and its secrets are masked.
 
 tag("p", "a < b", cls="note")  ->  <p class="note">a &lt; b</p>
 """
@@ -9,6 +9,8 @@ from collections.abc import Iterable
 from html import escape
 from pathlib import Path
 from typing import TypeAlias
+
+from shoal.masking.known import known_secrets
 
 VOID = frozenset({"meta", "link", "br", "hr", "line", "rect", "circle", "path"})
 """Elements without an end tag; those of SVG close themselves."""
@@ -53,6 +55,8 @@ def join(content: Content) -> SafeHtml:
 
 
 def _format_value(value: str | float) -> str:
+    if isinstance(value, str):
+        return known_secrets.mask_text(value)
     return f"{value:.2f}".rstrip("0").rstrip(".") if isinstance(value, float) else str(value)
 
 

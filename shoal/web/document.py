@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 
 from shoal.cluster.capture.packets import MEANINGS
+from shoal.masking.known import known_secrets
 from shoal.node.datapath.drops import DropReason
 from shoal.report.markup import SafeHtml, document, tag
 from shoal.web.journal import ClusterEventJournal
@@ -46,6 +47,8 @@ MODULES = (
     "main",
 )
 """The JavaScript modules in dependency order: each imports only from those before it."""
+_PACKET_BLOCK = re.compile(r'"block":"(BgAAA[A-Za-z0-9+/=]+)"')
+"""Matches a recorded packet (walks.py): a pcapng block of type 6, in Base64."""
 
 
 @functools.cache
@@ -120,7 +123,10 @@ def page_html(inside: bytes = b"") -> str:
     body = [
         tag("noscript", "This page needs JavaScript."),
         tag(
-            "script", SafeHtml(inside.decode().replace("<", "\\u003c")), type="application/json", id="journal"
+            "script",
+            SafeHtml(_mask_recording(inside.decode()).replace("<", "\\u003c")),
+            type="application/json",
+            id="journal",
         ),
         tag("script", SafeHtml(_bundle_script()), type="module"),
     ]
@@ -132,3 +138,12 @@ def page_html(inside: bytes = b"") -> str:
         style=style,
         policy=content_security_policy(is_served=False) if inside else "",
     )
+
+
+def _mask_recording(recording: str) -> str:
+    """Mask the secrets in a report's JSON. Its packets keep their lengths, so that they can still be read."""
+    pieces = _PACKET_BLOCK.split(recording)
+    pieces[::2] = map(known_secrets.mask_json, pieces[::2])
+    blocks = (known_secrets.mask_bytes(base64.b64decode(block)) for block in pieces[1::2])
+    pieces[1::2] = (f'"block":"{base64.b64encode(block).decode()}"' for block in blocks)
+    return "".join(pieces)

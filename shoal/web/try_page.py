@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
-
 import msgspec
 
+from shoal.masking.known import known_secrets
 from shoal.scenario.results.experiments import TryCommandResult
 from shoal.web.document import page_html
 
@@ -15,7 +14,7 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
     shown = {
         **msgspec.structs.asdict(result),
         **result.verdict.as_json(),
-        "command": shlex.join(result.command),
+        "command": known_secrets.shell_command(result.command),
         "again": again,
     }
     return page_html(msgspec.json.encode({"tried": shown}, enc_hook=float))

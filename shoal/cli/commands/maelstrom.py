@@ -14,12 +14,11 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import (
     CommandGroup,
     combine_click_options,
-    json_option,
     name_option,
     print_error,
     seed_option,
 )
-from shoal.cli.scenario_results import junit_option, keep_option, make_empty_folder, report_option
+from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 from shoal.maelstrom.adversary import LASTING_KINDS
 from shoal.maelstrom.faults import KINDS
@@ -165,19 +164,16 @@ SHOAL_OPTIONS = (
                  help="Write the standard error of each node to a file in this directory."),
     click.option("--shrink", is_flag=True,
                  help="After a failure, look for a shorter run with fewer faults and the same failure."),
-    report_option,
-    junit_option,
-    keep_option,
 )  # fmt: skip
 
 
 @command.command("test", cls=RawArgumentsCommand)
 @combine_click_options(*reversed((*MAELSTROM_OPTIONS, *SHOAL_OPTIONS)))
 @name_option
-@json_option
+@add_result_options
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.pass_context
-def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **options: Any) -> int:
+def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter, **options: Any) -> int:
     """Run a program on several nodes, send it requests, and check its responses.
 
     \b
@@ -221,10 +217,10 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
             raise click.UsageError(
                 "latency and late-copy do not act on real packets: leave out --in-containers"
             )
-        make_empty_folder(options["keep"])
-        return MaelstromTestRunner(
-            settings, choice, options, ctx.meta[WORDS], as_json, tuple(_ignored_option_notes(ctx, options))
-        ).run(request)
+        unused = tuple(_ignored_option_notes(ctx, options))
+        return writer.run_and_write(
+            MaelstromTestRunner(settings, choice, options, ctx.meta[WORDS], request, writer, unused)
+        )
     except (StartError, Failed, ClusterError) as error:
         print_error(str(error))
         return 2

@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import json_option, print_error, python_interpreter_option
+from shoal.cli.output import print_error, python_interpreter_option
 from shoal.cli.parameter_types import CLUSTER
-from shoal.cli.scenario_results import ReportWriter, add_report_options
+from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 
 
@@ -26,10 +26,9 @@ from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 @add_seed_search_options
 @click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
 @python_interpreter_option
-@add_report_options
-@json_option
+@add_result_options
 def command(
-    file: Path, name: str | None, as_json: bool, reports: ReportWriter, python: dict[str, str], **options: Any
+    file: Path, name: str | None, writer: ResultWriter, python: dict[str, str], **options: Any
 ) -> int:
     """Play a scenario on a live cluster, in real time.
 
@@ -55,13 +54,20 @@ def command(
     try:
         scenario = load(file, read_model=read_model)
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
-        if not as_json:
+        if not writer.as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
             click.echo(f"{scenario.title}: on {where}", err=True)
-        runs = LiveScenarioRunner(
-            file, scenario, reports, name or "", python.get("python", ""), options["allow_local"], as_json
+        runner = LiveScenarioRunner(
+            file=file,
+            scenario=scenario,
+            seed=request.seeds[0] if request else options["seed"],
+            request=request,
+            writer=writer,
+            cluster=name or "",
+            python=python.get("python", ""),
+            allows_local=options["allow_local"],
         )
-        return runs.play_single_seed(options["seed"]) if request is None else runs.search_seeds(request)
+        return writer.run_and_write(runner)
     except (ScenarioError, Unsupported) as error:
         print_error(str(error))
         return 2

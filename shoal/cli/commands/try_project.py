@@ -9,7 +9,7 @@ import click
 
 from shoal.cli.output import json_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import SPAN
-from shoal.cli.scenario_results import FILE
+from shoal.cli.results import FILE, ResultWriter, junit_option
 
 
 class _CommandWithTestArguments(click.Command):
@@ -65,7 +65,7 @@ class _CommandWithTestArguments(click.Command):
 )
 @python_interpreter_option
 @click.option("--report", type=FILE, help="Write the call graph and the table of results as HTML.")
-@click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
+@junit_option
 @json_option
 def command(
     files: tuple[Path, ...],
@@ -88,22 +88,21 @@ def command(
     Shoal learns which services call each other, breaks each service and each link in turn, and runs COMMAND
     during and after each fault. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
-    from shoal.cli.try_runs import OutputOptions, create_experiment_planner, run_experiments
+    from shoal.cli.try_runs import TryRunner, create_experiment_planner
     from shoal.scenario.planner.planner import TryCommandOptions
     from shoal.scenario.worlds.testbed import Unsupported
 
     for option, file in (("--report", report), ("--junit", junit)):
-        if file is not None and not file.parent.is_dir():
-            raise click.BadParameter(f"there is no folder {file.parent}", param_hint=option)
         if file is not None and file.suffix in (".yaml", ".yml"):  # the option has taken the next argument
             raise click.BadParameter(
                 f"it would overwrite {file}: name a file for the report", param_hint=option
             )
+    writer = ResultWriter(report, junit, as_json=as_json)
     try:
         planner, output = create_experiment_planner(
             files, TryCommandOptions(folder=str(Path.cwd()), **options), python
         )
-        return run_experiments(planner, output, OutputOptions(scenarios, report, junit, as_json))
+        return writer.run_and_write(TryRunner(planner, output, writer, scenarios))
     except Unsupported as error:
         print_error(str(error))
         return 2

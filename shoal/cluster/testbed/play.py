@@ -77,13 +77,24 @@ def play(
         variables = variable_values_for_seed(scenario, seed)
         model = read_model(scenario.compose_files, ComposeProgressLogger(log).warn_once, variables=variables)
 
-    def play_there(testbed: LiveTestbed) -> Awaitable[Result]:
-        return play_on_testbed(testbed, scenario, lambda whole: build_timeline(whole, testbed), log, model)
+    finished: Result | None = None
 
-    with nullcontext(name) if name else temporary_cluster(scenario, progress, model) as cluster:
-        return run_until_interrupt(
-            _open_testbed_and_play(scenario, cluster, beside, play_there, is_new=not name)
+    async def play_there(testbed: LiveTestbed) -> Result:
+        nonlocal finished
+        finished = await play_on_testbed(
+            testbed, scenario, lambda whole: build_timeline(whole, testbed), log, model
         )
+        return finished
+
+    try:
+        with nullcontext(name) if name else temporary_cluster(scenario, progress, model) as cluster:
+            return run_until_interrupt(
+                _open_testbed_and_play(scenario, cluster, beside, play_there, is_new=not name)
+            )
+    except KeyboardInterrupt:
+        if finished is not None and on_interrupt is not None:  # the signal came after the timeline
+            on_interrupt(finished)
+        raise
 
 
 @contextmanager

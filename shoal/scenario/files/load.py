@@ -19,6 +19,7 @@ import yaml
 from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
+from shoal.masking.known import UnknownSecret
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
@@ -28,6 +29,7 @@ from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.scenario.files.projects import ReadModel, project_problems, read_project_with_default_variables
+from shoal.scenario.files.secret_references import with_secret_values
 from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
     EXPANDED_BYTES_MAX,
@@ -121,7 +123,8 @@ def resolve_references(
 ) -> Scenario:
     """Validate the folders and Compose files that a scenario refers to, and make their paths absolute.
 
-    Return the updated scenario. Raises ScenarioError.
+    Return the updated scenario, which also has the value in place of each <secret:NAME>.
+    Raises ScenarioError.
     """
     if simulated:
         _raise_first_problem(simulator_problems(scenario), str(path), positions)
@@ -135,6 +138,11 @@ def resolve_references(
             project = read_project_with_default_variables(scenario, read_model)
             _raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
             scenario = expand_replica_patterns(scenario, replica_names(project))
+    if read_model is not None or not scenario.compose:  # else the project's secrets are unknown
+        try:
+            scenario = with_secret_values(scenario)
+        except UnknownSecret as error:
+            raise ScenarioError(f"{path}: {error}") from None
     return with_absolute_folders(scenario, path.parent)
 
 

@@ -26,7 +26,7 @@ from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
 from shoal.scenario.play.run import Run, execute_steps_simultaneously
 from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.results.result import SET_UP, Result
+from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.crash_point import crash_point_of
 from shoal.scenario.schema.descriptions import describe_step
@@ -89,7 +89,7 @@ class TimelinePlayer:
         except asyncio.CancelledError:
             if self.on_interrupt is not None:
                 await run.tasks.close()
-                run.log.add_verdict(Verdict(undecided=("the run was interrupted",)))
+                run.log.add_verdict(INTERRUPTED)
                 self.on_interrupt(self._add_notes_to_result(await run.check_and_build_result(is_cut=True)))
             raise
         finally:

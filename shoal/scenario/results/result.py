@@ -19,6 +19,8 @@ SET_UP = "set-up"
 """The subject of a finding about the set-up phase, before the timeline."""
 FAILED, UNDECIDED = "FAILED: ", "UNDECIDED: "
 """The prefixes of the log lines that repeat a finding, or a reason for being undecided."""
+INTERRUPTED = Verdict(undecided=("the run was interrupted",))
+"""What Ctrl-C or SIGTERM adds to the verdict of a run or a search."""
 
 
 class StepResult(msgspec.Struct, frozen=True, kw_only=True):

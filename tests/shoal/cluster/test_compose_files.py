@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cli.commands.scenario import check
+from shoal.cli.results import ResultWriter
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.compose_files import (
     compose_command,
@@ -16,6 +17,7 @@ from shoal.cluster.testbed.compose_files import (
     run_command,
 )
 from shoal.scenario.files.load import load, with_relative_folders
+from shoal.scenario.planner.layout import scenario_for_compose_project
 from shoal.scenario.worlds.testbed import Unsupported
 
 pytestmark = pytest.mark.slow
@@ -44,6 +46,30 @@ def test_the_project_is_the_one_that_compose_finds(tmp_path: Path, names: str, e
     write(tmp_path, names, env)
     reference = run_command(*compose_command(), "config", "--format", "json", cwd=tmp_path / start)
     assert read_model(find_compose_files(folder=tmp_path / start)) == json.loads(reference.stdout)
+
+
+@pytest.mark.parametrize(
+    ("start", "env"),
+    [
+        ("base/sub", ""),
+        ("base/sub", "COMPOSE_PROJECT_NAME=other"),
+        ("staging", "COMPOSE_FILE=../base/compose.yaml"),
+        ("staging", "COMPOSE_FILE=../base/b.yml:../base/compose.yaml"),
+    ],
+)
+def test_try_and_its_saved_scenario_take_the_env_file_that_compose_takes(tmp_path, monkeypatch, start, env):
+    for name in ("base", "staging"):
+        (tmp_path / name).mkdir()
+    write(tmp_path / "base", "compose.yaml b.yml", "TAG=production")
+    monkeypatch.chdir(tmp_path / start)
+    Path(".env").write_text(f"TAG=testing\n{env}")
+    reference = json.loads(run_command(*compose_command(), "config", "--format", "json").stdout)
+    paths = find_compose_files()
+    assert read_model(paths) == reference
+    ResultWriter().save_scenario(scenario_for_compose_project(reference, paths), Path("saved/s.yaml"))
+    monkeypatch.chdir(tmp_path)
+    assert read_model(load(Path(start, "saved/s.yaml")).compose_files) == reference
+    assert read_model(paths, variables={"TAG": "chosen"})["services"]["s0"]["image"] == "a:chosen"
 
 
 def test_only_a_default_name_gets_its_override(tmp_path: Path) -> None:

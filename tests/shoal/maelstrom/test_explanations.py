@@ -150,7 +150,7 @@ def test_the_judge_says_that_a_workload_has_no_model(tmp_path: Path) -> None:
 def test_a_report_that_cannot_be_written_is_one_sentence(tmp_path: Path) -> None:
     code, output = typed(f"{FORGETS} --time-limit 1 --report {tmp_path}/absent/run.html")
     assert code == 2
-    assert output.endswith("absent/run.html cannot be written: No such file or directory\n")
+    assert output.endswith(f"there is no folder {tmp_path}/absent")
 
 
 def test_a_full_transcript_says_what_it_lacks(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from shoal.cli import terminal
 from shoal.cli.main import shoal
-from shoal.cli.seeds import SeedSearchRequest
+from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cluster import lifecycle
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.results.result import Result
@@ -108,7 +108,7 @@ def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, c
     monkeypatch.setattr(terminal, "LOG_EVERY_S", 0)
     request = SeedSearchRequest(range(9), SearchOptions(keeps_going=True))
     with pytest.raises(KeyboardInterrupt):
-        request.search_for_failures(interrupted(), lambda run: f"--seed {run.seed}", err=False)
+        search_for_failures(request.new_search(), interrupted(), lambda run: f"--seed {run.seed}", err=False)
     output = capsys.readouterr()
     assert "2 of 9 seeds in " in output.err
     assert output.out.endswith("Failure 1, with 1 seed (0): n1 has crashed\n  --seed 0\n")
