@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -25,9 +26,12 @@ REMOVED = [name for name in PROGRAMS.split() if find(name, {}) is None]
 
 @pytest.fixture(scope="module")
 def swarm():
-    with shoal.simulated(nodes=1) as swarm:
-        swarm.run("box")
+    with ExitStack() as opened:
+        swarm = opened.enter_context(shoal.simulated(nodes=1))
+        swarm.run("box").execute(REMOVED[0])  # so that the warning comes with any selection of tests
         yield swarm
+        with pytest.warns(UserWarning, match="the simulator has no stub of"):
+            opened.close()
 
 
 @pytest.mark.parametrize("name", REMOVED)

@@ -96,7 +96,11 @@ def test_a_script_gets_no_log_that_was_cut(monkeypatch):
 
 
 def test_the_own_program_of_a_script_must_start(tmp_path):
-    with pytest.raises(shoal.Undecided, match="never started"), shoal.simulated(nodes=1) as swarm:  # noqa: PT012
+    with (  # noqa: PT012, PT031
+        pytest.warns(UserWarning, match="the simulator has no stub of nope"),
+        pytest.raises(shoal.Undecided, match="never started"),
+        shoal.simulated(nodes=1) as swarm,
+    ):
         swarm.run("app", "sh", "-c", "nope", files=tmp_path)
         swarm.sleep(2)
 
