@@ -29,6 +29,9 @@ AHEAD = 16
 """How many seeds per worker may be submitted ahead of the one that is yielded next."""
 AHEAD_ELSEWHERE = 1024
 """How many seeds may be submitted ahead to a whole Dask cluster."""
+INTERRUPTS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+GRACE_S = 2
+"""How long workers may take to end by themselves after Ctrl-C or SIGTERM."""
 SAFE_PATH = "PYTHONSAFEPATH"
 _playing = threading.Lock()
 _starting = threading.Lock()
@@ -47,7 +50,7 @@ def play_seeds(
     first = list(islice(later, processes or len(assign_cpus())))
     workers = max(1, len(first))
     context = multiprocessing.get_context(_multiprocessing_start_method())
-    with exclude_cwd_from_child_imports():
+    with _deferred_interrupts(), exclude_cwd_from_child_imports():
         free: SimpleQueue[int] = context.SimpleQueue()
         pool = ProcessPoolExecutor(workers, context, initializer=_initialize_worker, initargs=(free,))
         try:
@@ -63,6 +66,11 @@ def play_seeds(
             "a process that plays seeds was killed, perhaps because the machine has too little memory: "
             "play on fewer processors, as in `taskset --cpu-list 0 ...`"
         ) from None
+    except KeyboardInterrupt:
+        # The signal may have come to this process alone, whose results must not wait for a long seed.
+        for worker in list(pool._processes.values()):  # only Python 3.14 has terminate_workers
+            worker.terminate()
+        raise
     finally:
         pool.shutdown(wait=True, cancel_futures=True)
 
@@ -113,14 +121,31 @@ def _multiprocessing_start_method() -> str:
     return "fork" if len(os.listdir("/proc/self/task")) == 1 else "spawn"
 
 
+@contextmanager
+def _deferred_interrupts() -> Iterator[None]:
+    """Block signals while workers start, because Python discards a KeyboardInterrupt in a hook of fork."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, INTERRUPTS)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
 def _initialize_worker(free: SimpleQueue[int]) -> None:
     """Initialize a pool worker: make it exit with its parent, and pin it to a CPU from the queue ``free``."""
     exit_when_parent_exits()
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if callable(signal.getsignal(number)):  # the parent's handler; the pool ends its workers by SIGTERM
-            signal.signal(number, signal.SIG_DFL)
+    for number in INTERRUPTS:
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, _exit_after_grace_period)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, INTERRUPTS)
     gc.freeze()  # collections would search all modules, and copy the pages that are shared with the parent
     os.sched_setaffinity(0, {free.get()})
+
+
+def _exit_after_grace_period(_number: int, _frame: object) -> None:
+    """Handle a signal in a worker. A KeyboardInterrupt could strike while it holds a lock of the pool."""
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(GRACE_S)
 
 
 def register_exit_callback(callback: Callable[[], None]) -> None:

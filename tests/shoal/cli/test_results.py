@@ -56,7 +56,10 @@ def test_a_search_keeps_its_failure_after_a_signal(command, number, send, jails)
     with subprocess.Popen(words, start_new_session=True, **pipes) as search:
         next(line for line in search.stderr if "has failed" in line)
         send(search.pid, number)
-        output, errors = search.communicate(timeout=TIMEOUT_S)
+        try:
+            output, errors = search.communicate(timeout=TIMEOUT_S)
+        finally:
+            search.kill()
     assert search.returncode == 130, errors
     assert "Traceback" not in errors
     assert json.loads(output)["search"]["failures"][0]["seeds"][0] == 0
