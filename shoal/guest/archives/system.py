@@ -23,7 +23,7 @@ from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_c
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images import programs
-from shoal.node.edge.builtin_images.layers import cache_key, delete_unused_cache_entries
+from shoal.node.edge.builtin_images.layers import cache_key, delete_unused_cache_entries, file_version
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Unavailable
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -64,8 +64,8 @@ def pack_system_archives(progress: Progress) -> dict[str, CachedArchive]:
     """
     tools, packages = _find_tools(), _required_packages()
     versions = [f"{package.name} {package.version}" for package in packages]
-    sizes = {name: path.stat().st_size for name, path in tools.items()}
-    key = cache_key(sys.version, versions, sizes, Path(__file__).read_bytes())
+    tool_versions = {name: file_version(path) for name, path in tools.items()}
+    key = cache_key(sys.version, versions, tool_versions, Path(__file__).read_bytes())
     code_key = cache_key(key, code_digest.code_digest(), metadata.version("shoal"))
 
     def stage_python_and_tools(root: Path) -> None:
@@ -106,7 +106,7 @@ def pack_docker_compose_archives(
 
 
 def _pack_program_archive(name: str, path: Path) -> CachedArchive:
-    key = cache_key(name, path, path.stat().st_size, path.stat().st_mtime_ns)
+    key = cache_key(name, file_version(path))
     return pack_staged_folder(f"program-{key}", lambda root: _copy_programs(root, {name: path}))
 
 
