@@ -12,7 +12,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, cast
@@ -350,10 +350,20 @@ def _with_masked_secrets(report: pytest.TestReport) -> pytest.TestReport:
     """Mask the failure and the captured output of a test, once a swarm or a scenario has been used."""
     if (masking := sys.modules.get("shoal.masking.known")) is not None:
         mask = masking.known_secrets.mask_text
-        report.sections = [(title, mask(text)) for title, text in report.sections]
-        if report.failed and (masked := mask(report.longreprtext)) != report.longreprtext:
-            report.longrepr = masked
+        report.sections = _mask_strings(report.sections, mask)
+        report.longrepr = _mask_strings(report.longrepr, mask)
     return report
+
+
+def _mask_strings(value: Any, mask: Callable[[str], str]) -> Any:
+    """Mask the strings in pytest's tree of a failure, whose structure its summary and JUnit file need."""
+    if isinstance(value, str):
+        return mask(value)
+    if type(value) in (list, tuple):
+        return type(value)(_mask_strings(item, mask) for item in value)
+    if hasattr(value, "toterminal"):
+        vars(value).update({name: _mask_strings(item, mask) for name, item in vars(value).items()})
+    return value
 
 
 def _log_lines_with_test_outcome(swarm: Swarm, outcome: str) -> list[Line]:

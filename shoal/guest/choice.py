@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from shoal.scenario.files.load import read_file, resolve_references
 from shoal.scenario.files.node_settings import MIRROR, has_internet, permitted_settings
@@ -56,15 +58,19 @@ def load_scenario_and_choose_engine(
     simulator supports. ``has_cluster`` says that a running cluster supplies the images, so that no registry
     is needed. Raises ScenarioError, Unsupported.
     """
-    scenario, positions = read_file(file)
+    scenario, positions = read_file(file, read_model=_read_model)
     choice = choose_engine(scenario, guest=guest, no_original="only it has --trace" if traces else "")
     if choice.is_guest and not (has_cluster or _is_image_registry_available(scenario)):
         choice = choose_engine(scenario, guest=guest, no_original="no registry may be asked")
     if not choice.is_guest:
         return resolve_references(scenario, positions, file, simulated=True), choice
+    return resolve_references(scenario, positions, file, read_model=_read_model), choice
+
+
+def _read_model(paths: Sequence[Path], variables: Mapping[str, str] | None = None) -> Mapping[str, Any]:
     from shoal.cluster.testbed.compose import read_model  # slow to import
 
-    return resolve_references(scenario, positions, file, read_model=read_model), choice
+    return read_model(paths, variables=variables)
 
 
 def _is_image_registry_available(scenario: Scenario) -> bool:

@@ -30,6 +30,9 @@ _BEFORE_A_CREDENTIAL = (
     r"|(?i:password|requirepass|bearer) |AUTH )\\?[\"']?"
 )
 """Matches what stands before a password in a URL, a connection string, a header or a command line."""
+_AFTER_A_CUT = re.compile(r"""$|\.\.\.| \(|[)"']""", re.MULTILINE)
+_SHORT_WORD_OR_NUMBER = re.compile(r"[A-Za-z][a-z]{0,7}|\d+")
+_GO_ESCAPES = str.maketrans({"&": r"\u0026", "<": r"\u003c", ">": r"\u003e"})
 
 
 def _as_bytes(text: str) -> bytes:
@@ -46,15 +49,20 @@ ENCODINGS: dict[str, Callable[[str], str]] = {
     "": lambda text: text,
     "json": lambda text: json.dumps(text)[1:-1],
     "json-utf8": lambda text: json.dumps(text, ensure_ascii=False)[1:-1],
+    "json-go": lambda text: json.dumps(text, ensure_ascii=False)[1:-1].translate(_GO_ESCAPES),
+    "json-php": lambda text: json.dumps(text)[1:-1].replace("/", "\\/"),
     "repr": lambda text: repr(text)[1:-1],
     "repr-bytes": lambda text: repr(_as_bytes(text))[2:-1],
     "shell": lambda text: text.replace("'", "'\"'\"'"),
     "html": html.escape,
     "url": lambda text: quote(_as_bytes(text), safe=""),
+    "url-js": lambda text: quote(_as_bytes(text), safe="!'()*"),
+    "url-login": lambda text: quote(_as_bytes(text), safe="$&+,;="),
     "path": lambda text: quote(_as_bytes(text)),
     "form": lambda text: quote_plus(_as_bytes(text)),
     "bytes": lambda text: _as_bytes(text).decode("latin-1"),
     "hex": lambda text: _as_bytes(text).hex(),
+    "hex-upper": lambda text: _as_bytes(text).hex().upper(),
     "base64": lambda text: base64.b64encode(_as_bytes(text)).decode(),
     **{f"base64-{offset}": partial(_base64_at_offset, offset) for offset in range(3)},
 }
@@ -149,9 +157,9 @@ class SecretMatcher:
             return not (is_short_number and (before == "." or before.isdecimal() or after.isdecimal()))
         if match.spelling.secret.has_public_parts or len(set(found)) < DISTINCT_CHARACTERS_MIN:
             return False
-        is_head = match.offset == 0 and (is_chunk or not after.isalnum())
+        is_head = match.offset == 0 and (is_chunk or bool(_AFTER_A_CUT.match(text, match.end)))
         is_tail = match.spelling.text.endswith(found) and (is_chunk or before in ("", "\n"))
-        is_cut = (is_head or is_tail) and not found.isdecimal()
+        is_cut = (is_head or is_tail) and not _SHORT_WORD_OR_NUMBER.fullmatch(found)
         return (is_cut or len(found) >= FRAGMENT_MIN) and not self._is_public(found.strip(" _-.:/"))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 from urllib.parse import unquote
 
@@ -24,15 +24,24 @@ _NAME_OF_AN_OPTION = re.compile(
 )
 """Matches names such as PASSWORD_FILE and TOKEN_TTL, which say something about a secret, but hold none."""
 _SYSTEM_NAME = re.compile(
-    r"(COMPOSE|SHOAL|XDG|LC|PYTEST|CI|GITHUB|RUNNER)_\w+|LANG|TERM|TZ|USER|LOGNAME|HOSTNAME|(PYTHON)?PATH"
+    r"LANG|LC_ALL|TERM|TZ|USER|LOGNAME|HOSTNAME|(PYTHON)?PATH|PYTEST_CURRENT_TEST|SHOAL_CLUSTER"
+    r"|COMPOSE_(FILE|PATH_SEPARATOR|PROFILES|PROJECT_NAME|ENV_FILES)"
+    r"|CI_(COMMIT_\w+|(PROJECT|JOB|PIPELINE)_(ID|NAME|PATH)|MERGE_REQUEST_(TITLE|DESCRIPTION))"
+    r"|GITHUB_(SHA|(HEAD_|BASE_)?REF|REF_NAME|REPOSITORY|WORKFLOW|JOB|RUN_ID)"
 )
-_PLAIN_VALUE = re.compile(r"|-?v?\d{1,5}(\.\d{1,5}){0,3}[A-Za-z%]{0,3}|\d{1,2}0+")
-"""Matches a small or round number with its unit, a version, or an IPv4 address."""
+"""Matches the variables to which the system, Compose or a CI service gives a harmless meaning."""
+_PLAIN_VALUE = re.compile(r"|-?v?\d{1,5}(\.\d{1,5}){0,3}([A-Za-z%]{0,3}|/\d\d?)|\d{1,2}0+")
+"""Matches a small or round number with its unit, a version, or an IPv4 address or subnet."""
 _SWITCHES = frozenset(("true", "false", "yes", "no", "on", "off", "none", "null"))
 _RANDOM_RUN = re.compile(r"[A-Za-z0-9+]{16,}")
 _CHANGE_OF_KIND = re.compile(r"[A-Za-z]\d|[a-z][A-Z]{2}")
 _URL = re.compile(r"[a-z][\w+.:-]{0,40}://(?:(?P<login>\S+)@)?[^\s/?#]*(?P<rest>\S*)", re.IGNORECASE)
-_HOST_AND_PORT = re.compile(r"([\w.-]+:\d{1,5},?)+")
+_CONFIGURATION = re.compile(
+    r"[A-Z]?[a-z]{1,12}|\d{1,10}|\d{4}-\d\d-\d\d|(?=/)([/._-]+[a-z]{1,12}\d?)+/?"
+    r"|[\w.-]+:\d{1,5}(,[\w.-]+:\d{1,5})*"
+)
+"""Matches a word, a number, a date, a path of words or some servers, which only a name can make secret."""
+_WORDS = re.compile(r"[a-z]{1,12}([/._-][a-z]{1,12})*")
 _LOGIN = re.compile(r"[\w.-]+:(?!//)(\S+)@\S+|(?:Bearer|Basic|Token) (\S+)")
 _PAIR = re.compile(
     r"""(?<![\w.-])(?=([\w.-]+)["']?[ \t]*[=:][ \t]*(?:"((?:[^"\\]|\\.)+)"|'([^']+)'|([^\s;&=][^\s;&]*)))"""
@@ -71,9 +80,9 @@ def is_plainly_harmless(name: str, value: str, is_public: IsPublic) -> bool:
     """Return whether a value is a switch, a path, a small number, an ordinary word or a system setting."""
     if value.lower() in _SWITCHES or ("/" in value and os.path.exists(value)):
         return True
-    if is_secret_name(name) or any(_embedded_credentials(value)):
+    if is_secret_name(name):
         return False
-    if _SYSTEM_NAME.fullmatch(name) and not _looks_random(name, value):
+    if _SYSTEM_NAME.fullmatch(name):
         return True
     return bool(_PLAIN_VALUE.fullmatch(value)) or is_public(value)
 
@@ -88,25 +97,41 @@ def secret_texts(name: str, value: str, source: Source, is_public: IsPublic) -> 
         return []
     if source is not Source.DECLARED and is_plainly_harmless(name, value, is_public):
         return []
+    if not is_named and _CONFIGURATION.fullmatch(value):
+        return []
     if url := _URL.fullmatch(value):
         # The secret of a webhook or a signed link is somewhere after its host.
-        segments = re.split(r"[/?&=#;]", url["rest"])
-        parts += [text for text in segments if len(text) >= UNNAMED_LENGTH_MIN and not is_public(text)]
-    is_address = url or (_HOST_AND_PORT.fullmatch(value) and not is_named)
-    if is_address and not parts and source is not Source.DECLARED:
-        return []
+        parts += _unusual_fields(re.split(r"[/?&=#;]", url["rest"]), is_public)
+        is_named_link = is_named and len(url["rest"]) > UNNAMED_LENGTH_MIN
+        if not (parts or is_named_link or source is Source.DECLARED):
+            return []
     if "\n" in value:  # logs are masked line by line
         lines = (line.strip() for line in value.splitlines() if not line.startswith("-----"))
         parts += [line for line in lines if len(line) >= UNNAMED_LENGTH_MIN]
-    has_public_parts = bool(parts or url) or not (is_named or re.fullmatch(r"[\w+/=.-]+", value))
+    is_token = re.fullmatch(r"[\w+/=.-]+", value) and not _WORDS.fullmatch(value)
+    has_public_parts = bool(parts or url) or not (is_named or is_token)
     parts += [run for run in _RANDOM_RUN.findall(value) if _looks_random(name, run)]
+    if is_named and not url:  # such as user:password, or a list of keys. Last, to keep the other numbers
+        fields = re.split(r"""[\s,;:/|$"']""", value)
+        parts += [
+            field
+            for field in _unusual_fields(fields, is_public)
+            if not has_public_parts or not _WORDS.fullmatch(field)
+        ]
     numbered = [SecretText(number, text) for number, text in enumerate(dict.fromkeys(parts), start=1)]
     return [SecretText(0, value, has_public_parts), *numbered]
 
 
+def _unusual_fields(fields: Iterable[str], is_public: IsPublic) -> Iterator[str]:
+    for field in fields:
+        is_usual = field.startswith("--") or field.endswith("--") or _CONFIGURATION.fullmatch(field)
+        if len(field) >= UNNAMED_LENGTH_MIN and not (is_usual or is_public(field)):
+            yield field
+
+
 def _looks_random(name: str, value: str) -> bool:
     """Return whether a value has a long run of mixed characters, and is not a path or a commit's hash."""
-    if value.startswith("/") or re.search("SHA|COMMIT|PYTEST", name):
+    if value.startswith("/") or name.endswith(("SHA", "SHA1", "COMMIT")):
         return False
     return any(len(_CHANGE_OF_KIND.findall(run)) >= 2 for run in _RANDOM_RUN.findall(value))
 

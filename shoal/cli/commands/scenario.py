@@ -63,13 +63,14 @@ def _load_for_check(file: Path) -> Scenario:
     from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
     from shoal.scenario.worlds.testbed import Unsupported
 
-    scenario, positions = read_file(file, quiet=True)
     try:
+        scenario, positions = read_file(file, quiet=True, read_model=read_model)
         return resolve_references(scenario, positions, file, read_model=read_model)
     except InvalidComposeProject as error:
         raise ScenarioError(f"{file}: {error}") from None
     except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
         click.echo(f"{file}: its project is not checked: {error}", err=True)
+        scenario, positions = read_file(file, quiet=True)
         return resolve_references(scenario, positions, file)
 
 

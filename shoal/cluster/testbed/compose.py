@@ -14,6 +14,7 @@ from typing import Any
 
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.compose_files import (
+    COMPOSE_VARIABLES,
     compose_command,
     locate_project,
     run_command,
@@ -25,7 +26,7 @@ from shoal.cluster.testbed.compose_readiness import (
     raise_if_startup_failed,
 )
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
-from shoal.cluster.testbed.compose_secrets import learn_project_secrets
+from shoal.cluster.testbed.compose_secrets import learn_project_secrets, learn_unparsed_env_files
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.machine import timeouts
@@ -51,11 +52,6 @@ WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\
 HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
 """Matches a service's name and an engine warning. A progress line has one word there, such as "Pulling"."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
-COMPOSE_VARIABLES = (
-    "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME", "COMPOSE_ENV_FILES",
-    "COMPOSE_DISABLE_ENV_FILE",
-)  # fmt: skip
-"""The variables with which Compose chooses a project's files and services."""
 POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
@@ -127,10 +123,9 @@ def read_model(
 
     From then on, reports mask the project's secrets.
     """
-    done, named = (
-        run_compose_config(_as_paths(file), variables=variables),
-        ", ".join(map(str, _as_paths(file))),
-    )
+    paths = _as_paths(file)
+    learn_unparsed_env_files(paths)
+    done, named = run_compose_config(paths, variables=variables), ", ".join(map(str, paths))
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
         error = Unsupported if depends_on_caller else InvalidComposeProject
@@ -143,7 +138,7 @@ def read_model(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
-    learn_project_secrets(_as_paths(file), model, variables or {}, warn)
+    learn_project_secrets(paths, model, variables or {}, warn)
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
     return model

@@ -22,6 +22,11 @@ from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
 
+COMPOSE_VARIABLES = (
+    "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME", "COMPOSE_ENV_FILES",
+    "COMPOSE_DISABLE_ENV_FILE",
+)  # fmt: skip
+"""The variables with which Compose chooses a project's files and services."""
 DEFAULT_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 OVERRIDE_NAMES = (
     "compose.override.yml",
@@ -58,7 +63,7 @@ class ProjectLocation:
 
     def read_compose_files(self) -> str:
         """Return the text of all Compose files."""
-        return "\n".join(map(_read_text, self.compose_files))
+        return "\n".join(map(read_text_if_possible, self.compose_files))
 
 
 def find_compose_files(given: Sequence[Path] = (), folder: Path | None = None) -> tuple[Path, ...]:
@@ -140,7 +145,7 @@ def is_project_named_after_folder(paths: Sequence[Path]) -> bool:
         return False
     for file in location.compose_files:
         try:
-            documents = list(yaml.compose_all(_read_text(file), yaml.SafeLoader))
+            documents = list(yaml.compose_all(read_text_if_possible(file), yaml.SafeLoader))
         except yaml.YAMLError:  # Compose accepts more, such as an anchor that is defined twice
             return False
         for root in documents:
@@ -152,7 +157,7 @@ def is_project_named_after_folder(paths: Sequence[Path]) -> bool:
 def _ancestor_with_env_file(files: tuple[Path, ...]) -> Path | None:
     """Find the ancestor folder whose .env file sets COMPOSE_FILE to exactly ``files``; None if none does."""
     for folder in files[0].parent.parents:
-        is_users = _read_text(folder / ".env") and (folder / ".env").stat().st_uid == os.getuid()
+        is_users = read_text_if_possible(folder / ".env") and (folder / ".env").stat().st_uid == os.getuid()
         if is_users and _files_from_compose_file_variable(folder) == files:
             return folder
     return None
@@ -180,12 +185,12 @@ def _read_env_variable(name: str, env_files: Sequence[Path]) -> str:
     """Return a variable's value from the environment, or else from env files; "" if it is not set."""
     if name in os.environ:
         return os.environ[name]
-    if not any(name in _read_text(file) for file in env_files):
+    if not any(name in read_text_if_possible(file) for file in env_files):
         return ""
     return read_env_files(env_files, {}).get(name, "")
 
 
-def _read_text(file: Path) -> str:
+def read_text_if_possible(file: Path) -> str:
     """Return a file's text, or "" if it cannot be read. Reporting that error is left to Compose."""
     try:
         return decode_text(file.read_bytes(), strict=False) if file.is_file() else ""

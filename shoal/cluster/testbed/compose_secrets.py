@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from shoal.cluster.testbed.compose_files import locate_project, read_env_files
+from shoal.cluster.testbed.compose_files import (
+    locate_project,
+    read_env_files,
+    read_text_if_possible,
+    run_compose_config,
+)
 from shoal.masking.known import known_secrets
 from shoal.masking.rules import Source
 from shoal.scenario.worlds.testbed import Unsupported
@@ -16,6 +22,19 @@ from shoal.scenario.worlds.testbed import Unsupported
 SECRET_FILE_BYTES_MAX = 64 << 10
 _NAME_OF_A_NAME = re.compile(r"(.*_|PG)?(USER|USERNAME|DB|DATABASE|HOST)")
 _IDENTIFIER = re.compile(r"[a-z][a-z_.]*")
+_ASSIGNMENT = re.compile(r"""^(?:export +)?(\w+) *= *["']?([^\s"']+)""", re.MULTILINE)
+_VARIABLE_REFERENCE = re.compile(r"\$(\{|[A-Z_]+\b)")
+
+
+def learn_unparsed_env_files(paths: Sequence[Path]) -> None:
+    """Add the values of a project's env files as they are written, before Compose reads those files.
+
+    Compose's message about a missing quote or a stray "$" quotes the value.
+    """
+    for file in locate_project(paths).env_files:
+        for name, value in _ASSIGNMENT.findall(read_text_if_possible(file)):
+            if not (_VARIABLE_REFERENCE.search(value) or value.startswith("-----")):
+                known_secrets.add_variables({f".env/{name}": value}, Source.AMBIENT)
 
 
 def learn_project_secrets(
@@ -28,6 +47,12 @@ def learn_project_secrets(
     """
     location = locate_project(paths)
     written = location.read_compose_files()
+    if "profiles" in written:  # tests on this machine may use the secrets of a service that does not start
+        done = run_compose_config(paths, variables={**chosen, "COMPOSE_PROFILES": "*"})
+        if done.returncode:
+            warn("reports do not mask the secrets of inactive profiles, because one of them is not valid")
+        else:
+            model = json.loads(done.stdout)
     known_secrets.add_public_names([*_public_names(model), *chosen.values()])
     variables: dict[str, str] = {}
     # The user's tests may load the .env of the working folder, even where Compose does not.

@@ -19,7 +19,7 @@ import yaml
 from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
-from shoal.masking.known import UnknownSecret
+from shoal.masking.known import UnknownSecret, known_secrets
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
@@ -76,12 +76,14 @@ def load(path: Path, *, simulated: bool = False, read_model: ReadModel | None = 
     With ``simulated``, features that the simulator does not support are errors. ``read_model`` is the
     function that parses the scenario's Compose file.
     """
-    scenario, positions = read_file(path)
+    scenario, positions = read_file(path, read_model=read_model)
     return resolve_references(scenario, positions, path, simulated=simulated, read_model=read_model)
 
 
-def read_file(path: Path, *, quiet: bool = False) -> tuple[Scenario, Positions]:
-    """Read a scenario file, but none of the files that it names. Raises ScenarioError.
+def read_file(
+    path: Path, *, quiet: bool = False, read_model: ReadModel | None = None
+) -> tuple[Scenario, Positions]:
+    """Read a scenario file, and its Compose project only if it refers to secrets. Raises ScenarioError.
 
     Unless ``quiet`` is set, the settings that act on this machine or are overruled are named on stderr. Every
     front end reads its file here, so none can start a run without that.
@@ -107,7 +109,12 @@ def read_file(path: Path, *, quiet: bool = False) -> tuple[Scenario, Positions]:
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
             f'(docs/compose-projects.md), or let "{suggested_command(f"try {path}")}" choose the faults'
         )
+    try:
+        value = with_secret_values(value, path.parent, read_model)
+    except UnknownSecret as error:
+        raise ScenarioError(f"{path}: {error}") from None
     scenario = scenario_from_parsed_yaml(value, positions, str(path))
+    known_secrets.add_public_names([*scenario.containers, *scenario.services, *scenario.networks])
     if not quiet:
         announce_settings(str(path), scenario.settings)
     return scenario, positions
@@ -123,8 +130,7 @@ def resolve_references(
 ) -> Scenario:
     """Validate the folders and Compose files that a scenario refers to, and make their paths absolute.
 
-    Return the updated scenario, which also has the value in place of each <secret:NAME>.
-    Raises ScenarioError.
+    Return the updated scenario. Raises ScenarioError.
     """
     if simulated:
         _raise_first_problem(simulator_problems(scenario), str(path), positions)
@@ -138,11 +144,6 @@ def resolve_references(
             project = read_project_with_default_variables(scenario, read_model)
             _raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
             scenario = expand_replica_patterns(scenario, replica_names(project))
-    if read_model is not None or not scenario.compose:  # else the project's secrets are unknown
-        try:
-            scenario = with_secret_values(scenario)
-        except UnknownSecret as error:
-            raise ScenarioError(f"{path}: {error}") from None
     return with_absolute_folders(scenario, path.parent)
 
 

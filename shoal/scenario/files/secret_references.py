@@ -1,17 +1,25 @@
-"""Replaces the secrets in a scenario with references before it is saved, and resolves them after loading."""
+"""Replaces the secrets in a scenario with references before it is saved, and resolves them at loading."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from shoal.masking.known import known_secrets
+from shoal.masking.known import REFERENCE, known_secrets
+from shoal.scenario.files.projects import ReadModel
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variables import is_permitted_variable
 
-PATH_FIELDS = ("compose", "files", "folder")
-"""The fields that must stay as they are, because Shoal needs them to find the project and its secrets."""
+UNMASKED_FIELDS = ("compose", "variables", "files", "folder")
+"""Shoal needs these fields to find the project and its secrets, and a path moves with its file."""
+
+
+class _ProjectKeys(msgspec.Struct):
+    compose: str | list[str] = ""
+    variables: dict[str, list[str]] = msgspec.field(default_factory=dict)
 
 
 def with_secret_references(scenario: Scenario) -> Scenario:
@@ -20,22 +28,41 @@ def with_secret_references(scenario: Scenario) -> Scenario:
     return masked
 
 
-def with_secret_values(scenario: Scenario) -> Scenario:
-    """Return the scenario with the value in place of each <secret:NAME>. Raises UnknownSecret."""
+def with_secret_values(parsed: Any, beside: Path, read_model: ReadModel | None) -> Any:
+    """Return a parsed scenario file with the value in place of each <secret:NAME>. Raises UnknownSecret.
+
+    ``beside`` is the file's folder. If it has a Compose project, the references stay without ``read_model``.
+    """
     known_secrets.add_environment()
-    known_secrets.add_public_names([*scenario.containers, *scenario.services, *scenario.networks])
-    resolved: Scenario = _map_texts(scenario, known_secrets.resolve_references)
-    return resolved
+    if not REFERENCE.search(str(parsed)):
+        return parsed
+    try:
+        project = msgspec.convert(parsed, _ProjectKeys)
+    except msgspec.ValidationError:
+        return parsed  # the validation of the whole file names the line
+    if project.compose:
+        if read_model is None:
+            return parsed
+        files = [project.compose] if isinstance(project.compose, str) else project.compose
+        first_values = {
+            name: values[0]
+            for name, values in project.variables.items()
+            if values and is_permitted_variable(name)
+        }
+        read_model([beside / file for file in files], variables=first_values)  # this learns its secrets
+    return _map_texts(parsed, known_secrets.resolve_references)
 
 
 def _map_texts(value: Any, change: Callable[[str], str]) -> Any:
     if type(value) is str:
         return change(value)
-    if type(value) is tuple:
-        return tuple(_map_texts(item, change) for item in value)
+    if type(value) in (tuple, list):
+        return type(value)(_map_texts(item, change) for item in value)
     if isinstance(value, dict):
         return {key: _map_texts(item, change) for key, item in value.items()}
     if isinstance(value, msgspec.Struct):
-        fields = {name: getattr(value, name) for name in value.__struct_fields__ if name not in PATH_FIELDS}
+        fields = {
+            name: getattr(value, name) for name in value.__struct_fields__ if name not in UNMASKED_FIELDS
+        }
         return msgspec.structs.replace(value, **_map_texts(fields, change))
     return value

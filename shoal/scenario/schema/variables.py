@@ -13,6 +13,7 @@ SEEDS_IN_BLOCK = 4
 """So many seeds in a row share their values, and with them one deployed project in the guest kernel."""
 VALUES_MAX = 50
 """The most values that all variables can have together. Compose reads the project once per value."""
+_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _OF_THIS_MACHINE = re.compile(r"PATH|HOME|(DOCKER|COMPOSE)_.*")
 
 
@@ -41,6 +42,11 @@ def group_seeds_by_variable_values(scenario: Scenario, seeds: Sequence[int]) -> 
         yield list(block)
 
 
+def is_permitted_variable(name: str) -> bool:
+    """Return whether a scenario may pass a variable of this name to Compose."""
+    return bool(_NAME.fullmatch(name)) and not _OF_THIS_MACHINE.fullmatch(name)
+
+
 def variable_problems(scenario: Scenario) -> Iterator[tuple[tuple[str, ...], str]]:
     """Yield (path, message) for each error in `variables` that can be found without the Compose file."""
     if scenario.variables and not scenario.compose:
@@ -48,7 +54,7 @@ def variable_problems(scenario: Scenario) -> Iterator[tuple[tuple[str, ...], str
     if sum(map(len, scenario.variables.values())) > VALUES_MAX:
         yield ("variables",), f"all variables together have at most {VALUES_MAX} values"
     for name, values in scenario.variables.items():
-        if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
+        if not _NAME.fullmatch(name):
             yield ("variables", name), "the name of a variable has only letters, digits and _"
         if _OF_THIS_MACHINE.fullmatch(name):
             yield ("variables", name), f"{name} would change how Compose runs on this machine: rename it"

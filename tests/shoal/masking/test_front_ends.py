@@ -207,6 +207,26 @@ def test_a_script_and_pytest(user):
     assert "<secret:" in user.run(sys.executable, "test_leak.py")
     assert "<secret:" in user.run(sys.executable, "-m", "pytest", "-vv", "--junit-xml", "out/tests.xml")
     assert user.published() == {"tests.xml"}
+    assert "def test" not in ElementTree.parse(user.folder / "out/tests.xml").find(".//failure").get(
+        "message"
+    )
+
+
+@pytest.mark.parametrize("line", ['PASSWORD="{}', "PASSWORD=a$b{}"])
+def test_a_typo_in_an_env_file(user, line):
+    user.write(".env", line.format(user.environment.pop("DB_PASSWORD")))
+    user.write("compose.yaml", {"services": {"web": {"image": "busybox"}}})
+    assert "<secret:.env/PASSWORD>" in user.run("shoal", "try", "--service", "absent", codes=(2,))
+
+
+def test_references_come_from_the_whole_project_and_fit_any_key(user):
+    user.write(".env", "SUBNET=172.28.0.0/16")
+    user.write("tests.env", f"TOKEN={user.environment.pop('DB_PASSWORD')}")
+    inactive = {"image": "busybox", "profiles": ["test"], "env_file": "tests.env"}
+    user.write("compose.yaml", {"services": {"web": {"image": "busybox"}, "tests": inactive}})
+    networks = {"app": {"subnet": "<secret:SUBNET>"}}
+    user.write("s.yaml", {"title": user.secrets[0].value, "compose": ".", "networks": networks})
+    assert "s.yaml: <secret:tests/TOKEN>" in user.run("shoal", "scenario", "check", "s.yaml", codes=(0,))
 
 
 @pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.long)])

@@ -67,6 +67,11 @@ def test_a_url_keeps_all_but_its_password():
         "PASSWORD_FILE=/etc/passwd",
         "ADDRESS=192.168.10.20",
         "GITHUB_SHA=3f786850e387550fdab836ed7e6dc881de23001b",
+        "SUBNET=172.28.0.0/16",
+        "API_URL=http://api:8080/products",
+        "HEALTH_PATH=/index.html",
+        "MAX_BODY=10485760",
+        "CI_COMMIT_MESSAGE=auth: checkout fails",
         "LANG=en_US.UTF-8",
     ],
 )
@@ -87,6 +92,7 @@ def test_json_keeps_its_numbers():
         ("TAG", "3.5.1", True),
         ("COMPOSE_PROFILES", "shop,billing", True),
         ("MAGIC", "swordfish", False),
+        ("GITHUB_APP_LICENSE", "1b9d6bcd-bbfd-4b2d", False),
         ("CODE", "483920", False),
         ("DB_PASSWORD", "postgres", False),
     ],
@@ -112,3 +118,23 @@ def test_an_overridden_value_stays_masked():
     assert known.mask_text("from-the-env-file out-of-the-shell") == "<secret:TOKEN~> <secret:TOKEN>"
     with pytest.raises(UnknownSecret, match="set OTHER in the environment"):
         known.resolve_references("<secret:OTHER>")
+
+
+def test_a_word_with_which_a_value_begins_stays():
+    known = knowing({"QUEUE": "checkout-events", "DB_PASSWORD": "checkout2024!"})
+    assert known.mask_text("checkout.sh fails in test_checkout") == "checkout.sh fails in test_checkout"
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "printed"),
+    [
+        ("API_KEYS", "k7Hq2mZp,w4Rt9xLc,b3Nv8sYd", "w4Rt9xLc"),
+        ("PGPASS", "db:5432:shop:app:Wint3r-2o26", "Wint3r-2o26"),
+        ("NEO4J_AUTH", "neo4j/S3cr3tPw9", "S3cr3tPw9"),
+        ("PASSWORD", "Tr0ub&dor<3x", r"Tr0ub\u0026dor\u003c3x"),
+        ("PASSWORD", "k9!Lm@2(xQ", "k9!Lm%402(xQ"),
+        ("SHARED_ACCESS", "k7Hq2mZpw4Rt9xLc", "k7Hq2mZpw4Rt9xLc"),
+    ],
+)
+def test_a_short_field_or_another_language_s_escape_is_masked(name, value, printed):
+    assert knowing({name: value}, Source.AMBIENT).mask_text(f"a {printed} b") == f"a <secret:{name}> b"
