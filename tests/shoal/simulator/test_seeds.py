@@ -27,9 +27,10 @@ def test_a_killed_process_is_told() -> None:
 
 
 SCRIPT = """
-import json, os, signal, sys, threading
+import json, os, signal, sys, threading, time
 from pathlib import Path
 
+from shoal.node.errors import Failed
 from shoal.pools.process_pool import play_seeds
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 
@@ -39,7 +40,20 @@ is_parent = False
 def play(seed):
     server = get_or_start_fork_server(sys.executable)
     folder = server.path_seen_by_server(server.new_folder().parents[1])
-    return is_parent, folder, signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    return is_parent, folder
+
+
+def get_sigterm(seed):
+    os.kill(os.getpid(), signal.SIGTERM)
+    time.sleep(30)
+
+
+def sigterm_ends_a_worker():
+    try:
+        list(play_seeds(get_sigterm, range(1), 1))
+    except Failed:
+        return True
+    return False
 
 
 if __name__ == "__main__":
@@ -47,7 +61,7 @@ if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: None)
     if sys.argv[1] == "threads":
         threading.Thread(target=threading.Event().wait, daemon=True).start()
-    print(json.dumps([play(0), *play_seeds(play, range(1), 1), play(0)]))
+    print(json.dumps([play(0), *play_seeds(play, range(1), 1), play(0), sigterm_ends_a_worker()]))
 """
 
 
@@ -57,7 +71,7 @@ def test_a_worker_has_its_own_fork_server_and_removes_it(parent: str, tmp_path: 
     command = [sys.executable, "-W", "error", tmp_path / "script.py", parent]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.stderr == ""
-    before, (is_forked, folder, can_be_ended), after = json.loads(done.stdout)
+    before, (is_forked, folder), after, can_be_ended = json.loads(done.stdout)
     assert is_forked == (parent == "alone")
     assert can_be_ended
     assert before[1] == after[1] != folder
