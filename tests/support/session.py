@@ -23,7 +23,7 @@ from importlib import resources
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 
 from shoal.cluster.live.versions import read_program_version
 from shoal.linux.crun import PERMITTED
@@ -239,12 +239,19 @@ def _skip_for_old_docker(items: list[pytest.Item]) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
     """Keep the garbage collector from looking again and again at modules and thousands of tests."""
+    _start_hypothesis()
     gc.disable()
     try:
         return (yield)
     finally:
         gc.freeze()
         gc.enable()
+
+
+@settings(database=None)
+@given(strategies.none())
+def _start_hypothesis(_value: None) -> None:
+    """Let Hypothesis register its rng. After gc.freeze, it finds no referrer on Python 3.14, and warns."""
 
 
 @pytest.hookimpl(wrapper=True)

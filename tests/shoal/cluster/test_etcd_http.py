@@ -21,7 +21,8 @@ def asked(url: str, body: bytes | None = None, **headers: str) -> tuple[int, Mes
         with urllib.request.urlopen(request, timeout=TIMEOUT_S) as answer:
             return answer.status, answer.headers
     except urllib.error.HTTPError as error:
-        return error.code, error.headers
+        with error:
+            return error.code, error.headers
 
 
 async def test_no_page_reads_or_changes_the_store(shared_etcd: EtcdProcess) -> None:
