@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import subprocess
 import sys
 from functools import partial
@@ -23,7 +24,7 @@ def test_outcomes_come_in_the_order_of_the_seeds(tmp_path: Path) -> None:
 
 def test_a_killed_process_is_told() -> None:
     with pytest.raises(Failed, match="a process that plays seeds was killed"):
-        list(play_seeds(os._exit, range(2), processes=1))
+        list(play_seeds(signal.raise_signal, [signal.SIGKILL] * 2, processes=1))
 
 
 SCRIPT = """
