@@ -55,8 +55,10 @@ def learn_project_secrets(
             model = json.loads(done.stdout)
     known_secrets.add_public_names([*_public_names(model), *chosen.values()])
     variables: dict[str, str] = {}
-    # The user's tests may load the .env of the working folder, even where Compose does not.
-    for file in dict.fromkeys([Path.cwd() / ".env", *location.env_files]):
+    env_files = location.env_files
+    if Path.cwd() / ".env" not in env_files:  # the user's tests may load it, even where Compose does not
+        env_files = [Path.cwd() / ".env", *env_files]
+    for file in env_files:
         try:
             of_file = read_env_files([file], {**variables, **chosen})
         except Unsupported:  # Compose's reason quotes the line, which may have a secret

@@ -16,6 +16,7 @@ from shoal.cluster.testbed.compose_files import (
     is_project_named_after_folder,
     run_command,
 )
+from shoal.masking.known import known_secrets
 from shoal.scenario.files.load import load, with_relative_folders
 from shoal.scenario.planner.layout import scenario_for_compose_project
 from shoal.scenario.worlds.testbed import Unsupported
@@ -66,6 +67,7 @@ def test_try_and_its_saved_scenario_take_the_env_file_that_compose_takes(tmp_pat
     reference = json.loads(run_command(*compose_command(), "config", "--format", "json").stdout)
     paths = find_compose_files()
     assert read_model(paths) == reference
+    assert known_secrets.resolve_references("<secret:TAG>") == "testing"
     ResultWriter().save_scenario(scenario_for_compose_project(reference, paths), Path("saved/s.yaml"))
     monkeypatch.chdir(tmp_path)
     assert read_model(load(Path(start, "saved/s.yaml")).compose_files) == reference
