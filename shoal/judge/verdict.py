@@ -119,6 +119,12 @@ class Finding:
     """The last lines that containers printed before it. ``who`` is the container."""
     judged_as: str = field(default="", compare=False)
     """The judge's own kind, such as "lost write", if a scenario reports it as "traffic" or "judge"."""
+    cause: str = field(default="", compare=False)
+    """What went wrong, without times or values. A search treats findings with equal causes as one failure."""
+    statement: str = field(default="", compare=False)
+    """The message without the preceding fault and the advice for scenario files; "" if it has neither."""
+    is_certain: bool = field(default=False, compare=False)
+    """Whether a faster machine would give this finding, too."""
 
     @property
     def labelled(self) -> str:

@@ -28,6 +28,13 @@ class ProgramExit(NamedTuple):
     is_stopped: bool = False
     """The engine was told to stop or kill it, or its host went down."""
     is_out_of_memory: bool = False
+    is_panic: bool = False
+    """Whether the language's runtime has reported a panic, a failed assertion or an uncaught exception."""
+    was_healthy: bool = False
+    """Whether the container became healthy during this run."""
+    wrote_stderr_last: bool = False
+    """Whether the last output of this run went to stderr."""
+    last_line: str = ""
 
     @property
     def ran_s(self) -> float:

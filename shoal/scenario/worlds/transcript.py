@@ -20,7 +20,9 @@ from shoal.node.model.output_events import (
 )
 from shoal.scenario.results.result import Line
 from shoal.scenario.worlds import last_error
+from shoal.scenario.worlds.contacts import Contact
 from shoal.scenario.worlds.exits import STOPPED, ProgramExit
+from shoal.scenario.worlds.panics import find_panic
 
 CONTAINER_LINES_MAX = 1_000_000
 LINES_MAX = 2 * CONTAINER_LINES_MAX
@@ -59,6 +61,8 @@ class MainProcessSummary(NamedTuple):
     was_healthy: bool = False
     last_lines: tuple[str, ...] = ()
     """The last lines that the program has printed since its latest start."""
+    node: str = ""
+    container_id: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +77,10 @@ class ContainerOutput:
     """Last lines that have no newline yet. They are in ``lines``, too."""
     gaps: tuple[ContainerLogGap, ...] = ()
     programs: tuple[MainProcessSummary, ...] = ()
+    contacts: tuple[Contact, ...] = ()
+    """Who has tried to reach whom, with one entry for each ordered pair of containers."""
+    contacts_gap: str = ""
+    """Why contacts may be missing, or "" if they are complete."""
 
     def log_gaps_of(self, containers: Iterable[str] = ()) -> list[ContainerLogGap]:
         """Return the gaps in the logs of the given containers, or in all logs if ``containers`` is empty."""
@@ -113,6 +121,7 @@ class _ContainerLog:
     longest_s: float = 0.0
     """The duration of its longest run that exited with an error."""
     was_healthy: bool = False
+    was_healthy_in_this_run: bool = False
     exits: list[ProgramExit] = field(default_factory=list)
     last_lines: deque[tuple[float, str]] = field(default_factory=lambda: deque(maxlen=last_error.LINES_MAX))
     """The last lines since the program's latest start, with their times."""
@@ -151,7 +160,7 @@ class ContainerOutputCollector:
             case Ended():
                 self._record_exit(log, event)
             case Healthy():
-                log.was_healthy = True
+                log.was_healthy = log.was_healthy_in_this_run = True
 
     def running_container_ids(self, node: str) -> list[str]:
         """Return the ids of the containers that run on a node."""
@@ -228,6 +237,8 @@ class ContainerOutputCollector:
             running_since=None if log.running_since is None else log.running_since - start,
             was_healthy=log.was_healthy,
             last_lines=tuple(line for _, line in log.last_lines),
+            node=log.node,
+            container_id=log.named.container,
         )
 
     def _describe_failed_start(self, log: _ContainerLog, now: float) -> str:
@@ -282,12 +293,25 @@ class ContainerOutputCollector:
             self._store_line(log, part.at, part.at - part.since, part.data)
         ran_s = 0.0 if log.running_since is None else at - log.running_since
         log.running_since, log.error = None, ""
-        message = last_error.line_explaining_exit(log.last_lines)
-        log.last_lines.clear()
+        last_lines = list(log.last_lines)
+        panic = find_panic(last_lines, exit_code, at)
+        message = panic or last_error.line_explaining_exit(last_lines)
+        end = ProgramExit(
+            started=at - ran_s,
+            at=at,
+            code=exit_code,
+            message=message,
+            is_stopped=event.is_stopped,
+            is_out_of_memory=event.is_out_of_memory,
+            is_panic=bool(panic),
+            was_healthy=log.was_healthy_in_this_run,
+            wrote_stderr_last=bool(last_lines) and not log.wrote_stdout_last,
+            last_line=last_lines[-1][1][: last_error.LENGTH_MAX] if last_lines else "",
+        )
         if len(log.exits) < EXITS_MAX:
-            log.exits.append(
-                ProgramExit(at - ran_s, at, exit_code, message, event.is_stopped, event.is_out_of_memory)
-            )
+            log.exits.append(end)
+        log.last_lines.clear()
+        log.was_healthy_in_this_run = False
         log.has_worked |= log.wrote_stdout_last and exit_code not in STOPPED[1:]
         if exit_code not in STOPPED:
             last = f": {message}" if message else ""
