@@ -267,7 +267,7 @@ class Agent:
             AccessLimitedPortPublisher(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
         )
         self.port_mapper = PortMapper(self.machine, outside, self.drivers, clock, self.tasks)
-        sandboxes = SandboxBuilder(
+        self.sandboxes = sandboxes = SandboxBuilder(
             self.host,
             self.controller.find,
             instances,

@@ -101,7 +101,7 @@ class ContainerLocator:
         if holders is None:
             return NO_PLACE
         place = holders.get(seen_from.network_id)
-        if place is None and not _network_contains(self._networks.get(seen_from.network_id), address):
+        if place is None and not network_contains(self._networks.get(seen_from.network_id), address):
             place = next(iter(holders.values()))  # outside the own subnet, so reached through a router
         return NO_PLACE if place is None else self._with_containers_sharing_namespace(place)
 
@@ -162,7 +162,7 @@ def _selectable_container_names(containers: list[ContainerRecord]) -> tuple[str,
     )
 
 
-def _network_contains(network: NetworkRecord | None, address: bytes) -> bool:
+def network_contains(network: NetworkRecord | None, address: bytes) -> bool:
     """Return whether an address is in a subnet of a network."""
     subnets = () if network is None else network.used_subnets
     return any(is_in_subnet(address, *parse_cidr(pool.subnet)) for pool in subnets)

@@ -55,6 +55,8 @@ class SandboxBuilder:
 
     def __post_init__(self) -> None:
         self.host_names = HostDnsSettings()
+        self.on_lookup: Callable[[str, str], None] = lambda container, name: None
+        """Called with a container's id and each name that it looks up."""
 
     # -- when the container starts and ends -------------------------------------------------------
 
@@ -116,6 +118,7 @@ class SandboxBuilder:
             name_failpoint=self._name_failpoint,
             host=self._host,
         )
+        running.resolver.on_lookup = partial(self.on_lookup, container.id)
         if not sysctls_allow_ipv6(container.spec):
             running.disable_ipv6()
         return running

@@ -56,6 +56,8 @@ class Switchboard:
         self.observers = counters.observers
         self.intercept: Intercept | None = None
         """The hook for container faults; None while there are none."""
+        self.watch: Callable[[Port, bytes, bool], None] | None = None
+        """Sees (port, frame, is_outgoing) of each frame at a port. Unlike an observer, it keeps caches on."""
         self.data_port = DATA_PORT
         """The UDP port of overlays that is in force."""
         self.encryption = encryption or Encryption()
@@ -101,6 +103,8 @@ class Switchboard:
 
     def transmit(self, port: Port, frame: bytes, now: float) -> None:
         """Forward a frame that a sandbox sends through its port."""
+        if self.watch is not None:
+            self.watch(port, frame, True)
         counters = self.counters
         if type(frame) is SuperFrame:
             counters.transmitted += frame.segments
@@ -226,6 +230,8 @@ class Switchboard:
                 out = ports.get(datagram[:14])
                 if out is not None and out.up and 0 <= size - _SHORTEST_DATAGRAM <= out.mtu:
                     counters.delivered += 1
+                    if self.watch is not None:
+                        self.watch(out, frame, False)
                     self._moving = True
                     try:
                         out.deliver(frame, now)
@@ -286,6 +292,8 @@ class Switchboard:
         if self.observers.emit is not None:
             self.observers.report_frame_leaving_switchboard(now, port.takes, frame)
         self.counters.delivered += count
+        if self.watch is not None:
+            self.watch(port, frame, False)
         port.deliver(frame, now)
         self.observers.current = None
 

@@ -114,6 +114,8 @@ class Resolver:
         """The upstream servers for other names. At most UPSTREAM_MAX of them are tried."""
         self.host_servers: Callable[[str], tuple[str, ...]] = lambda name: ()
         """Fallback if ``upstream`` is empty: returns the host's servers to query for a name."""
+        self.on_lookup: Callable[[str], None] = lambda name: None
+        """Called with each name that is looked up, whether it exists or not."""
         self.ndots_given = ndots_given
         self._rng = rng
 
@@ -158,6 +160,7 @@ class Resolver:
         if question.rdtype == _PTR:
             full_name = self._reverse_lookup(name)
             return None if full_name is None else (full_name,)
+        self.on_lookup(next((link.aliases[name] for link in self.zone_links if name in link.aliases), name))
         addresses = self._resolve_name(name) if question.rdtype in _NAME_KINDS else ()
         if not addresses:
             return None

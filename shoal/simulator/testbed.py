@@ -8,6 +8,7 @@ from functools import partial
 
 from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
+from shoal.node.chaos.contact_tap import ContactTap
 from shoal.node.chaos.container_ports import describe_unaffected_containers
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
@@ -225,6 +226,7 @@ class SimulatedTestbed(WorldListener):
         self._transcript.on_node_down(node, now())
         report = partial(self._transcript.record_event, node)
         subscribe_to_container_output(agent.instances, agent.container_records, agent.events, now, report)
+        ContactTap(agent, now, partial(self._transcript.contacts.record_event, node)).start()
         self._attach_observer(node, agent)
 
     def on_program_aborted(self, container: str, reason: str) -> None:

@@ -22,9 +22,11 @@ from pathlib import Path
 import msgspec
 
 from ...agent import Agent
+from ...chaos.contact_tap import ContactTap
 from ...containers.defaults import BUILD_LABEL
 from ...containers.output_tap import container_name_event, subscribe_to_container_output
 from ...errors import Failed
+from ...model.contact_events import ContactEvent
 from ...model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
 
 JOURNALS = "output-journals"
@@ -66,7 +68,7 @@ class Resumed(msgspec.Struct, frozen=True, tag=True, array_like=True):
     at: float
 
 
-Record = OutputEvent | Opened | Closed | Resumed
+Record = OutputEvent | ContactEvent | Opened | Closed | Resumed
 
 
 def append(descriptor: int, record: Record) -> int:
@@ -96,6 +98,7 @@ class ContainerOutputJournalWriter:
         self._folder = directory / JOURNALS
         self._files: dict[Path, _JournalFile] = {}
         self._agent: Agent | None = None
+        self._contacts: ContactTap | None = None
         self._ticks: deque[float] = deque(maxlen=TICKS)
         self._ticking: asyncio.TimerHandle | None = None
         self._tick_s = TICK_S
@@ -108,6 +111,7 @@ class ContainerOutputJournalWriter:
         Call this before starting ``agent``, which runs the containers, so that no output is missed.
         """
         self._agent = agent
+        self._contacts = ContactTap(agent, time.monotonic, self._write)
         subscribe_to_container_output(
             agent.instances, agent.container_records, agent.events, time.monotonic, self._write
         )
@@ -143,6 +147,7 @@ class ContainerOutputJournalWriter:
 
     def _open_new_journals(self) -> None:
         assert self._agent is not None
+        assert self._contacts is not None
         for path in sorted(set(self._folder.glob("*.jsonl")) - self._files.keys()):
             try:
                 descriptor = os.open(path, os.O_WRONLY | os.O_APPEND)
@@ -157,6 +162,7 @@ class ContainerOutputJournalWriter:
                 container_name_event(record) for record in records if BUILD_LABEL not in record.spec.labels
             )
             self._append_record(path, Opened(tuple(containers), tuple(running)))
+            self._contacts.start()
         is_timed = not all(path.name.endswith(UNTIMED) for path in self._files)
         self._tick_s = TICK_S if is_timed else UNTIMED_TICK_S
         if self._ticking is None:
@@ -167,7 +173,7 @@ class ContainerOutputJournalWriter:
         if self._files:
             self._starts[identity] = time.monotonic(), float("inf")
 
-    def _write(self, event: OutputEvent) -> None:
+    def _write(self, event: OutputEvent | ContactEvent) -> None:
         if not self._files:
             return
         if isinstance(event, Started) and event.container in self._starts:
@@ -204,6 +210,8 @@ class ContainerOutputJournalWriter:
     def _delete_journal_file(self, path: Path) -> None:
         os.close(self._files.pop(path).descriptor)
         path.unlink(missing_ok=True)
+        if not self._files and self._contacts is not None:
+            self._contacts.stop()
 
     def _measure_lag_and_clean_up(self, number: int) -> None:
         """Run the periodic timer that measures event loop lag, which shows how late output may be read.

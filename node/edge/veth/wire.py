@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+from ...datapath.attempts import is_probe
 from ...datapath.drops import DropReason
 from ...stack.interface import Interface, Transmit
 from ...wire.malformed import MalformedPacket
@@ -182,7 +183,8 @@ class VethFrameRelay:
             sent = end.interface.sent
             sent.packets += 1
             sent.bytes += len(frame)
-            if self.noticed is not None and (number, frame[:6]) not in known:
+            # If Shoal's own ping opened the fast path, the node would miss the first real contact.
+            if self.noticed is not None and (number, frame[:6]) not in known and not is_probe(frame):
                 known[number, frame[:6]] = None
                 self.noticed()
             if virtio_header == NOTHING_LEFT:

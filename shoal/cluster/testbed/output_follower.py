@@ -35,6 +35,7 @@ from shoal.node.edge.telemetry.output_journal import (
 )
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
+from shoal.node.model.contact_events import Called, Labelled, Overflowed, Sought
 from shoal.node.model.output_events import Named, Wrote
 from shoal.scenario.docker.commands import STARTING_S
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput, ContainerOutputCollector
@@ -70,6 +71,8 @@ class _ContainerOutputJournal:
         """The programs of the node are stopped, and all their output is in the journal."""
         self.earlier: set[str] = set()
         """The ids of the containers that existed before the journal was opened."""
+        self.ran_unwatched: set[str] = set()
+        """The ids of the containers that ran before the node reported their contacts."""
 
     @property
     def is_deleted(self) -> bool:
@@ -92,7 +95,9 @@ class _ContainerOutputJournal:
                 try:
                     self._apply_record(_decode(line))
                 except msgspec.MsgspecError:
-                    self._mark_output_lost(f"a record in the journal of {self._node} is damaged")
+                    reason = f"a record in the journal of {self._node} is damaged"
+                    self._mark_output_lost(reason)
+                    self._transcript.contacts.gap = reason
 
     def _apply_record(self, record: Record) -> None:
         node, transcript = self._node, self._transcript
@@ -106,6 +111,7 @@ class _ContainerOutputJournal:
                 for container in record.containers:
                     transcript.record_event(node, container)
                 transcript.record_gap(record.running, f"it ran before {node} began to follow it")
+                self.ran_unwatched.update(record.running)
                 if not self.was_opened:
                     self.earlier = {named.container for named in record.containers}
                 self.was_opened = True
@@ -113,6 +119,8 @@ class _ContainerOutputJournal:
                 transcript.on_node_down(node, record.at)
             case Resumed():
                 self._resumed = record.at
+            case Labelled() | Called() | Sought() | Overflowed():
+                transcript.contacts.record_event(node, record)
             case _:
                 transcript.record_event(node, record)
 
@@ -211,7 +219,15 @@ class LiveOutputCollector:
             for gap in self._output_gaps(node, failure, is_included)
         ]
         printed = self._transcript.read(start, time.monotonic(), is_included, with_lines=with_lines)
-        return replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
+        printed = replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
+        return replace(printed, contacts_gap=printed.contacts_gap or next(self._contact_gaps(printed), ""))
+
+    def _contact_gaps(self, printed: ContainerOutput) -> Iterator[str]:
+        """Yield why contacts may be missing. They wait in no pipe, so a node's death loses none."""
+        yield from (gap.reason for gap in printed.gaps if not gap.container)
+        for program in printed.programs:
+            if any(program.container_id in journal.ran_unwatched for journal in self._journals.values()):
+                yield f"{program.container} ran before {program.node} began to follow it"
 
     def _output_gaps(
         self, node: str, failure: ContainerLogGap | None, is_wanted: Callable[[Named], bool]

@@ -7,18 +7,21 @@ of containers. The recovery time is the start of the first round in which every 
 from __future__ import annotations
 
 import asyncio
+import math
 import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 
 from shoal.machine import timeouts
+from shoal.node.model.contact_events import PROBE_COMMAND
 from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.commands import STARTING_S, TIMEOUT_S
 from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.names import DnsInvariant
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import ForwardingTableInvariant
 from shoal.scenario.invariants.views import MembershipInvariant, ViewMatchesStoreInvariant
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
 """The initial and the maximum pause between two rounds. It backs off exponentially."""
@@ -161,13 +164,19 @@ class SwarmRecoveryCheck:
         placed = self._docker.containers if self._docker.knows_all else {}
         mine = {name for name, container in placed.items() if not container.spec.cap_add}
         wanted = [pair for pair in pairs_to_ping(snapshot) if pair[0] in mine and pair[1] in mine]
-        answers = await asyncio.gather(
-            *(self._docker.ping(source, address, PING_S) for source, _, address in wanted)
-        )
+        answers = await asyncio.gather(*(self._probe(source, address) for source, _, address in wanted))
         for (source, to, _), outcome in zip(wanted, answers, strict=True):
             if outcome.code not in (0, *NO_PING) and not MAY_NOT_PING.search(outcome.text):
                 return f"{source} does not reach {to}"
         return ""
+
+    async def _probe(self, source: str, address: str) -> Outcome:
+        """Send a ping that the nodes recognise as Shoal's own, and do not report as a contact."""
+        is_simulated = self._testbed.world == "simulated"
+        # BusyBox accepts only whole seconds.
+        wait_s, start_s = (PING_S, TIMEOUT_S) if is_simulated else (math.ceil(PING_S), STARTING_S)
+        command = (*PROBE_COMMAND, "-c", "1", "-W", f"{wait_s:g}", address)
+        return await self._docker.execute(source, command, PING_S + start_s, is_own=True)
 
 
 def pairs_to_ping(snapshot: SwarmSnapshot) -> list[tuple[str, str, str]]:

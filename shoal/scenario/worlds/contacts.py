@@ -1,8 +1,20 @@
-"""Defines Contact: the fact that one container has talked, or has tried to talk, to another."""
+"""Works out which container has talked, or has tried to talk, to which, from the events of the nodes."""
 
 from __future__ import annotations
 
+from bisect import bisect_right, insort
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain, product
+from operator import itemgetter
 from typing import NamedTuple
+
+from shoal.node.model.contact_events import Called, ContactEvent, Label, Labelled, Overflowed, Sought
+
+FACTS_MAX = 500_000
+"""The most labels and calls that are recorded."""
+CONTACTS_MAX = 250_000
+ANSWER_S = 0.1
+"""After this time, a request for a neighbour's MAC address counts as unanswered."""
 
 
 class Contact(NamedTuple):
@@ -14,3 +26,108 @@ class Contact(NamedTuple):
     """When the caller first tried, in seconds since the start."""
     is_lookup_only: bool = False
     """Whether the caller has only asked for the callee's name, and has never sent it a packet."""
+
+
+class _Moment(NamedTuple):
+    """The time of an event. The number orders events that have the same virtual time."""
+
+    at: float
+    number: int
+
+
+class _Call(NamedTuple):
+    moment: _Moment
+    namespace: str
+    targets: tuple[Label, ...]
+
+
+class ContactCollector:
+    """Joins the labels that containers have with the labels that containers have asked for."""
+
+    def __init__(self) -> None:
+        self.gap = ""
+        """Why contacts may be missing, or ""."""
+        self._size = 0
+        self._holders: dict[Label, list[tuple[_Moment, str]]] = {}
+        """When each container has got a label, in chronological order."""
+        self._namespaces: dict[str, str] = {}
+        self._networks: dict[str, set[str]] = {}
+        self._calls: list[_Call] = []
+        self._unanswered: dict[tuple[str, tuple[Label, ...]], _Call] = {}
+        self._joined: tuple[tuple[object, ...], tuple[Contact, ...]] = (), ()
+        """What the latest result of read() depends on, and that result."""
+
+    def record_event(self, node: str, event: ContactEvent) -> None:
+        """Process the next contact event of ``node``."""
+        if isinstance(event, Overflowed):
+            self.gap = self.gap or f"the containers of {node} have called too many addresses and names"
+            return
+        if self._size >= FACTS_MAX:
+            self.gap = self.gap or f"only {FACTS_MAX:,} calls, names and addresses are recorded"
+            return
+        self._size += len(event.labels) if isinstance(event, Labelled) else 1
+        moment = _Moment(event.at, self._size)
+        match event:
+            case Labelled():
+                for kind, value in event.labels:
+                    insort(self._holders.setdefault((kind, value), []), (moment, event.container))
+                    if kind == "namespace":
+                        self._namespaces[event.container] = value
+                    elif kind == "network":
+                        self._networks.setdefault(event.container, set()).add(value)
+            case Called():
+                self._calls.append(_Call(moment, event.namespace, event.targets))
+            case Sought(is_answered=False):
+                key = event.namespace, event.targets
+                self._unanswered.setdefault(key, _Call(moment, *key))
+            case Sought():
+                asked = self._unanswered.pop((event.namespace, event.targets), None)
+                if asked is not None and event.at - asked.moment.at >= ANSWER_S:
+                    self._calls.append(asked)
+
+    def read(self, names: Mapping[str, str], start: float, now: float) -> tuple[Contact, ...]:
+        """Return the contacts among the containers in ``names``, which maps ids to names, oldest first."""
+        unanswered = [asked for asked in self._unanswered.values() if now - asked.moment.at >= ANSWER_S]
+        inputs = self._size, len(unanswered), names, start
+        if inputs == self._joined[0]:
+            return self._joined[1]
+        pairs: dict[tuple[str, str], tuple[float, bool]] = {}
+        for caller, callee, at, is_lookup in chain(self._sharing(), self._calling(self._calls + unanswered)):
+            if caller not in names or callee not in names or names[caller] == names[callee]:
+                continue
+            pair = names[caller], names[callee]
+            if pair not in pairs and len(pairs) >= CONTACTS_MAX:
+                self.gap = self.gap or f"only {CONTACTS_MAX:,} pairs of containers are recorded"
+                break
+            first, was_lookup = pairs.get(pair, (at, True))
+            pairs[pair] = min(first, at), was_lookup and is_lookup
+        contacts = (Contact(*pair, at - start, is_lookup) for pair, (at, is_lookup) in pairs.items())
+        self._joined = inputs, tuple(sorted(contacts, key=lambda contact: (contact.at, contact)))
+        return self._joined[1]
+
+    def _sharing(self) -> Iterator[Contact]:
+        """Yield the contacts, by id, of containers that share a namespace or a folder that one can write."""
+        for (kind, value), holders in self._holders.items():
+            if kind in ("namespace", "writes"):
+                others = holders if kind == "namespace" else self._holders["mounts", value]
+                for (since, one), (other_since, other) in product(holders, others):
+                    at = max(since, other_since).at
+                    yield from (Contact(one, other, at), Contact(other, one, at))
+
+    def _calling(self, calls: Iterable[_Call]) -> Iterator[Contact]:
+        """Yield the contacts, by id, that calls stand for. A packet belongs to all in its namespace."""
+        for call in calls:
+            label = next((label for label in call.targets if label in self._holders), None)
+            if label is None:
+                continue
+            holders, is_lookup = self._holders[label], label[0] == "name"
+            if label[0] == "address":  # its latest holder, or else the first one to come
+                holders = [holders[max(0, bisect_right(holders, call.moment, key=itemgetter(0)) - 1)]]
+            networks = self._networks.get(call.namespace, set())
+            callers = self._holders.get(("namespace", call.namespace), ())
+            for _, holder in holders:
+                if is_lookup and networks.isdisjoint(self._networks.get(holder, ())):
+                    continue
+                callees = self._holders.get(("namespace", self._namespaces.get(holder, holder)), ())
+                for (_, caller), (_, callee) in product(callers, callees):
+                    yield Contact(caller, callee, call.moment.at, is_lookup)

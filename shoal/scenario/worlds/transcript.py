@@ -20,7 +20,7 @@ from shoal.node.model.output_events import (
 )
 from shoal.scenario.results.result import Line
 from shoal.scenario.worlds import last_error
-from shoal.scenario.worlds.contacts import Contact
+from shoal.scenario.worlds.contacts import Contact, ContactCollector
 from shoal.scenario.worlds.exits import STOPPED, ProgramExit
 from shoal.scenario.worlds.panics import find_panic
 
@@ -141,6 +141,7 @@ class ContainerOutputCollector:
         """The time, the lateness, the container and the text."""
         self._size = 0
         self._has_too_many = False
+        self.contacts = ContactCollector()
 
     def record_event(self, node: str, event: OutputEvent) -> None:
         """Process the next output or lifecycle event of a container on ``node``."""
@@ -222,6 +223,8 @@ class ContainerOutputCollector:
             unfinished=lines(parts),
             gaps=tuple(gaps),
             programs=tuple(self._summarize_program(log, start, now) for log in logs if log.has_run),
+            contacts=self.contacts.read({log.named.container: log.named.name for log in logs}, start, now),
+            contacts_gap=gaps[-1].reason if self._has_too_many else self.contacts.gap,
         )
 
     def _summarize_program(self, log: _ContainerLog, start: float, now: float) -> MainProcessSummary:
