@@ -65,14 +65,30 @@ def experiment_detail_lines(row: ExperimentResultRow, output_lines: int) -> Iter
 def _output_excerpt(output: str, count: int) -> list[str]:
     """Return up to ``count`` non-empty lines of a test command's output, normally the last ones.
 
-    If that would omit the last line that names a failed test, the excerpt starts at that line instead.
+    If that would omit the last line that names a failed test, the excerpt starts at that line instead. A long
+    Python traceback after it loses its outer frames, so that its error line is shown.
     """
     lines = [line for line in output.splitlines() if line.strip()]
     start = max(0, len(lines) - count)
     failures = [number for number, line in enumerate(lines) if failed_tests(line)]
     if failures:
         start = min(start, failures[-1])
-    return lines[start : start + count]
+    lines = lines[start:]
+    end = _end_of_last_traceback(lines)
+    if end > count > 2:
+        return [lines[0], "...", *lines[end - count + 2 : end]]
+    return lines[:count]
+
+
+def _end_of_last_traceback(lines: Sequence[str]) -> int:
+    """Return the index after the error line of the last Python traceback; 0 if there is none."""
+    end, is_in_traceback = 0, False
+    for number, line in enumerate(lines, start=1):
+        if line.startswith('  File "'):
+            is_in_traceback = True
+        elif is_in_traceback and not line.startswith(" "):
+            end, is_in_traceback = number, False
+    return end
 
 
 def verdict_line(result: TryCommandResult) -> str:

@@ -1,4 +1,7 @@
-"""Finds the line of a program's output that says best what went wrong."""
+"""Finds the line of a program's output that says best what went wrong.
+
+The choice depends on words, so the line is only for quoting, and must not decide a verdict.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +31,27 @@ _ERRORS = (
 
 def last_error(lines: Sequence[str]) -> str:
     """Return the last line that matches the most specific error pattern; "" if no line is an error."""
-    beginnings = (without_terminal_codes(line[: 2 * LENGTH_MAX]) for line in reversed(lines[-LINES_MAX:]))
-    messages = [line for line in beginnings if not _STACK_FRAME.match(line)]
+    beginnings = [without_terminal_codes(line[: 2 * LENGTH_MAX]) for line in lines[-LINES_MAX:]]
+    messages = [line for line in reversed(_without_dumped_fields(beginnings)) if not _STACK_FRAME.match(line)]
     for pattern in _ERRORS:
         for line in messages:
             if pattern.search(line):
                 return line.strip()[:LENGTH_MAX]
     return ""
+
+
+def _without_dumped_fields(lines: Sequence[str]) -> list[str]:
+    """Remove the fields of the objects that Node.js has dumped: the indented lines above a closing brace.
+
+    It goes backward, because the beginning of a long dump may be missing.
+    """
+    kept = []
+    is_in_dump = False
+    for line in reversed(lines):
+        is_in_dump = line == "}" or (is_in_dump and line.startswith("  "))
+        if not is_in_dump:
+            kept.append(line)
+    return kept[::-1]
 
 
 def line_explaining_exit(lines: Sequence[tuple[float, str]]) -> str:
