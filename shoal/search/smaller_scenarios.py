@@ -115,8 +115,8 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         """Keep the shrinker from removing hand-written faults on which the scenario's expectations depend.
 
         For example, a scenario that kills the leader and expects a new leader would always fail without the
-        kill. So when the failure is an unmet expectation, the scenario is tried with no faults at all. If it
-        still fails, or becomes invalid, its hand-written faults are protected.
+        kill. So when the failure is an unmet expectation, the scenario is tried with no faults at all. Only
+        a pass shows that they are not needed: if it fails, is undecided or is invalid, they are protected.
         """
         random = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         faults = self._shrinkable_faults(scenario)
@@ -127,7 +127,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         if next(problems(faultless), None) is None:
             self.runs += 1
             with closing(self._play_candidate(faultless)) as outcomes:
-                if not next(outcomes).verdict.findings:
+                if next(outcomes).passed:
                     return
         self._pinned = of_file
 
